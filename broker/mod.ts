@@ -4,7 +4,8 @@
  * @module
  */
 
-export { ReplicaLostError, startNode } from "./node/node.ts";
+export { ReplicaLostError } from "./node/node.ts";
+export { startNode } from "./node/start_node.ts";
 export type { RunningNode } from "./node/node.ts";
 export {
   checkConfig,

@@ -184,7 +184,7 @@ function warnAboutIgnoredVariables(
   terminal: Terminal,
 ): void {
   const withdrawn = withdrawnKeys(name);
-  for (const key of "dryRun" in flags ? [...withdrawn, "dryRun"] : withdrawn) {
+  for (const key of [...withdrawn, ...["dryRun", "post"].filter((key) => key in flags)]) {
     const variable = variableName(key);
     if (given.has(key) || !terminal.environment(variable)) continue;
     const applies = withdrawn.includes(key) ? "no longer applies" : "does not apply";

@@ -21,6 +21,7 @@ import { Deadline } from "./common/deadline.ts";
 import { awaitRemoval, hasCode, QueueNotFoundError } from "./common/errors.ts";
 import { explain } from "./manage/explain.ts";
 import type { Explanation } from "./manage/explanation.ts";
+import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
 import {
   findMessage,
   messageHistory,
@@ -47,6 +48,8 @@ import { clusterMetadata, nodeStatus, type WhoAmI, whoAmI } from "./manage/nodes
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
 import { warnOnce } from "./common/warnings.ts";
+import { startRelay } from "./outbox/relay.ts";
+import type { Relay, RelayOptions } from "./outbox/relay_options.ts";
 import { Queue } from "./queue.ts";
 import { QueueHost } from "./queue_host.ts";
 import { type QueueReport, queueReports } from "./manage/queue_report.ts";
@@ -56,6 +59,24 @@ import type { MessageBody } from "./typed/message_body.ts";
 import { MessageSchema } from "./typed/message_schema.ts";
 import type { StandardSchema } from "./typed/standard_schema.ts";
 import { Users } from "./manage/users.ts";
+import { JobBatch } from "./job_batch.ts";
+import {
+  type BatchStatus,
+  cancelBatch,
+  createBatch,
+  type CreateBatchOptions,
+  findBatch,
+  listBatches,
+  type ListBatchesOptions,
+  waitForBatch,
+} from "./batches/batch_requests.ts";
+import {
+  jobPlace,
+  type JobStatus,
+  jobStatus,
+  waitForJob,
+  type WaitForJobOptions,
+} from "./jobs/job_status.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
@@ -65,6 +86,14 @@ export interface QueueOptions<Value, Body = Value> {
    * Schema](https://standardschema.dev).
    */
   readonly schema: StandardSchema<Body, Value>;
+}
+
+/** Options for `Client.queue()`, with a schema for the results of jobs. */
+export interface JobQueueOptions<Value, Body, Result> {
+  /** See {@linkcode QueueOptions.schema}. */
+  readonly schema?: StandardSchema<Body, Value>;
+  /** Validates each result before its job is acked, and again in `job()` and `waitForJob()`. */
+  readonly resultSchema: StandardSchema<unknown, Result>;
 }
 
 /** A subset of a queue's settings, and changes to its tags. */
@@ -87,7 +116,9 @@ export interface CloseOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-const queueOptionNames: OptionNames<QueueOptions<unknown>> = ["schema"];
+type AnyQueueOptions = Partial<JobQueueOptions<unknown, unknown, unknown>>;
+
+const queueOptionNames: OptionNames<AnyQueueOptions> = ["schema", "resultSchema"];
 
 /** Extracts the queue settings that the caller specified. */
 function settingsOf(options: CreateQueueOptions): GivenSettings {
@@ -106,11 +137,12 @@ function settingsOf(options: CreateQueueOptions): GivenSettings {
  */
 function schemaOf(
   queue: string,
-  options: QueueOptions<unknown> | undefined,
+  options: AnyQueueOptions | undefined,
+  name: keyof AnyQueueOptions,
 ): MessageSchema<unknown> | undefined {
   if (typeof options !== "object" || options === null) return undefined;
   checkOptionNames("use a queue", options, queueOptionNames, queueOptionNames);
-  return "schema" in options ? new MessageSchema(queue, options.schema) : undefined;
+  return name in options ? new MessageSchema(queue, options[name]!) : undefined;
 }
 
 /** Exposes a client's internals to CLI commands that send requests outside the public API. */
@@ -169,9 +201,20 @@ export class Client implements AsyncDisposable {
    * await mails.work(async (mail) => await send(mail.value.to, mail.value.text));
    * ```
    */
-  queue<Value, Body>(name: string, options: QueueOptions<Value, Body>): Queue<Value, Body>;
+  queue<Value, Body, _Result = unknown>(
+    name: string,
+    options: QueueOptions<Value, Body> & { readonly resultSchema?: never },
+  ): Queue<Value, Body>;
+  /** Returns a handle to a queue whose job results are validated and typed by a schema. */
+  queue<Value = unknown, Body = MessageBody, Result = unknown>(
+    name: string,
+    options: JobQueueOptions<Value, Body, Result>,
+  ): Queue<Value, Body, Result>;
   /** The same, with an explicit message type: `client.queue<Mail>("mails", { schema })`. */
-  queue<Value, _Body = Value>(name: string, options: QueueOptions<Value, unknown>): Queue<Value>;
+  queue<Value, _Body = Value, _Result = unknown>(
+    name: string,
+    options: QueueOptions<Value, unknown>,
+  ): Queue<Value>;
   /**
    * Returns a handle for publishing to or consuming from a queue, without contacting the cluster.
    *
@@ -182,18 +225,23 @@ export class Client implements AsyncDisposable {
    * @returns The queue handle.
    * @throws {TypeError} when the name is not a string.
    */
-  // All three overloads have the same number of type parameters, so that TypeScript can unify them
+  // All overloads have the same number of type parameters, so that TypeScript can unify them
   // when a single function, such as a mock, stands in for them.
-  queue<Value = unknown, _Body = Value>(
+  queue<Value = unknown, _Body = Value, _Result = unknown>(
     name: string,
   ): Queue<Value, unknown extends Value ? MessageBody : Value>;
-  queue(name: string, options?: QueueOptions<unknown>): Queue<unknown, MessageBody> {
+  queue(name: string, options?: AnyQueueOptions): Queue<unknown, MessageBody> {
     if (typeof name !== "string") {
       throw argumentTypeError(
         `Cannot use a queue name that is not a string: current type is ${typeof name}`,
       );
     }
-    return new Queue(name, this.#queues, schemaOf(name, options));
+    return new Queue(
+      name,
+      this.#queues,
+      schemaOf(name, options, "schema"),
+      schemaOf(name, options, "resultSchema"),
+    );
   }
 
   /**
@@ -492,6 +540,37 @@ export class Client implements AsyncDisposable {
   }
 
   /**
+   * Returns the status of a job: its state, attempts, last error, progress and result. In a queue
+   * without a `resultTtlMs`, only the state and attempts of unfinished jobs are available.
+   *
+   * @param id The job's id, which is the `id` of its publish receipt.
+   * @param options The timeout and abort signal.
+   * @returns The status of the job.
+   * @throws {FlowMQError} with code `jobNotFound` when no such job was published,
+   *   `jobRecordExpired` when its record has expired, or `noJobRecords` when it has finished in a
+   *   queue that keeps no records.
+   */
+  async job(id: string, options: WaitOptions = {}): Promise<JobStatus> {
+    return await jobStatus(this.#core, jobPlace(id), options);
+  }
+
+  /**
+   * Waits until a job has finished, also through failovers and outages. Its queue must have a
+   * `resultTtlMs`.
+   *
+   * @param id The job's id, which is the `id` of its publish receipt.
+   * @param options The longest wait, and an abort signal.
+   * @returns The return value of the handler; `undefined` if the job was acked without a result.
+   * @throws {JobFailedError} when the job was dead-lettered, expired, dropped or removed.
+   * @throws {JobCanceledError} when it was canceled.
+   * @throws {RequestTimeoutError} when it has not finished within `timeoutMs`.
+   * @throws {FlowMQError} with the codes of {@linkcode job}.
+   */
+  async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<unknown> {
+    return await waitForJob(this.#core, jobPlace(id), options);
+  }
+
+  /**
    * Removes a ready or delayed message, so that it is never delivered. Use it to cancel a delayed
    * message. Idempotent.
    *
@@ -518,6 +597,31 @@ export class Client implements AsyncDisposable {
   ): Promise<Removal> {
     const place = typeof message === "string" ? messagePlace(message) : message;
     return await removeMessage(this.#core, place, options);
+  }
+
+  /**
+   * Cancels a job, whether it is waiting or running. It is never retried or dead-lettered. The
+   * signal of its handler aborts with a `JobCanceledError`, and a later ack fails. Idempotent.
+   * Needs the `manage` permission.
+   *
+   * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts.
+   * @param options Timeout and abort signal.
+   * @returns Whether this call canceled the job, and in which state.
+   * @throws {TypeError} when the string is not a job id.
+   * @throws {FlowMQError} with code `messageNotFound` when the job was never published. The call
+   *   also fails while any node is older than 0.4.0.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out. The job may have been canceled.
+   *
+   * @example Usage
+   * ```ts ignore
+   * const { id } = await client.queue("videos").publish("intro.mp4");
+   * if (await client.cancelJob(id) === "finished") console.log("Too late: the job has finished");
+   * ```
+   */
+  async cancelJob(job: string | MessagePlace, options: WaitOptions = {}): Promise<Cancellation> {
+    const place = typeof job === "object" && job !== null ? job : jobPlace(job);
+    return await cancelJob(this.#core, place, options);
   }
 
   /**
@@ -570,6 +674,88 @@ export class Client implements AsyncDisposable {
   }
 
   /**
+   * Creates a job batch: a group of jobs, and a completion job that runs once when they have all
+   * finished.
+   *
+   * @param options The completion job, the rule for failed members, and the expiry.
+   * @returns The batch. Add its members, and then seal it.
+   * @throws {FlowMQError} with code `limitReached` when the shard has too many batches.
+   * @throws {RequestTimeoutError} when the request times out. If the batch was created, it expires.
+   *
+   * @example Usage
+   * ```ts ignore
+   * const batch = await client.createBatch({ completion: { queue: "albums", body: { album: 7 } } });
+   * await Promise.all(photos.map((photo) => batch.add("thumbnails", photo)));
+   * await batch.seal();
+   * ```
+   */
+  async createBatch(options: CreateBatchOptions): Promise<JobBatch> {
+    const ticket = await createBatch(this.#core, options);
+    return new JobBatch(this.#core, (name) => this.queue(name), ticket, true);
+  }
+
+  /**
+   * Returns a handle for a batch that another process has created, without contacting the cluster.
+   *
+   * @param ticket The `ticket` of the batch.
+   * @returns The batch. Its `seal()` needs the total `count`.
+   * @throws {TypeError} when the string is not a ticket.
+   */
+  openBatch(ticket: string): JobBatch {
+    return new JobBatch(this.#core, (name) => this.queue(name), ticket, false);
+  }
+
+  /**
+   * Returns the state and counts of a job batch. In a handler: `client.batch(job.batchId!)`.
+   *
+   * @param id The batch id, or its ticket, whose secret is then checked.
+   * @param options Timeout and abort signal.
+   * @returns The status.
+   * @throws {FlowMQError} with code `batchNotFound` when there is no such batch, or no longer.
+   * @throws {QueueNotFoundError} when the completion queue does not exist.
+   */
+  async batch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
+    return await findBatch(this.#core, id, options);
+  }
+
+  /**
+   * Lists the job batches of a completion queue.
+   *
+   * @param queue The queue of their completion jobs.
+   * @param options A filter, and the timeout for each request.
+   * @returns The batches, oldest first.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   */
+  async batches(queue: string, options: ListBatchesOptions = {}): Promise<BatchStatus[]> {
+    return await listBatches(this.#core, queue, options);
+  }
+
+  /**
+   * Waits until a job batch has finished, in whichever state. Its completion job may still run.
+   *
+   * @param id The batch id, or its ticket, whose secret is then checked.
+   * @param options An abort signal, and a timeout for the whole wait. There is none by default.
+   * @returns The final status.
+   * @throws The same errors as {@linkcode batch}.
+   */
+  async waitForBatch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
+    return await waitForBatch(this.#core, id, options);
+  }
+
+  /**
+   * Cancels a job batch. Its completion job becomes ready, and the cluster cancels its waiting and
+   * running members shortly afterward. Idempotent.
+   *
+   * @param id The batch id, or its ticket, whose secret is then checked.
+   * @param options Timeout and abort signal.
+   * @returns The status: `canceled`, unless the batch had finished in another state.
+   * @throws The same errors as {@linkcode batch}.
+   */
+  async cancelBatch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
+    return await cancelBatch(this.#core, id, options);
+  }
+
+  /**
    * Explains in one sentence why a message is not being delivered. For a queue, it explains the
    * next message of each partition. Also works while shards have no leader, as long as any node
    * responds.
@@ -595,6 +781,25 @@ export class Client implements AsyncDisposable {
    */
   async compareReplicas(options: WaitOptions = {}): Promise<ShardComparison[]> {
     return await this.#core.keepAlive.during(() => compareReplicas(this.#core, options));
+  }
+
+  /**
+   * Starts a transactional outbox relay, which publishes each row of a PostgreSQL or SQLite table
+   * once, and then deletes it. docs/DATABASE_OUTBOX.md defines the table and the guarantee.
+   *
+   * @param options The application's query function, the SQL dialect, and optional settings.
+   * @returns A promise that resolves when `signal` or {@linkcode close} has stopped the relay. Its
+   *   `wake()` method checks the table at once.
+   * @throws {TypeError} when an option has the wrong type or is misspelled.
+   * @throws {RangeError} when an option is out of range.
+   *
+   * @example Usage
+   * ```ts ignore
+   * await client.relay({ dialect: "postgres", query: (sql, values) => pool.query(sql, values) });
+   * ```
+   */
+  relay(options: RelayOptions): Relay {
+    return startRelay(this.#core, (queue) => this.#queues.publisher(queue), options);
   }
 
   /**

@@ -9,6 +9,7 @@ export {
   type CloseOptions,
   type CreateQueueOptions,
   type EditQueueOptions,
+  type JobQueueOptions,
   type QueueOptions,
   type SomeQueueSettings,
 } from "./client.ts";
@@ -38,6 +39,10 @@ export {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "./common/errors.ts";
+export { JobCanceledError } from "./common/job_canceled.ts";
+export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./jobs/job_status.ts";
+export type { JobState } from "../queue/format/job_status.ts";
+export type { Cancellation } from "./manage/cancel_job.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";
 export type {
@@ -49,6 +54,20 @@ export type {
 export type { ClusterNode, DrainOptions, EditClusterOptions } from "./manage/members.ts";
 export { formatMessageId, type MessagePlace, parseMessageId } from "./common/message_id.ts";
 export type { ConnectOptions, WaitOptions } from "./common/options.ts";
+export type {
+  Telemetry,
+  TelemetryContext,
+  TelemetrySpan,
+  TelemetrySpanContext,
+  TelemetryTracer,
+} from "./common/telemetry.ts";
+export type {
+  OutboxFailure,
+  OutboxQuery,
+  Relay,
+  RelayOptions,
+  RelayReport,
+} from "./outbox/relay_options.ts";
 export { ChunkError } from "./publish/message_writer.ts";
 export {
   NamedProducer,
@@ -134,6 +153,14 @@ export type { RedriveInfo, RedriveState } from "../queue/format/redrive.ts";
 export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 export type { PurgeOptions } from "./manage/purge_queue.ts";
+export { JobBatch, type SealOptions } from "./job_batch.ts";
+export type {
+  BatchCompletion,
+  BatchStatus,
+  CreateBatchOptions,
+  ListBatchesOptions,
+} from "./batches/batch_requests.ts";
+export type { BatchFailureRule, JobBatchInfo, JobBatchState } from "../queue/format/job_batch.ts";
 export type { Feed } from "../queue/format/feeds.ts";
 export type { TagChanges, Tags } from "../queue/format/tags.ts";
 export type { GivenSettings, QueueSettings } from "../queue/format/settings.ts";

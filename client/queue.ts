@@ -62,6 +62,14 @@ import { encodeBody, type MessageBody } from "./typed/message_body.ts";
 import type { MessageSchema } from "./typed/message_schema.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./worker/work_options.ts";
 import { work } from "./worker/worker.ts";
+import {
+  jobPlace,
+  type JobStatus,
+  jobStatus,
+  waitForJob,
+  type WaitForJobOptions,
+} from "./jobs/job_status.ts";
+import { reportLeaseProgress } from "./receive/lease_progress.ts";
 
 /**
  * A handle for a queue. `Client.queue()` returns one without contacting the cluster.
@@ -72,21 +80,29 @@ import { work } from "./worker/worker.ts";
 export class Queue<
   Value = unknown,
   Body = unknown extends Value ? string | Uint8Array : Value,
+  Result = unknown,
 > {
   /** The queue name. */
   readonly name: string;
   readonly #host: QueueHost;
   readonly #schema: MessageSchema<Value> | undefined;
+  readonly #resultSchema: MessageSchema<Result> | undefined;
 
   /**
    * Use `Client.queue()` to get a queue.
    *
    * @ignore
    */
-  constructor(name: string, host: QueueHost, schema?: MessageSchema<Value>) {
+  constructor(
+    name: string,
+    host: QueueHost,
+    schema?: MessageSchema<Value>,
+    resultSchema?: MessageSchema<Result>,
+  ) {
     this.name = name;
     this.#host = host;
     this.#schema = schema;
+    this.#resultSchema = resultSchema;
   }
 
   /**
@@ -189,7 +205,8 @@ export class Queue<
    */
   writable(options: PublishMessageOptions = {}): WritableStream<Body> {
     const encode = (body: Body) => this.#schema?.encode(body) ?? body as MessageBody;
-    return messageWriter(encode, () => this.#host.publisher(this.name), options);
+    const publisher = () => this.#host.publisher(this.name);
+    return messageWriter(encode, publisher, options, this.#host.core.tracing);
   }
 
   /**
@@ -265,7 +282,7 @@ export class Queue<
    * ```
    */
   consume(options: ConsumeOptions = {}): Consumer<Value> {
-    return new Consumer(this.#host.core, this.name, options, this.#schema);
+    return new Consumer(this.#host.core, this.name, options, this.#schema, this.#resultSchema);
   }
 
   /**
@@ -300,7 +317,7 @@ export class Queue<
    * ```
    */
   work(handler: JobHandler<Value>, options: WorkOptions<Value> = {}): Promise<WorkReport> {
-    return work(this.#host.core, this.name, handler, options, this.#schema);
+    return work(this.#host.core, this.name, handler, options, this.#schema, this.#resultSchema);
   }
 
   /**
@@ -328,6 +345,12 @@ export class Queue<
    * ```
    */
   async receive(options: ReceiveOptions = {}): Promise<LeasedMessage<Value>[]> {
+    const { tracing } = this.#host.core;
+    if (tracing === undefined) return await this.#receive(options);
+    return await tracing.receive(this.name, this.#receive.bind(this, options));
+  }
+
+  async #receive(options: ReceiveOptions): Promise<LeasedMessage<Value>[]> {
     const leases = this.#host.leases(this.name);
     return this.#schema === undefined
       ? await leases.receiver.receive(options) as LeasedMessage<Value>[]
@@ -351,7 +374,82 @@ export class Queue<
    * @throws {RequestTimeoutError} when the request times out. Messages may have been settled.
    */
   settle(settles: readonly LeaseSettle[], options: WaitOptions = {}): Promise<SettleResult[]> {
-    return this.#host.leases(this.name).settler.settle(settles, options);
+    const { settler } = this.#host.leases(this.name);
+    const span = this.#host.core.tracing?.startSettleAll(this.name, settles?.length);
+    if (span === undefined) return settler.settle(settles, options, this.#resultSchema);
+    return span.endWith(settler.settle.bind(settler, settles, options, this.#resultSchema));
+  }
+
+  /**
+   * Stores the progress of a job from {@linkcode receive}. Each call is one write: workers and
+   * consumers use `job.progress()`, which coalesces updates.
+   *
+   * @param leaseId The `leaseId` of the message.
+   * @param value Any JSON value of up to 1,024 bytes.
+   * @param options The timeout and abort signal.
+   * @returns `ok`, or why the lease is no longer valid.
+   * @throws {FlowMQError} with code `noJobRecords` when the queue has no `resultTtlMs`.
+   */
+  async progress(
+    leaseId: string,
+    value: unknown,
+    options: WaitOptions = {},
+  ): Promise<SettleResult["status"]> {
+    return await reportLeaseProgress(this.#host.core, this.name, leaseId, value, options);
+  }
+
+  /**
+   * Like `Client.job()`, with the result validated and typed by the `resultSchema`.
+   *
+   * @param id The id of a job in this queue.
+   * @param options The timeout and abort signal.
+   * @returns The status of the job.
+   * @throws {MessageInvalidError} when the stored result does not match the schema.
+   */
+  async job(id: string, options: WaitOptions = {}): Promise<JobStatus<Result>> {
+    return await jobStatus(this.#host.core, jobPlace(id, this.name), options, this.#resultSchema);
+  }
+
+  /**
+   * Like `Client.waitForJob()`, with the result validated and typed by the `resultSchema`.
+   *
+   * @param id The id of a job in this queue.
+   * @param options The longest wait, and an abort signal.
+   * @returns The result of the job.
+   * @throws {MessageInvalidError} when the stored result does not match the schema.
+   */
+  async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<Result> {
+    return await waitForJob(this.#host.core, jobPlace(id, this.name), options, this.#resultSchema);
+  }
+
+  /**
+   * Runs a handler in an OpenTelemetry process span, as {@linkcode work} does for each job. Use it
+   * for messages from {@linkcode consume} and {@linkcode receive}. It does not settle them. Without
+   * the `telemetry` option of `connect()`, it only calls the handler.
+   *
+   * @param messages One message, or a batch.
+   * @param handler Runs with the span as the active one.
+   * @returns The result of the handler.
+   * @throws The error of the handler, after recording it.
+   *
+   * @example Usage
+   * ```ts ignore
+   * for await (const delivery of queue.consume()) {
+   *   await queue.trace(delivery, async () => {
+   *     await send(delivery.value);
+   *     await delivery.ack();
+   *   });
+   * }
+   * ```
+   */
+  async trace<Result>(
+    messages: ReceivedMessage | Iterable<ReceivedMessage>,
+    handler: () => Result | PromiseLike<Result>,
+  ): Promise<Result> {
+    const { tracing } = this.#host.core;
+    return await (tracing === undefined
+      ? handler()
+      : tracing.process(this.name, messages, handler));
   }
 
   /** The recurring schedules of the queue; see {@linkcode Schedules}. */

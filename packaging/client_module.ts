@@ -54,14 +54,18 @@ export async function makeClientModule(): Promise<ClientModule> {
 }
 
 /**
- * Bundles the client's type declarations. `deno bundle --declaration` omits types that modules
+ * Bundles an entry point's type declarations. `deno bundle --declaration` omits types that modules
  * import from each other.
+ *
+ * @param external The import specifiers to keep.
  */
-export async function bundleTypes(): Promise<string> {
+export async function bundleTypes(entry = "mod.ts", external: string[] = []): Promise<string> {
   const [{ rollup }, { dts }] = await Promise.all([import(tools.rollup), import(tools.dts)]);
   const compilerOptions = { allowImportingTsExtensions: true, skipLibCheck: true, types: [] };
   const types = await rollup({
-    input: `${repositoryRoot}mod.ts`,
+    input: repositoryRoot + entry,
+    external,
+    makeAbsoluteExternalsRelative: false,
     plugins: [dts({ compilerOptions })],
   });
   // Needed for `await using`, whose types TypeScript loads only on request.

@@ -20,6 +20,7 @@ import {
 } from "../wire/format/readers.ts";
 import {
   messageDeclarations,
+  publishDebounced,
   publishUniqueFor,
   PushType,
   ReplyType,
@@ -39,6 +40,7 @@ const NAMED_TYPES: Readonly<Record<string, string>> = {
   timing: "TIMING",
   block: "BLOCK",
   held: "HELD",
+  releases: "[offset, count]",
   body: "bytes",
 };
 
@@ -93,22 +95,25 @@ function requestRows(): Row[] {
   const requests: Declarations = messageDeclarations.requests;
   const variants: Record<string, string> = {
     publishUniqueFor: "publish",
+    publishDebounced: "publish",
     settleByReturn: "settle",
   };
-  return byNumber({ ...RequestType, publishUniqueFor, settleByReturn }).map(([name, type]) => {
-    const kind = (variants[name] ?? name) as keyof typeof PERMISSIONS;
-    const [, ...verbs] = PERMISSIONS[kind];
-    const reply = requests[kind]?.[2] ?? (kind === "publish" ? "published" : "settled");
-    return [
-      name,
-      String(type),
-      verbs.length === VERBS.length
-        ? "any"
-        : verbs.map((verb) => `\`${verb}\``).join(" or ") || "–",
-      `${reply} ${ReplyType[reply as keyof typeof ReplyType]}`,
-      payload(requests, kind),
-    ];
-  });
+  return byNumber({ ...RequestType, publishUniqueFor, publishDebounced, settleByReturn }).map(
+    ([name, type]) => {
+      const kind = (variants[name] ?? name) as keyof typeof PERMISSIONS;
+      const [, ...verbs] = PERMISSIONS[kind];
+      const reply = requests[kind]?.[2] ?? (kind === "publish" ? "published" : "settled");
+      return [
+        name,
+        String(type),
+        verbs.length === VERBS.length
+          ? "any"
+          : verbs.map((verb) => `\`${verb}\``).join(" or ") || "–",
+        `${reply} ${ReplyType[reply as keyof typeof ReplyType]}`,
+        payload(requests, kind),
+      ];
+    },
+  );
 }
 
 function frameRows(types: Readonly<Record<string, number>>, declarations: Declarations): Row[] {

@@ -139,3 +139,11 @@ export {
   settingsConflict,
 } from "./format/settings.ts";
 export type * from "./format/transfer.ts";
+export {
+  areSameJobSettings,
+  type FoundJob,
+  isPendingJob,
+  type JobSettings,
+  jobSettingsOf,
+} from "./format/job_status.ts";
+export { ANY_JOB } from "./partition/job_table.ts";

@@ -21,6 +21,7 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
   client: { any: ["runtime", "text", "wire", "health"], types: ["queue"] },
   broker: { any: ["runtime", "text", "raft", "queue", "storage", "wire"], types: [] },
   http: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
+  testing: { any: ["runtime", "client", "broker", "mod.ts"], types: [] },
   // The dashboard runs in a browser, and uses only a node's public API.
   dashboard: { any: ["text", "health"], types: ["queue", "client", "http"] },
   // Only `flowmq simulate` loads the simulator from tests/, on demand.
@@ -46,11 +47,13 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
  * format that another folder defines.
  */
 const constants = new Set([
+  "CANCELLATION_BOUNDS",
   "COMMAND_BOUNDS",
   "COMMANDS",
   "FEATURE_LEVEL",
   "FEATURES",
   "hasFeature",
+  "isPendingJob",
   "LEVEL_VERSIONS",
   "EntryKind",
   "SHARED_CONSUMER_ID",
@@ -67,10 +70,25 @@ const constants = new Set([
   "sourceQueueOf",
   "isReplyQueue",
   "replyQueueOf",
+  "JOB_ID_HEADER",
+  "JOB_STATES",
+  "jobSettingsOf",
+  "originOfId",
+  "placeOfOrigin",
   "translateId",
   "matches",
   "encodeDuplicateDetail",
   "decodeDuplicateDetail",
+  "JOB_BATCH_STATES",
+  "BATCH_TOKEN_LENGTH",
+  "JobBatchHeader",
+  "formatMembership",
+  "parseMembership",
+  "formatTicket",
+  "parseTicket",
+  "renameTicket",
+  "batchIdOfTicket",
+  "isFinished",
 ]);
 
 interface Import {
@@ -215,6 +233,14 @@ Deno.test("the program starts without loading the broker", () => {
   ];
   assertEquals(parts.filter((path) => loaded.has(path)), [], "see cli/node/lazy_imports.ts");
   assertEquals(parts.filter((path) => !exists(root + path)), []);
+});
+
+Deno.test("the client does not load the test broker", () => {
+  const loaded = new Set(["mod.ts"]);
+  for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
+  assert(loaded.has("client/client.ts"));
+  const serverOnly = /^(testing|broker|storage|runtime\/memory)\//;
+  assertEquals([...loaded].filter((path) => serverOnly.test(path)), []);
 });
 
 Deno.test("raft/, queue/ and health/ have no I/O, clock, randomness or async", () => {

@@ -10,9 +10,11 @@ import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [
   "../README",
+  "BATCHES",
   "DEDUPLICATION",
   "FAN_OUT",
   "GETTING_STARTED",
+  "JOBS",
   "ORDERING",
   "PUBLISHING",
   "QUEUES",

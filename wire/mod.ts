@@ -22,6 +22,7 @@ export * from "./format/error_codes.ts";
 export * from "./format/errors.ts";
 export * from "./format/frame.ts";
 export * from "./format/frame_stream.ts";
+export * from "./commands/job_batch_codec.ts";
 export * from "./format/limits.ts";
 export type * from "./messages/incoming_messages.ts";
 export type * from "./messages/inspect_messages.ts";
@@ -45,6 +46,7 @@ export {
   encodeSettle,
   encodeSettleFrame,
   encodeSettleGroup,
+  hasResults,
   isReturn,
 } from "./commands/settle_codec.ts";
 export * from "./peers/snapshot_messages.ts";
@@ -65,3 +67,5 @@ export type { Duplicate, ProducerPosition } from "../queue/format/replies.ts";
 export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export { QUEUE_SETTINGS, type QueueSettings, queueSettings } from "../queue/format/settings.ts";
 export type { TransferTarget } from "../queue/format/transfer.ts";
+export * from "./commands/job_results.ts";
+export { JOB_ID_HEADER, originOfId } from "../queue/format/job_record.ts";

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
 import {
+  publishDebounced,
   publishUniqueFor,
   PushType,
   replyKindOf,
@@ -30,7 +31,14 @@ Deno.test("docs/reference/protocol.md lists every error code with its number and
 });
 
 Deno.test("docs/reference/protocol.md lists every frame type with its number", () => {
-  const types = { ...RequestType, ...ReplyType, ...PushType, publishUniqueFor, settleByReturn };
+  const types = {
+    ...RequestType,
+    ...ReplyType,
+    ...PushType,
+    publishUniqueFor,
+    publishDebounced,
+    settleByReturn,
+  };
   for (const [name, type] of Object.entries(types)) {
     assert(rows.some(([first, second]) => first === name && second === String(type)), name);
   }

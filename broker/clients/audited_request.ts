@@ -85,6 +85,7 @@ export function requestDetails(request: ClientRequest): LogFields {
 /** The results of a reply that are safe to log. Error messages are not: they can quote the request. */
 export function replyDetails(reply: ServerReply): LogFields {
   if (reply.kind === "error") return { error: reply.name };
+  if (reply.kind === "cancellation") return { found: reply.outcome };
   if (reply.kind === "joinReply") return { joinedNode: reply.node };
   return reply.kind === "purged" || reply.kind === "replayed" ? { count: reply.count } : {};
 }

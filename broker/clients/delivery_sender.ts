@@ -9,6 +9,7 @@
  */
 
 import type { Deliveries } from "../../queue/mod.ts";
+import type { ConsumerRef } from "../../queue/messages/effects.ts";
 import { DeliverBuilder, encodePush } from "../../wire/mod.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
@@ -81,6 +82,15 @@ export class DeliverySender {
   drained(sessionId: number, consumerId: number, partitionId: number): void {
     if (this.#bindings.link(sessionId) === undefined) return;
     this.#batch(sessionId, consumerId, partitionId).drained = true;
+  }
+
+  /** Notifies a consumer that a delivery was canceled, and drops the delivery if it is still queued. */
+  canceled({ sessionId, consumerId, partitionId }: ConsumerRef, offset: number): void {
+    const batch = this.#batches.get(sessionId)?.find(consumerId, partitionId);
+    // The notice overtakes queued deliveries, and the client would run one that arrived after it.
+    if (batch !== undefined) batch.repeats = true;
+    const notice = { kind: "jobCanceled", consumerId, partitionId, offset } as const;
+    this.#bindings.link(sessionId)?.send(encodePush(notice, this.#shard.id));
   }
 
   /** Calls `send` once all earlier deliveries to the client have been sent. */

@@ -93,6 +93,7 @@ export const PERMISSIONS: {
   settle: ["partition", "consume"],
   settleAndPublish: ["partition", "consume"],
   receive: ["partition", "consume"],
+  reportProgress: ["partition", "consume"],
   awaitMessages: ["partition", "consume"],
   endWait: ["login"],
 
@@ -111,6 +112,7 @@ export const PERMISSIONS: {
   emptyPartition: ["partition", "manage"],
   removeMessage: ["partition", "manage"],
   promoteMessage: ["partition", "manage"],
+  cancelJob: ["partition", "manage"],
   replay: ["partition", "manage"],
 
   addSchedule: ["partition", "publish"],
@@ -125,7 +127,14 @@ export const PERMISSIONS: {
   cancelRedrive: ["partition", "consume", "manage"],
   listRedrives: ["partition", "consume", "manage"],
 
+  createBatch: ["partition", "publish"],
+  sealBatch: ["partition", "publish"],
+  cancelBatch: ["partition", "publish", "manage"],
+  findBatch: ["partition", ...VERBS],
+  listBatches: ["partition", ...VERBS],
+
   peek: ["partition", "consume"],
+  findJob: ["partition", "publish", "consume"],
   findMessage: ["partition", "consume"],
   messageHistory: ["partition", "consume"],
   incoming: ["queue", "consume"],
@@ -153,9 +162,12 @@ const NOT_AUDITED: ReadonlySet<ClientRequest["kind"]> = new Set([
   "publish",
   "settle",
   "settleAndPublish",
+  "reportProgress",
   "attachConsumer",
   "receive",
   "awaitMessages",
+  "createBatch",
+  "sealBatch",
   // Comparing replicas, which changes no data.
   "markState",
   "stateHash",

@@ -41,7 +41,7 @@ const READ_GAP_MS_MAX = 5;
 const JUMP_CONFIRM_MS = 60_000;
 
 /** A clock that shows a time before 2020 was never set. */
-const EARLIEST_MS = 1_577_836_800_000;
+export const EARLIEST_MS = 1_577_836_800_000;
 
 /**
  * The offsets of a peer's system clock and cluster clock from this machine's clock; positive if

@@ -28,6 +28,7 @@ import {
 } from "../../wire/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "./client_link.ts";
+import type { MemberVerdict } from "../../queue/format/job_batch.ts";
 
 /** Frame types that only nodes use among themselves, inside relays. */
 export const InternalFrameType = {
@@ -60,6 +61,8 @@ export interface CommandResponse {
   readonly takenId?: number;
   /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
   readonly grownTo?: number;
+  /** After `reportBatch`. */
+  readonly verdict?: MemberVerdict;
   /** After `copyUsers`: the shard's current user revision. */
   readonly revision?: number;
   /** The progress of a partition that is moving into the shard. */
@@ -115,6 +118,11 @@ export interface ClusterClient {
     shardId: number,
     session: Omit<CommandOf<"openSession">, "kind">,
   ): Promise<readonly ProducerPosition[] | undefined>;
+  /** Reports the counts of a partition's members to their job batch. */
+  reportBatch(
+    shardId: number,
+    report: Omit<CommandOf<"reportBatch">, "kind">,
+  ): Promise<MemberVerdict>;
   /** Updates a shard's copy of the users. Returns its new revision. */
   copyUsers(shardId: number, changes: UserChanges): Promise<number>;
   /** Returns whether a node may bootstrap the new shards. */
@@ -173,6 +181,18 @@ export class InternalClient implements ClientLink, ClusterClient {
   ): Promise<readonly ProducerPosition[] | undefined> {
     const command = encodeCommand({ kind: "openSession", ...session });
     return (await this.#propose(shardId, command)).producers;
+  }
+
+  async reportBatch(
+    shardId: number,
+    report: Omit<CommandOf<"reportBatch">, "kind">,
+  ): Promise<MemberVerdict> {
+    const command = encodeCommand({ kind: "reportBatch", ...report });
+    const { verdict } = await this.#propose(shardId, command);
+    if (verdict === undefined) {
+      throw new Error(`Unexpected response from shard ${shardId} to reportBatch`);
+    }
+    return verdict;
   }
 
   async copyUsers(shardId: number, changes: UserChanges): Promise<number> {

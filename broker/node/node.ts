@@ -12,7 +12,6 @@ import type { NodeId } from "../../raft/mod.ts";
 import { DataDirectory, DataDirectoryMismatchError, readMeta } from "../../storage/mod.ts";
 import { decodePeerState, type Frame, type NodeStatus, PeerFrameType } from "../../wire/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { AcceptedStream, Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
@@ -131,7 +130,7 @@ export interface RunningNode {
  * The first start of a cluster waits for all initial members (`bootstrap.ts`).
  *
  * @param config The node's identity, addresses and settings.
- * @param runtime The I/O and clock implementation. Defaults to Deno's.
+ * @param runtime The I/O and clock implementation.
  * @param signal Aborts the wait for the initial members of a new cluster.
  * @param onListening Called once clients can request the node's status, before the shards are opened.
  * @throws {TypeError} If the configuration is inconsistent.
@@ -144,9 +143,9 @@ export interface RunningNode {
  * @throws {DivergedNodeError} If the directory has committed entries that the cluster has lost.
  * @throws {ListenError} If an address cannot be bound.
  */
-export async function startNode(
+export async function startNodeOn(
   config: NodeConfig,
-  runtime: NodeRuntime = denoNodeRuntime(),
+  runtime: NodeRuntime,
   signal?: AbortSignal,
   onListening?: (node: RunningNode) => Promise<void>,
 ): Promise<RunningNode> {

@@ -74,7 +74,8 @@ export class GrowthReconciler extends Reconciler<Task> {
       !pendingHandover.has(one.partitionId)
     );
     this.checkIn(Math.max(POLL_MS, POLL_COST_FACTOR * (clock.monotonic() - beganMs)));
-    return [...Array.from(pendingHandover, (partitionId) => ({ partitionId })), ...drained];
+    const handovers = [...pendingHandover].filter((id) => this.#isWithinConcurrencyShare(id));
+    return [...handovers.map((partitionId) => ({ partitionId })), ...drained];
   }
 
   protected override keyOf({ partitionId }: Task): number {
@@ -111,6 +112,15 @@ export class GrowthReconciler extends Reconciler<Task> {
   #needsHandover({ id, growingFrom }: PartitionIdentity): boolean {
     return hasFeature(this.shard.machine.level, "deduplicationWindows") &&
       this.#handedOver.get(id) !== growingFrom;
+  }
+
+  /**
+   * Whether an old partition has released the part of the concurrency limit that now belongs to the
+   * new partitions. They start to use it after the handover.
+   */
+  #isWithinConcurrencyShare(partitionId: number): boolean {
+    const concurrency = this.shard.machine.partition(partitionId)?.concurrency;
+    return concurrency === undefined || concurrency.leased <= concurrency.share;
   }
 
   /** Sends the new partitions the deduplication keys that have moved to them. */

@@ -34,6 +34,9 @@ import {
   encodeHeaders,
   encodeMessageOptions,
   encodeTransfer,
+  findBody,
+  forwardedBatchHeaders,
+  mayHaveMemberHeader,
   type MessageBounds,
   type MessageOptions,
   movedPublishTime,
@@ -41,8 +44,9 @@ import {
   parseRequestHeaders,
   PublishArena,
   PublishBatch,
+  redrivenHeaders,
   withDeadLetterHeaders,
-  withoutDeadLetterHeaders,
+  withoutJobId,
   withoutRequestHeaders,
   withReplayHeader,
 } from "../../wire/mod.ts";
@@ -58,6 +62,8 @@ interface PartitionLocation {
   readonly shard: number;
   /** The partition count of its queue. */
   readonly partitions: number;
+  /** The id of its queue's partition 0. */
+  readonly firstPartitionId: number;
 }
 
 /**
@@ -132,7 +138,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const batch = first.filter(({ id }) => id <= lastId);
     if (batch.length === 0) throw new Error(BEHIND_MISROUTED);
     const { newestId } = this.shard.machine.outbox;
-    const { ids, replyQueues, command } = this.#read(batch, place.partitionId);
+    const { ids, replyQueues, command } = this.#read(batch, place);
     const { takenId, grownTo } = await client.transfer(place.shard, command);
     if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
     if (takenId < ids[0]!) this.#nearlyFull.add(lane);
@@ -208,7 +214,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
    */
   #read(
     transfers: readonly Transfer[],
-    partitionId: number,
+    { partitionId, firstPartitionId }: PartitionLocation,
   ): { ids: number[]; replyQueues: Map<number, string>; command: Uint8Array } {
     const messages = new PublishBatch(new PublishArena());
     const reader = new MessageReader(this.shard.store);
@@ -226,7 +232,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
       lastIndex = entryIndex;
       const data = this.#readMessage(reader, transfer);
-      addTransferred(messages, this.shard, transfer, data, reader.bounds);
+      addTransferred(messages, this.shard, transfer, data, reader.bounds, firstPartitionId);
       ids.push(id);
       const replyQueue = mayReply ? replyQueueFor(transfer, data, reader.bounds) : undefined;
       if (replyQueue !== undefined) replyQueues.set(id, replyQueue);
@@ -305,9 +311,11 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
  * dead-letter headers.
  *
  * A request gets one reply, from the queue that it was sent to. Copies, dead letters and replayed
- * messages are therefore not requests.
+ * messages are therefore not requests. Likewise, only a message that an ack has added to a job batch
+ * keeps its member header.
  *
  * @param source The shard that the message comes from.
+ * @param firstPartitionId The id of the target queue's partition 0; see `redrivenHeaders()`.
  */
 export function addTransferred(
   messages: PublishBatch,
@@ -315,17 +323,23 @@ export function addTransferred(
   { target, death, replayOf, as, position }: Transfer,
   data: Uint8Array,
   { start, end }: MessageBounds,
+  firstPartitionId = 0,
 ): void {
-  if (as === "redrive") return addRedriven(messages, data, { start, end });
+  if (as === "redrive") {
+    return addRedriven(messages, target.queue, firstPartitionId, data, { start, end });
+  }
   const isUnchanged = death === undefined && replayOf === undefined;
+  if (as === "member") messages.markBatchMembers();
+  else if (isUnchanged && as !== "copy" && addWithoutBatch(messages, data, start, end)) return;
   if (isUnchanged && as !== "copy") {
     return void messages.addRecord(data.subarray(start, end), scheduledUniqueTime(data));
   }
   const { key, headers: given, options: all, body } = decodeMessage(data, start, end);
-  const headers = isReplyQueue(target.queue) ? given : withoutRequestHeaders(given);
+  const unanswered = isReplyQueue(target.queue) ? given : withoutRequestHeaders(given);
+  const headers = forwardedBatchHeaders(unanswered, death ?? replayOf);
   // A request's TTL is its reply timeout. Drop it, or a redriven dead letter would soon expire.
   const { ttlMs: _waitMs, ...lasting } = all;
-  const options: MessageOptions = headers === given ? all : lasting;
+  const options: MessageOptions = unanswered === given ? all : lasting;
   if (isUnchanged) {
     if (options.unique === undefined && headers === given) {
       return void messages.addRecord(data.subarray(start, end));
@@ -350,10 +364,24 @@ export function addTransferred(
     const annotated = encodeHeaders(withDeadLetterHeaders(headers, death, was));
     messages.add(body, key, annotated, encodeMessageOptions({ priority }));
   } else {
-    const annotated = encodeHeaders(withReplayHeader(headers, replayOf!));
+    const annotated = encodeHeaders(withReplayHeader(withoutJobId(headers), replayOf!));
     const ttl = ttlMs === undefined ? {} : { ttlMs };
     messages.add(body, key, annotated, encodeMessageOptions({ priority, ...ttl }));
   }
+}
+
+/** Adds a message without its member header. Returns `false`, and adds nothing, if it has none. */
+function addWithoutBatch(
+  messages: PublishBatch,
+  data: Uint8Array,
+  start: number,
+  end: number,
+): boolean {
+  if (!mayHaveMemberHeader(data, start, findBody(data, start, end))) return false;
+  const { key, headers, options, body } = decodeMessage(data, start, end);
+  const own = encodeHeaders(forwardedBatchHeaders(headers, undefined));
+  messages.add(body, key, own, encodeMessageOptions(options), scheduledUniqueTime(data));
+  return true;
 }
 
 /** The `uniqueUntil` of a scheduled message, which is stored outside its record. */
@@ -367,11 +395,13 @@ function scheduledUniqueTime(data: Uint8Array): { uniqueUntil: "delivery" } | un
 /** Adds a dead letter in its original form. */
 function addRedriven(
   messages: PublishBatch,
+  queue: string,
+  firstPartitionId: number,
   data: Uint8Array,
   { start, end }: MessageBounds,
 ): void {
   const { key, headers, options: { priority = 0 }, body } = decodeMessage(data, start, end);
-  const own = withoutDeadLetterHeaders(headers);
+  const own = redrivenHeaders(headers, queue, firstPartitionId);
   const ttlMs = parseDeadLetterHeaders(headers)?.ttlMs;
   messages.add(
     body,
@@ -387,7 +417,8 @@ function locationIn(
 ): PartitionLocation | undefined {
   const found = queue?.partitions.find(({ number }) => number === partition);
   if (found === undefined) return undefined;
-  return { partitionId: found.id, shard: found.shard, partitions: queue!.partitions.length };
+  const { length: partitions, 0: first } = queue!.partitions;
+  return { partitionId: found.id, shard: found.shard, partitions, firstPartitionId: first!.id };
 }
 
 /** The settings of an automatically created dead-letter queue: no delivery limit. */

@@ -7,7 +7,7 @@ import { bootstrapConfiguration, EntryKind, isVoter } from "../../raft/mod.ts";
 import { type Command, queueSettings } from "../../queue/mod.ts";
 import { DataDirectory, ShardStore } from "../../storage/mod.ts";
 import { newDisk, randomFrom, type TestClock } from "../../storage/_testing.ts";
-import type { SimulatedDisk } from "../../tests/simulation/world/disk.ts";
+import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import { encodeCommand, encodePublishCommand, stampCommand } from "../../wire/mod.ts";
 import { planRecovery } from "./recovery_plan.ts";
 import { recoverNode } from "./recover_node.ts";

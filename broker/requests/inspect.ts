@@ -86,7 +86,7 @@ function inspectPartition(
   const { machine, store } = shard;
   const partition = machine.partition(partitionId);
   if (partition === undefined) return undefined;
-  const { identity, history, oldest, parked } = partition;
+  const { identity, history, oldest, parked, concurrency } = partition;
   const stats = partition.stats();
   const receivers = shard.clients.longPolls.receivers(stats);
   return {
@@ -101,6 +101,7 @@ function inspectPartition(
     ...(receivers > 0 && { receivers }),
     consumers: partition.consumers(consumersMax).map((consumer) => reportOf(shard, consumer)),
     ...(history === undefined ? {} : { history }),
+    ...(concurrency && { concurrency }),
     ...(parked > 0 && { parked: { count: parked, ...deadLetterTargetOf(shard, identity) } }),
   };
 }

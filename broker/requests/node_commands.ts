@@ -62,6 +62,7 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
 
 function responseOf(reply: Reply): CommandResponse {
   if (reply.kind === "refused") return { refused: reply.message };
+  if (reply.kind === "batchVerdict") return { verdict: reply.verdict };
   if (reply.kind === "usersCopied") return { revision: reply.revision };
   if (reply.kind === "sessionOpened") {
     const { producers } = reply;

@@ -71,7 +71,7 @@ export function closeSession(call: ShardCall, request: RequestOf<"closeSession">
 
 export function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
   const { link, frame, shard: { clients } } = call;
-  const { held, partitionCount, ...command } = request;
+  const { held, partitionCount, jobSettings, ...command } = request;
   const { sessionId, consumerId, partitionId } = command;
   // Another connection may be attaching the session. This command would then lease new messages to
   // the consumer before the client has reported its leases over that connection.
@@ -83,6 +83,7 @@ export function attachConsumer(call: ShardCall, request: RequestOf<"attachConsum
     call.respondDone(done);
     clients.uses.record(partitionId);
     clients.notifyIfGrown(sessionId, consumerId, partitionId, partitionCount);
+    if (jobSettings !== undefined) clients.jobNotices.sendSettings(command, jobSettings);
     clients.deliverMissing(sessionId, consumerId, partitionId, held);
   });
 }

@@ -24,13 +24,18 @@ import {
   encodePublished,
   encodeSettled,
   type Frame,
+  hasBatchMembers,
+  hasDebounce,
   hasDedupWindows,
   hashToken,
+  hasResults,
   type InspectRequest,
   isReturn,
   publishBaseSequence,
   publishCount,
   publishDetails,
+  publishedWith,
+  publishesWithResults,
   publishPartitionCount,
   publishSessionId,
   type RequestOf,
@@ -83,6 +88,8 @@ import {
   type ServingHost,
   ShardCall,
 } from "./shard_call.ts";
+import { findJob, reportProgress } from "./job_requests.ts";
+import { changeBatch, createBatch, findBatch, listBatches } from "./job_batch_requests.ts";
 
 /** Requests that any node answers itself. All others have a row in {@linkcode HANDLERS}. */
 export const NODE_REQUESTS = [
@@ -115,6 +122,7 @@ const BULKY_KINDS: ReadonlySet<CallKind> = new Set([
   "listUsers",
   "queueStorage",
   "listSchedules",
+  "listBatches",
   "peek",
   "findMessage",
   "messageHistory",
@@ -237,6 +245,16 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     call.propose(request);
   },
 
+  cancelJob(call, request) {
+    if (!hasFeature(call.shard.machine.level, "cancellations")) {
+      return rejectUnsupported(call.link, call.frame, call.shard, "cancellations");
+    }
+    call.propose(request, ({ reply }) => {
+      if (reply.kind !== "cancellation") return call.rejectWithReply(reply);
+      call.respond(reply);
+    });
+  },
+
   peek: handleInspection,
   findMessage: handleInspection,
   messageHistory: handleInspection,
@@ -259,6 +277,11 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
       call.respond({ kind: "incomingReply", ...page });
     }),
 
+  // Jobs.
+
+  findJob,
+  reportProgress,
+
   // Schedules.
 
   addSchedule,
@@ -274,6 +297,14 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   startSelectiveRedrive: startRedrive,
   cancelRedrive,
   listRedrives,
+
+  // Job batches.
+
+  createBatch,
+  sealBatch: changeBatch,
+  cancelBatch: changeBatch,
+  findBatch,
+  listBatches,
 
   // Marks in the log at which replicas are compared.
 
@@ -392,7 +423,13 @@ function rejectInvalidSettings(call: ShardCall, settings: Partial<QueueSettings>
   }
   const level = levelOfSettings(settings);
   if (call.shard.machine.level >= level) return false;
-  call.reject("overloaded", featureLevelMessage(level, call.shard));
+  // A deferred upgrade lasts until an operator finalizes it, so retries would only time out.
+  // Settings of earlier levels keep the retryable error that they were released with.
+  const { hasBegunTerm, clusterFacts } = call.shard;
+  const isDeferred = level >= FEATURES.jobRecords && hasBegunTerm && clusterFacts.isUpgradeHeld &&
+    !clusterFacts.includes(level);
+  const name = isDeferred ? "settingsInvalid" : "overloaded";
+  call.reject(name, featureLevelMessage(level, call.shard));
   return true;
 }
 
@@ -495,8 +532,12 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     shard.counters.publishRejected("messageTooLarge");
     return rejectTooLarge(link, frame, tooLarge, limits);
   }
+  if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
   if (hasDedupWindows(frame.payload) && !hasFeature(shard.machine.level, "deduplicationWindows")) {
     return rejectUnsupported(link, frame, shard, "deduplicationWindows");
+  }
+  if (hasBatchMembers(frame.payload) && !hasFeature(shard.machine.level, "jobBatches")) {
+    return rejectUnsupported(link, frame, shard, "jobBatches");
   }
   const rejection = earlyRejection(frame.payload, shard);
   if (rejection !== undefined) return rejectPublish(link, frame, shard, rejection);
@@ -524,6 +565,21 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   });
 }
 
+/** Rejects a publish of debounced messages if its queue cannot debounce. Returns whether it did. */
+function rejectDebounce(link: ClientLink, frame: Frame, shard: Shard): boolean {
+  if (!hasFeature(shard.machine.level, "debounce")) {
+    rejectUnsupported(link, frame, shard, "debounce");
+    return true;
+  }
+  // Fan-out copies leave at once and cannot be replaced.
+  const identity = shard.machine.identity(commandPartitionId(frame.payload));
+  if (identity === undefined || identity.settings.feeds.length === 0) return false;
+  const message = `Cannot debounce in queue "${identity.queueName}", because it fans out: ` +
+    "publish the debounced message to each target queue instead";
+  rejectRequest(link, frame, "debounceUnsupported", message);
+  return true;
+}
+
 function rejectPublish(link: ClientLink, frame: Frame, shard: Shard, reply: Reply): void {
   if (reply.kind === "refused") shard.counters.publishRejected(reply.reason);
   rejectWithReply(link, frame, reply);
@@ -539,6 +595,7 @@ function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits):
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (shard.full) return rejectOverloaded(link, frame);
   checkSettleCommand(frame.payload);
+  if (hasResults(frame.payload) && rejectResults(link, frame, shard)) return;
   if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
     // Older versions support neither sessionless leases nor releasing a message without a failed
     // attempt.
@@ -559,7 +616,20 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (rejectWithoutCapacity(link, frame, shard, host)) return;
   const tooLarge = checkSettleAndPublish(frame.payload, host.limits);
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
+  if (
+    !hasFeature(shard.machine.level, "jobBatches") && hasBatchMembers(publishedWith(frame.payload))
+  ) {
+    return rejectUnsupported(link, frame, shard, "jobBatches");
+  }
+  if (publishesWithResults(frame.payload) && rejectResults(link, frame, shard)) return;
   proposeSettle(link, frame, shard);
+}
+
+/** Rejects acks with results while older nodes could not read them. Returns whether it did. */
+function rejectResults(link: ClientLink, frame: Frame, shard: Shard): boolean {
+  if (hasFeature(shard.machine.level, "jobRecords")) return false;
+  rejectUnsupported(link, frame, shard, "jobRecords");
+  return true;
 }
 
 /** Rejects a publish if the shard is overloaded or disks are full. Returns whether it did. */

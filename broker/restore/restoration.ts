@@ -158,7 +158,10 @@ export class Restorer {
     lastIndex: number,
   ): Promise<void> {
     const { from, savedId, partition: { id: partitionId, shard } } = progress;
-    const { addMessage: add } = this.plan;
+    const add = this.plan.messageAdder(
+      progress.queue,
+      (id) => this.#partitions.find((restores) => restores.has(id))?.get(id)?.partition.id,
+    );
     for (let count = PLACES_FIRST;; count = Math.min(8 * count, PLACES_MAX)) {
       const places = from.machine.partition(savedId)!.needed(progress.copiedTo, count);
       const end = places.findIndex(({ entryIndex }) => entryIndex > lastIndex);

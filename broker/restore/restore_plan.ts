@@ -23,7 +23,10 @@ import {
   encodeHeaders,
   encodeMessageOptions,
   type MessageBounds,
+  type MessageHeaders,
   type PublishBatch,
+  renamedBatchHeaders,
+  restoredJobHeaders,
 } from "../../wire/mod.ts";
 
 /** The selection and options of a restore. */
@@ -66,6 +69,8 @@ export class RestorePlan {
   readonly warnings: readonly string[];
   /** The new names of renamed queues, by their names in the backup. */
   readonly #names: ReadonlyMap<string, string>;
+  /** The queues that a `deadLetterQueue` setting names. */
+  readonly #deadLetterTargets: ReadonlySet<string>;
 
   /**
    * @param saved The queues of the backup.
@@ -87,6 +92,7 @@ export class RestorePlan {
     }
     const wanted = all.filter(({ name }) => isWanted(name));
     this.#names = as === undefined ? new Map() : newNames(wanted, as);
+    this.#deadLetterTargets = new Set(saved.map(({ settings }) => settings.deadLetterQueue));
     const kept = this.#sharedWithOthers(wanted, choice);
     const chosen = wanted.filter(({ name }) => !kept.includes(this.#renamed(name)));
     this.pausesSchedules = isPaused;
@@ -138,21 +144,41 @@ export class RestorePlan {
   readonly nameOf = (queue: string): string | undefined =>
     this.queues.find(({ saved }) => saved.name === queue)?.name;
 
-  /** Adds a message to a batch, updating a dead letter's header if its queue is renamed. */
-  readonly addMessage = (
-    messages: PublishBatch,
-    data: Uint8Array,
-    { start, end }: MessageBounds,
-  ): void => {
-    const message = this.#names.size === 0 ? undefined : decodeMessage(data, start, end);
-    const diedIn = message?.headers[DeadLetterHeader.queue] ?? "";
+  /**
+   * Returns a function that adds a message of `queue` to a batch, updating the headers that name a
+   * renamed queue or a restored partition.
+   *
+   * @param idOf The new id of a restored partition.
+   */
+  messageAdder(
+    queue: QueueInfo,
+    idOf: (partitionId: number) => number | undefined,
+  ): (messages: PublishBatch, data: Uint8Array, bounds: MessageBounds) => void {
+    const mayChange = this.#names.size > 0 || isDeadLetterQueue(queue.name, queue.settings) ||
+      this.#deadLetterTargets.has(queue.name);
+    return (messages, data, { start, end }) => {
+      const message = mayChange ? decodeMessage(data, start, end) : undefined;
+      const renamed = message &&
+        restoredJobHeaders(
+          this.#renamedHeaders(message.headers),
+          (name) => this.#renamed(name),
+          idOf,
+        );
+      if (message === undefined || renamed === message.headers) {
+        return void messages.addRecord(data.subarray(start, end));
+      }
+      const headers = encodeHeaders(renamed!);
+      messages.add(message.body, message.key, headers, encodeMessageOptions(message.options));
+    };
+  }
+
+  /** Returns the same object if no header changes. */
+  #renamedHeaders(given: MessageHeaders): MessageHeaders {
+    const headers = renamedBatchHeaders(given, this.nameOf);
+    const diedIn = headers[DeadLetterHeader.queue] ?? "";
     const name = this.#renamed(diedIn);
-    if (message === undefined || name === diedIn) {
-      return void messages.addRecord(data.subarray(start, end));
-    }
-    const headers = encodeHeaders({ ...message.headers, [DeadLetterHeader.queue]: name });
-    messages.add(message.body, message.key, headers, encodeMessageOptions(message.options));
-  };
+    return name === diedIn ? headers : { ...headers, [DeadLetterHeader.queue]: name };
+  }
 
   /**
    * The cluster's queues that may hold dead letters of other queues, and that the restore would

@@ -102,7 +102,7 @@ export class SavedTransfers {
     const { data } = source.entry(entryIndex);
     const bounds: MessageBounds = { start: 0, end: 0 };
     messageBoundsIn(data, position, bounds);
-    addTransferred(messages, source, transfer, data, bounds);
+    addTransferred(messages, source, transfer, data, bounds, queue.partitions[0]!.id);
     const comesBack = isReturn(transfer);
     let from = { sourceShard, firstId: id, lastId: id };
     for (let { partition } = target;;) {

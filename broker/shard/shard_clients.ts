@@ -14,12 +14,16 @@ import { LastUses } from "../clients/last_uses.ts";
 import { LongPolls } from "../clients/long_polls.ts";
 import { MovedPartitions } from "../clients/moved_partitions.ts";
 import type { Shard } from "./shard.ts";
+import { JobNotices } from "../clients/job_notices.ts";
+import { JobWaiters } from "../clients/job_waiters.ts";
 
 export class ShardClients {
   readonly bindings = new SessionBindings();
   readonly deliveries: DeliverySender;
   /** Long polls: clients that wait for messages without a consumer. */
   readonly longPolls: LongPolls;
+  readonly jobWaiters: JobWaiters;
+  readonly jobNotices: JobNotices;
   /** When each partition was last consumed from, for queues that are deleted when unused. */
   readonly uses: LastUses;
   /** Serves requests for partitions that have moved to another shard. */
@@ -33,16 +37,24 @@ export class ShardClients {
     this.moved = new MovedPartitions(shard, this.bindings, host);
     this.deliveries = new DeliverySender(shard, this.bindings);
     this.longPolls = new LongPolls(shard, host.clock);
+    this.jobWaiters = new JobWaiters(host.clock);
+    this.jobNotices = new JobNotices(shard, this.bindings);
     this.uses = new LastUses(shard, this.longPolls);
   }
 
   /** Executes the effects of one command. Its deliveries are sent at the end of the turn. */
   execute(effects: Effects): void {
     if (effects.loginsEnded.length > 0) this.checkLogins(effects.loginsEnded);
+    for (const consumer of effects.jobSettingsChanged) this.jobNotices.sendSettings(consumer);
+    if (effects.jobsEnded.length > 0) this.jobWaiters.notify(effects.jobsEnded);
+    this.jobNotices.delivering(effects.deliveries);
     if (effects.deliveries.count > 0) this.deliveries.add(effects.deliveries);
     if (effects.available.length > 0) this.longPolls.notify(effects.available);
     for (const { sessionId, consumerId, partitionId } of effects.drained) {
       this.deliveries.drained(sessionId, consumerId, partitionId);
+    }
+    for (const { offset, ...consumer } of effects.canceled) {
+      this.deliveries.canceled(consumer, offset);
     }
     for (const { sessionId } of effects.sessionsMoved) {
       // A partition of this session has moved. The session stays valid: the notice makes its client
@@ -99,7 +111,7 @@ export class ShardClients {
   }
 
   /**
-   * Resends the leased deliveries that a reattached consumer has not received.
+   * Resends the leased deliveries, and the cancellations, that a reattached consumer has not received.
    *
    * @param held The deliveries that the consumer reports having.
    */
@@ -119,8 +131,14 @@ export class ShardClients {
       ) has.set(deliveries.offset[i]!, deliveries.deliveryCount[i]!);
     }
     const partition = this.#shard.machine.partition(partitionId);
+    for (const offset of has.keys()) {
+      if (!partition?.isCanceled(offset)) continue;
+      this.deliveries.canceled({ sessionId, consumerId, partitionId }, offset);
+    }
     for (const lease of partition?.leases(sessionId, consumerId) ?? []) {
       if (has.get(lease.offset) === lease.deliveryCount) continue;
+      const consumer = { sessionId, consumerId, partitionId };
+      this.jobNotices.sendReleases(consumer, lease.offset, lease.deliveryCount);
       this.deliveries.addOne(sessionId, consumerId, partitionId, lease);
     }
   }
@@ -131,6 +149,7 @@ export class ShardClients {
     this.moved.leadershipLost();
     this.deliveries.clear();
     this.longPolls.leadershipLost();
+    this.jobWaiters.leadershipLost();
     this.#toDetach = [];
     for (const [sessionId, link] of this.bindings.clear()) {
       link.send(
@@ -159,6 +178,7 @@ export class ShardClients {
   linkClosed(link: ClientLink): void {
     this.moved.linkClosed(link);
     this.longPolls.linkClosed(link);
+    this.jobWaiters.linkClosed(link);
     for (const attachment of this.bindings.releaseLink(link)) this.#detach(attachment);
   }
 

@@ -8,6 +8,7 @@
 import { AccessReconciler } from "../reconcilers/access_reconciler.ts";
 import { CatalogReconciler } from "../reconcilers/catalog_reconciler.ts";
 import { GrowthReconciler } from "../reconcilers/growth_reconciler.ts";
+import { JobBatchReconciler } from "../reconcilers/job_batch_reconciler.ts";
 import type { Reconciler } from "../reconcilers/reconciler.ts";
 import { MemberReconciler } from "../reconcilers/member_reconciler.ts";
 import { MoveReconciler } from "../reconcilers/move_reconciler.ts";
@@ -48,6 +49,7 @@ export class ShardReconcilers {
       new ScheduleReconciler(shard, host),
       new RedriveReconciler(shard, host),
       this.outbox,
+      new JobBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
       this.moves,
       this.members,

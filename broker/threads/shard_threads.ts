@@ -33,7 +33,7 @@ import { ThreadConnection } from "./thread_connection.ts";
 type OpenMessage = MessageToShards & { readonly kind: "open" };
 
 /** The entry module of a shard thread. */
-const WORKER = import.meta.resolve("./shard_worker.ts");
+const workerUrl = (): string => import.meta.resolve("./shard_worker.ts");
 
 /** A proxy for a shard in another thread, as of its last report. */
 export class ShardProxy {
@@ -352,7 +352,7 @@ export class ShardThreads {
     const number = this.threadOf(id);
     let thread = this.#threads.get(number);
     if (thread === undefined) {
-      thread = new Thread(number, this.#runtime.startThread!(WORKER), this.#host);
+      thread = new Thread(number, this.#runtime.startThread!(workerUrl()), this.#host);
       this.#threads.set(number, thread);
       this.#replayPeerState(thread);
     }

@@ -11,6 +11,7 @@ import type { Command } from "../flags/command.ts";
 import type { HelpSection } from "../flags/help.ts";
 import { backup } from "./cluster/backup.ts";
 import { backupCheck } from "./cluster/backup_check.ts";
+import { batchCommands } from "./queue/batch.ts";
 import { bench } from "./bench.ts";
 import { benchRole } from "./bench_role.ts";
 import { clusterEdit } from "./cluster/cluster_edit.ts";
@@ -28,6 +29,7 @@ import { dev } from "./dev.ts";
 import { explain } from "./queue/explain.ts";
 import { exportQueue } from "./queue/export.ts";
 import { importQueue } from "./queue/import.ts";
+import { jobCancel } from "./queue/job_cancel.ts";
 import { logDump } from "./log_dump.ts";
 import { logInspect } from "./log_inspect.ts";
 import { logVerify } from "./log_verify.ts";
@@ -61,6 +63,7 @@ import { top } from "./top.ts";
 import { userCommands } from "./user.ts";
 import { verify } from "./verify.ts";
 import { version } from "./version.ts";
+import { jobGet, jobWait } from "./queue/job_status.ts";
 
 /** The documented commands under their headings, with the everyday ones first. */
 export const commandSections: readonly HelpSection[] = [
@@ -74,6 +77,8 @@ export const commandSections: readonly HelpSection[] = [
     title: "Inspect and manage messages",
     commands: [queuePeek, msgGet, msgHistory, ...messageChangeCommands, queueReplay],
   },
+  { title: "Jobs", commands: [jobGet, jobWait, jobCancel] },
+  { title: "Job batches", commands: batchCommands },
   { title: "Dead letters", commands: [...deadLetterCommands, ...redriveCommands] },
   { title: "Schedules", commands: scheduleCommands },
   { title: "Monitor and troubleshoot", commands: [top, explain, clusterStatus, ping, verify] },

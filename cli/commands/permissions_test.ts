@@ -55,6 +55,10 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "msg history Q/0/0": ["consume"],
   "msg promote Q/0/2": ["manage"],
   "msg rm Q/0/2": ["manage"],
+  "job get Q/0/2": ["publish", "consume"],
+  "job cancel Q/0/2": ["manage"],
+  "batch create Q": ["publish"],
+  "batch ls Q": ALL,
   "explain Q": ALL,
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],
@@ -77,10 +81,10 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
 
 /**
  * Commands that are not covered. They use no cluster or start their own, wait for a new node, run
- * for seconds, do not authenticate, or need messages, a backup or a replying worker.
+ * for seconds, do not authenticate, or need messages, a batch, a backup or a worker.
  */
 const OTHERS =
-  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
+  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|batch (seal|get|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
 
 /** Runs a test with an admin client, and a function that runs commands as a given user. */
 function withUsers(

@@ -92,6 +92,24 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tell("request", `asked ${queue}`, body, "--key", nasty);
       over.abort();
       await worker;
+
+      const jobs = `jobs ${queue}`;
+      await client.createQueue(jobs, { resultTtlMs: 60_000, maxDeliveries: 1 });
+      await client.queue(jobs).publishBatch(["text", "json", "error"].map((body) => ({ body })));
+      await client.queue(jobs).work((job) => {
+        job.progress({ [nasty]: nasty });
+        if (job.text() === "error") throw new Error(nasty);
+        return job.text() === "text" ? body : { [nasty]: nasty };
+      }, { maxJobs: 3, onFailure: () => {} });
+      for (const id of [0, 1, 2].map((offset) => `${jobs}/0/${offset}`)) {
+        for (const name of ["get", "wait", "cancel"]) await tellBoth(`job ${name}`, id);
+      }
+      await tellBoth("batch create", jobs, body);
+      const { ticket } = await client.createBatch({ completion: { queue: jobs, body } });
+      await tellBoth("batch seal", ticket, "--count", "1");
+      await tellBoth("batch ls", jobs);
+      for (const name of ["get", "cancel", "wait"]) await tellBoth(`batch ${name}`, ticket);
+
       // Keep one message leased.
       const deliveries = client.queue(queue).consume({ prefetch: 1 })[Symbol.asyncIterator]();
       const { offset } = (await deliveries.next()).value!;

@@ -123,9 +123,10 @@ const withdrawn = keysByCommand({
 
 /**
  * Flags that never have a variable. `FLOWMQ_DRY_RUN` would seem to protect every command, including
- * those that have no dry run.
+ * those that have no dry run. `FLOWMQ_POST` and `FLOWMQ_JOB_TIMEOUT` would make the `sub` of an
+ * existing script send its messages elsewhere, or kill its commands.
  */
-const neverVariables = keysOf("dryRun undo");
+const neverVariables = keysOf("dryRun undo post jobTimeout");
 
 const shared = keysOf(cluster);
 const releasedKeys = new Set([...released.values()].flatMap((keys) => [...keys]));

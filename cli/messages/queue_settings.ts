@@ -78,6 +78,14 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "history",
     show: (ms) => ms === 0 ? "no history" : `history of ${formatMs(ms)}`,
   },
+  resultTtlMs: {
+    flag: "resultTtl",
+    show: (ms) => ms === 0 ? "no job records" : `results kept for ${formatMs(ms)}`,
+  },
+  resultBytesMax: {
+    flag: "maxResultBytes",
+    show: (bytes) => `max result size ${formatBytes(bytes)}`,
+  },
   delayMs: { flag: "delay", show: (ms) => `delay ${formatMs(ms)}` },
   ratePerSecond: {
     flag: "rate",
@@ -87,6 +95,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   rateBurst: {
     flag: "rateBurst",
     show: (count) => count === 0 ? "no bursts" : `bursts of ${count}`,
+  },
+  maxConcurrency: {
+    flag: "maxConcurrency",
+    show: (count) => count === 0 ? "no concurrency limit" : `concurrency limit ${count}`,
   },
   deadLetterQueue: {
     flag: "deadLetterQueue",

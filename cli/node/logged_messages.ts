@@ -136,6 +136,7 @@ function additionOf(
   switch (command?.kind) {
     case "publish":
     case "transfer":
+    case "createBatch":
     case "fireSchedule": {
       const { partitionId } = command;
       const count = publishCount(entry.data);

@@ -31,6 +31,7 @@ export const exitCodeMeanings: Readonly<Record<ExitCode, string>> = {
   [ExitCode.dataDirectory]:
     "The data directory is locked, corrupt or inaccessible, or belongs to another cluster or node.",
   [ExitCode.addressInUse]: "The listen address is in use, or does not belong to this machine.",
-  [ExitCode.nothingCame]: "No message was received (only with flowmq sub --fail-empty).",
+  [ExitCode.nothingCame]:
+    "No message was received (flowmq sub --fail-empty), or a job has not finished (flowmq job wait --max-wait).",
   [ExitCode.interrupted]: "Interrupted by Ctrl-C or SIGTERM before the work was done.",
 };

@@ -132,6 +132,16 @@ export class Cluster {
     return this.#incarnation;
   }
 
+  /** Distinguishes this cluster from others. Without a uid, only from those with another id. */
+  get identity(): string {
+    return `${this.#clusterId}/${this.#uid}`;
+  }
+
+  /** False for a moment in a new cluster, and while a cluster has no member list. */
+  get hasUid(): boolean {
+    return this.#uid !== "";
+  }
+
   /** The broker's size limit for a message: key, headers and body together. */
   get messageBytesMax(): number {
     return this.#messageBytesMax;

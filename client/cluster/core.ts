@@ -24,6 +24,7 @@ import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
 import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
+import { Tracing } from "../tracing/tracing.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
 
@@ -41,6 +42,10 @@ export interface PushTarget {
   ended(ended: PushOf<"consumerEnded">): void;
   /** Called when partitions were added to the queue. */
   grown(grown: PushOf<"queueGrown">): void;
+  /** Called with what the consumer needs to run jobs. */
+  noticed(notice: PushOf<"jobNotice">): void;
+  /** Called when a delivered message was canceled. */
+  canceled(canceled: PushOf<"jobCanceled">): void;
 }
 
 export class ClientCore {
@@ -50,6 +55,8 @@ export class ClientCore {
   readonly queues: QueueCache;
   readonly sessions: SessionPool;
   readonly parts: Parts = new Parts();
+  /** Set only with the `telemetry` option. */
+  readonly tracing: Tracing | undefined;
   /** Set when `close()` is called: no worker starts after that. */
   isShuttingDown = false;
   /**
@@ -68,6 +75,7 @@ export class ClientCore {
     readonly settings: ClientSettings,
     readonly runtime: ClientRuntime,
   ) {
+    this.tracing = settings.telemetry && new Tracing(settings.telemetry, settings.name, servers[0]);
     this.keepAlive = new KeepAlive(runtime);
     this.cluster = new Cluster(servers, settings, runtime, (connection, frame) => {
       this.#pushed(connection, frame);
@@ -134,6 +142,10 @@ export class ClientCore {
         return this.#target(frame, push.consumerId)?.ended(push);
       case "queueGrown":
         return this.#target(frame, push.consumerId)?.grown(push);
+      case "jobCanceled":
+        return this.#target(frame, push.consumerId)?.canceled(push);
+      case "jobNotice":
+        return this.#target(frame, push.consumerId)?.noticed(push);
       case "sessionEnded":
         return this.sessions.find(frame.shard, push.sessionId)?.detached(
           connection,

@@ -9,6 +9,7 @@ import { showValue } from "../../runtime/realms.ts";
 import type { ClientRuntime, TlsSettings } from "../../runtime/runtime.ts";
 import { COMMAND_BOUNDS } from "../../wire/format/limits.ts";
 import { checkOptionNames, type OptionNames } from "./option_names.ts";
+import { checkTelemetry, type Telemetry } from "./telemetry.ts";
 
 /** Options for `connect()`. */
 export interface ConnectOptions {
@@ -45,6 +46,11 @@ export interface ConnectOptions {
    * node responds to others of 20 or more clients in this process. @default {5_000}
    */
   readonly pingTimeoutMs?: number | undefined;
+  /**
+   * Enables OpenTelemetry tracing. Pass the API module:
+   * `import * as telemetry from "@opentelemetry/api"`.
+   */
+  readonly telemetry?: Telemetry | undefined;
   /** Replaces the clock, network and random source, for tests. @default {the system runtime} */
   readonly runtime?: ClientRuntime | undefined;
 }
@@ -60,6 +66,7 @@ const connectOptionNames: OptionNames<ConnectOptions> = [
   "windowBytes",
   "pingIntervalMs",
   "pingTimeoutMs",
+  "telemetry",
   "runtime",
 ];
 
@@ -77,7 +84,10 @@ export function waitOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
   return { signal, timeoutMs };
 }
 
-type SettingName = Exclude<keyof ConnectOptions, "token" | "tls" | "signal" | "runtime">;
+type SettingName = Exclude<
+  keyof ConnectOptions,
+  "token" | "tls" | "signal" | "telemetry" | "runtime"
+>;
 
 /** The settings of a client, with the defaults filled in. */
 export type ClientSettings =
@@ -85,7 +95,8 @@ export type ClientSettings =
   /**
    * Mutable, because a client that creates the cluster's first user switches to that user's token.
    */
-  & { token: string | undefined };
+  & { token: string | undefined }
+  & Pick<ConnectOptions, "telemetry">;
 
 /** Internal limits, which users cannot configure. */
 export const clientLimits = {
@@ -201,6 +212,7 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
     windowBytes: positive("windowBytes", options.windowBytes ?? 8 * 1024 * 1024),
     pingIntervalMs: positiveMs("pingIntervalMs", options.pingIntervalMs ?? 2_000),
     pingTimeoutMs: positiveMs("pingTimeoutMs", options.pingTimeoutMs ?? 5_000),
+    ...options.telemetry === undefined ? {} : { telemetry: checkTelemetry(options.telemetry) },
   };
 }
 

@@ -56,6 +56,7 @@ export class AckPublishGroup {
     if (parts.length === 1) return parts[0]!;
     const all = new PublishBatch(ackPublishArena);
     for (const { messages } of parts) {
+      if (messages.hasBatchMembers) all.markBatchMembers();
       for (let i = 0; i < messages.count; i++) all.addRecord(messages.recordAt(i));
     }
     return { targets: parts.flatMap(({ targets }) => targets), messages: all };

@@ -34,6 +34,7 @@ import {
 } from "./partition_consumer.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
+import { jobSettingsOf } from "../../queue/format/job_status.ts";
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 
@@ -77,6 +78,7 @@ export class Consumer<Value = unknown>
   readonly #core: ClientCore;
   readonly #options: CheckedConsumeOptions;
   readonly #schema: MessageSchema<Value> | undefined;
+  readonly #resultSchema: MessageSchema<unknown> | undefined;
   readonly #onAbort = () => {
     const { reason } = this.#options.signal!;
     this.#end(reason, { detail: "its consumer's signal was aborted", cause: reason });
@@ -137,9 +139,11 @@ export class Consumer<Value = unknown>
     queue: string,
     options: ConsumeOptions,
     schema?: MessageSchema<Value>,
+    resultSchema?: MessageSchema<unknown>,
   ) {
     this.#options = checkConsumeOptions(options);
     this.#schema = schema;
+    this.#resultSchema = resultSchema;
     if (core.isClosed) throw new ClientClosedError();
     this.#core = core;
     this.queue = queue;
@@ -466,7 +470,14 @@ export class Consumer<Value = unknown>
       // Extensions are timed for the current `leaseMs`, so a consumer that extends leases requests
       // that value explicitly, in case the queue's setting changes.
       const isPinned = extendForMs > 0 || this.#options.leaseMs !== undefined;
-      const options = { share, drain, leaseMs: isPinned ? leaseMs : undefined, renewer };
+      const options = {
+        share,
+        drain,
+        leaseMs: isPinned ? leaseMs : undefined,
+        renewer,
+        jobSettings: jobSettingsOf(this.queue, info.settings),
+        resultSchema: this.#resultSchema,
+      };
       const consumer = new PartitionConsumer(this.#core, partition, options, this.#events);
       this.#partitions.push(consumer);
       this.#notDrained.add(consumer);

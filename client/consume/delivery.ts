@@ -5,8 +5,8 @@
  */
 
 import { warnOnce } from "../common/warnings.ts";
-import { argumentTypeError, SettleOperation } from "../../wire/mod.ts";
-import { FlowMQError } from "../common/errors.ts";
+import { argumentTypeError, emptyBytes, ErrorCode, SettleOperation } from "../../wire/mod.ts";
+import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -21,6 +21,13 @@ import {
   type SettleOutcome,
   withReason,
 } from "./settle_batch.ts";
+import {
+  checkResultSize,
+  encodeProgress,
+  encodeResult,
+  validateResult,
+} from "../typed/job_result.ts";
+import type { ConsumerJobs } from "./consumer_jobs.ts";
 
 /** Options for `nack()`. */
 export interface NackOptions {
@@ -51,6 +58,11 @@ export interface MessageToQueue<Body = string | Uint8Array> extends OutgoingMess
   readonly queue: string;
   /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
+  /**
+   * Adds the message to the job batch of the acked message, which then also waits for it. No effect
+   * if the acked message is not a member of a running batch. @default {false}
+   */
+  readonly joinBatch?: boolean | undefined;
 }
 
 /** Options for `ack()`. */
@@ -58,9 +70,9 @@ export interface AckOptions {
   /** Messages to publish atomically with the ack: up to 1,024 messages and 8 MiB. */
   readonly publish?: readonly MessageToQueue<MessageBody>[] | undefined;
   /**
-   * The reply, if the message is a request from `Queue.request()`; ignored otherwise. Strings and
-   * bytes are sent unchanged, `undefined` as an empty reply, anything else as JSON. If `answer` is
-   * omitted, the requester times out.
+   * The job's result, if the queue has a `resultTtlMs`, and the reply, if the message is a request
+   * from `Queue.request()`; ignored otherwise. Strings and bytes are sent unchanged, `undefined` as
+   * an empty reply, anything else as JSON. If `answer` is omitted, the requester times out.
    */
   readonly answer?: unknown;
 }
@@ -89,14 +101,20 @@ export interface SettlePart {
  */
 export interface DeliverySource {
   readonly partition: PartitionLocation;
+  readonly jobs: ConsumerJobs;
+  /** Sleeps, and rejects if the client closes. */
+  pause(ms: number): Promise<void>;
   isCurrent(incarnation: number): boolean;
   holds(incarnation: number, delivery: Delivery): boolean;
   letGo(delivery: Delivery): void;
+  isCanceled(offset: number): boolean;
+  cancelSignalOf(offset: number): AbortSignal;
   settle(
     operation: SettleOperation,
     delivery: Delivery,
     incarnation: number,
     options?: SettleOptions,
+    result?: Uint8Array,
   ): Promise<AckResult>;
   settleAll(
     operation: SettleOperation,
@@ -107,6 +125,7 @@ export interface DeliverySource {
     delivery: Delivery,
     incarnation: number,
     messages: readonly MessageToQueue<MessageBody>[],
+    result?: Uint8Array,
   ): Promise<AckResult>;
 }
 
@@ -115,6 +134,9 @@ export interface SettleObserver {
   /** @param hasReply Whether the call was an ack with an `answer`. */
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void;
 }
+
+/** How often a worker repeats an ack while the memory for job records is full. */
+const FULL_RETRY_MS = 1_000;
 
 const LOOP_EXITED: SettleOptions = {
   reason: "the consume loop exited before the message was settled, probably on an error",
@@ -185,6 +207,50 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
+   * Whether the message is dead-lettered if this attempt fails. Releases do not count as attempts.
+   * Always `false` if the queue has no `maxDeliveries`.
+   */
+  get isLastAttempt(): boolean {
+    return this.#source.jobs.isLastAttempt(this.offset, this.deliveryCount);
+  }
+
+  /**
+   * The size limit for its result; 0 if the queue keeps no job records.
+   *
+   * @ignore
+   */
+  get resultBytesMax(): number {
+    return this.#source.jobs.settings.resultBytesMax;
+  }
+
+  /**
+   * Sets the progress that `Client.job()` reports. Call it as often as you like: the first value is
+   * sent immediately, then the latest one at most twice per second, and the last one with the ack.
+   * It is ignored if the queue has no `resultTtlMs`, or the lease is lost.
+   *
+   * @param value Any JSON value of up to 1,024 bytes.
+   * @throws {TypeError} when the value is not JSON-serializable.
+   * @throws {RangeError} when it is too large.
+   */
+  progress(value: unknown): void {
+    const text = encodeProgress(this, value);
+    if (this.isHeld) this.#source.jobs.report(this.offset, this.deliveryCount, text);
+  }
+
+  /** Whether the message was canceled with `Client.cancelJob()`, as far as this client knows. */
+  get isCanceled(): boolean {
+    return this.#source.isCanceled(this.offset);
+  }
+
+  /**
+   * Aborts with a `JobCanceledError` when the message is canceled while it is leased. A handler of
+   * `work()` does not need it, because its own signal aborts too.
+   */
+  get cancelSignal(): AbortSignal {
+    return this.#source.cancelSignalOf(this.offset);
+  }
+
+  /**
    * Acks the message. Once this resolves, the message is never redelivered.
    *
    * You can publish messages atomically with the ack: they are published if and only if the message
@@ -197,9 +263,13 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *   wrong type, or the reply is not JSON-serializable.
    * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered, and nothing
    *   was published.
+   * @throws {JobCanceledError} when the message was canceled. Nothing was published.
    * @throws {RequestTimeoutError} when the request times out. The message may have been acked.
    * @throws {MessageTooLargeError} when a message to publish exceeds the size limit.
    * @throws {QueueNotFoundError} when a target queue does not exist and `create` is false.
+   * @throws {FlowMQError} with code `messageTooLarge` when the result exceeds `resultBytesMax`, or
+   *   `jobRecordsFull` when the shard cannot store it yet. The message is still leased.
+   * @throws {MessageInvalidError} when the result does not match the `resultSchema`.
    *
    * @example Publish a result atomically with the ack
    * ```ts ignore
@@ -231,9 +301,56 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
         return Promise.reject(error);
       }
     }
+    const { settings, resultSchema } = this.#source.jobs;
+    if (settings.resultBytesMax > 0 || resultSchema !== undefined) {
+      return this.#ackWithResult(options, publish);
+    }
     this.#recordOperation(SettleOperation.ack);
     if (publish.length > 0) return this.#ackAndPublish(publish);
     return this.#source.settle(SettleOperation.ack, this, this.#incarnation);
+  }
+
+  async #ackWithResult(
+    options: AckOptions,
+    publish: readonly MessageToQueue<MessageBody>[],
+  ): Promise<AckResult> {
+    const source = this.#source;
+    const { resultSchema } = source.jobs;
+    const result = "answer" in options ? encodeResult(this, options.answer) : emptyBytes;
+    this.#recordOperation(SettleOperation.ack);
+    let bytesMax = this.resultBytesMax;
+    for (let isValid = resultSchema === undefined || result.length === 0;; isValid = true) {
+      try {
+        const checking = isValid ? undefined : validateResult(this, result, resultSchema!);
+        if (checking instanceof Promise) await checking;
+        bytesMax = this.resultBytesMax;
+        const stored = bytesMax === 0 ? undefined : result;
+        if (stored !== undefined) checkResultSize(this, stored, bytesMax);
+        return await (publish.length > 0
+          ? source.ackAndPublish(this, this.#incarnation, publish, stored)
+          : source.settle(SettleOperation.ack, this, this.#incarnation, undefined, stored));
+      } catch (error) {
+        if (await this.#shouldAckAgain(error, bytesMax)) continue;
+        // Only an ack without a result or messages can be repeated as a plain ack.
+        const isPlain = result.length + publish.length === 0;
+        this.#hasFailed = !(isPlain && error instanceof RequestTimeoutError);
+        throw error;
+      }
+    }
+  }
+
+  /** Whether to repeat an ack with a result, which was checked against `bytesMax`. */
+  async #shouldAckAgain(error: unknown, bytesMax: number): Promise<boolean> {
+    // The limit was lowered meanwhile, and the cause may be another result in the same batch.
+    if (hasCode(error, ErrorCode.messageTooLarge)) return this.resultBytesMax !== bytesMax;
+    const isWorker = this.#observer !== undefined;
+    if (!hasCode(error, ErrorCode.jobRecordsFull) || !isWorker || !this.isHeld) return false;
+    warnOnce(
+      "job records full",
+      `keeps finished jobs leased, and retries their acks: ${error.message}.`,
+    );
+    await this.#source.pause(FULL_RETRY_MS);
+    return true;
   }
 
   #recordOperation(operation: SettleOperation): void {
@@ -325,6 +442,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *   UTF-8.
    * @returns The log position of the rejection.
    * @throws {LeaseExpiredError} when the lease has expired.
+   * @throws {JobCanceledError} when the message was canceled.
    * @throws {RequestTimeoutError} when the request times out.
    */
   reject(reason?: unknown): Promise<AckResult> {
@@ -347,10 +465,20 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @returns The log position of the extension.
    * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered.
+   * @throws {JobCanceledError} when the message was canceled.
    * @throws {RequestTimeoutError} when the request times out.
    */
   extendLease(): Promise<AckResult> {
     return this.#source.settle(SettleOperation.extend, this, this.#incarnation);
+  }
+
+  /**
+   * The id of the partition, which is unique in the cluster and never reused.
+   *
+   * @ignore
+   */
+  get partitionId(): number {
+    return this.#source.partition.partitionId;
   }
 
   /**

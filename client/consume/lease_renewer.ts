@@ -21,9 +21,9 @@ const tooOldMax = 1_000;
 
 /** Decides which leases to extend, and when. */
 export class LeaseRenewer {
+  readonly extendForMs: number;
   readonly #intervalMs: number;
   readonly #roundsMax: number;
-  readonly #extendForMs: number;
   #nextMs = 0;
   /** The most recent messages that outlived `extendForMs`: offset to delivery count. */
   readonly #tooOld = new Map<number, number>();
@@ -32,7 +32,7 @@ export class LeaseRenewer {
 
   /** `extendForMs` is approximately how long one message's lease is extended. */
   constructor(leaseMs: number, extendForMs: number) {
-    this.#extendForMs = extendForMs;
+    this.extendForMs = extendForMs;
     this.#intervalMs = leaseMs / 3;
     this.#roundsMax = extendForMs / this.#intervalMs;
   }
@@ -57,7 +57,7 @@ export class LeaseRenewer {
   /** Explains an expired lease, if it expired because the client stopped extending it. */
   expiryReason(offset: number, deliveryCount: number): string | undefined {
     if (this.#tooOld.get(offset) !== deliveryCount) return undefined;
-    return `the consumer stopped extending it after ${this.#extendForMs} ms; raise extendForMs`;
+    return `the consumer stopped extending it after ${this.extendForMs} ms; raise extendForMs`;
   }
 
   #noteTooOld(offset: number, deliveryCount: number): void {

@@ -7,13 +7,16 @@
 
 import {
   argumentRangeError,
+  argumentTypeError,
   COMMAND_BOUNDS,
   isReplyQueue,
+  type MessageHeaders,
   partitionOfKey,
   PublishBatch,
+  type QueueInfo,
   type TransferTarget,
 } from "../../wire/mod.ts";
-import { assertNoDedupWindow, checkMessage } from "../publish/checked_message.ts";
+import { assertNoDedupWindow, checkMessage, fitted } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import type { MessageToQueue } from "./delivery.ts";
@@ -22,8 +25,15 @@ import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits } from "../common/options.ts";
 import { ackPublishArena, type PreparedMessages } from "./ack_publish_group.ts";
 import type { MessageBody } from "../typed/message_body.ts";
+import { childMembership } from "../publish/batch_membership.ts";
 
-const messageNames: OptionNames<MessageToQueue> = ["queue", "create", "body", ...propertyNames];
+const messageNames: OptionNames<MessageToQueue> = [
+  "queue",
+  "create",
+  "joinBatch",
+  "body",
+  ...propertyNames,
+];
 
 /** The maximum age of a cached partition list. */
 const cacheAgeMsMax = 1_000;
@@ -39,6 +49,7 @@ const cacheAgeMsMax = 1_000;
 export async function prepareMessages(
   core: ClientCore,
   outgoing: readonly MessageToQueue<MessageBody>[],
+  parent: { readonly headers: MessageHeaders },
 ): Promise<PreparedMessages> {
   const countMax = COMMAND_BOUNDS.settlePublishCountMax;
   if (outgoing.length > countMax) {
@@ -47,11 +58,26 @@ export async function prepareMessages(
         `current count is ${outgoing.length}`,
     );
   }
-  const messages = new PublishBatch(ackPublishArena);
   const checked = outgoing.map((message) => {
     checkFieldNames("publish a message with an ack", message, messageNames);
-    return assertNoDedupWindow(checkMessage(core, message.body, message), "with an ack");
+    if (message.batchTicket !== undefined) {
+      throw argumentTypeError(
+        "Cannot publish with an ack using batchTicket: set joinBatch instead",
+      );
+    }
+    const membership = message.joinBatch ? childMembership(parent.headers) : undefined;
+    const one = checkMessage(core, message.body, message, undefined, membership);
+    return assertNoDedupWindow(one, "with an ack");
   });
+  if (core.tracing !== undefined) {
+    for (const [i, { queue, create }] of outgoing.entries()) {
+      if (isReplyQueue(queue)) continue;
+      const { settings } = await findTarget(core, queue, create);
+      checked[i] = fitted(checked[i]!, settings.messageBytesMax);
+    }
+  }
+  const messages = new PublishBatch(ackPublishArena);
+  if (checked.some(({ isBatchMember }) => isBatchMember)) messages.markBatchMembers();
   for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
   if (messages.bytes > clientLimits.batchBytesMax) {
     throw argumentRangeError(
@@ -60,18 +86,14 @@ export async function prepareMessages(
     );
   }
   const targets: TransferTarget[] = [];
-  for (const [i, { queue, create = true }] of outgoing.entries()) {
+  for (const [i, { queue, create }] of outgoing.entries()) {
     if (isReplyQueue(queue)) {
       // No lookup is needed: a reply queue has one partition, and the ack succeeds even if the
       // requester has left and its queue is deleted.
       targets.push({ queue, partition: 0 });
       continue;
     }
-    // Refetch old queue info, because the queue may have gained partitions or been deleted since.
-    core.queues.evict(queue, cacheAgeMsMax);
-    const { partitions, settings: { messageBytesMax } } = create
-      ? await core.queues.findOrCreate(queue)
-      : await core.queues.find(queue);
+    const { partitions, settings: { messageBytesMax } } = await findTarget(core, queue, create);
     const bytes = messages.contentBytesAt(i);
     if (messageBytesMax > 0 && bytes > messageBytesMax) {
       throw new MessageTooLargeError(bytes, messageBytesMax, queue);
@@ -83,4 +105,10 @@ export async function prepareMessages(
     targets.push({ queue, partition });
   }
   return { targets, messages };
+}
+
+function findTarget(core: ClientCore, queue: string, create = true): Promise<QueueInfo> {
+  // Refetch old queue info, because the queue may have gained partitions or been deleted since.
+  core.queues.evict(queue, cacheAgeMsMax);
+  return create ? core.queues.findOrCreate(queue) : core.queues.find(queue);
 }

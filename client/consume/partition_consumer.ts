@@ -22,10 +22,12 @@ import {
   type PushOf,
   type Settled,
   SettleOperation,
+  SettleStatus,
   visitDeliveries,
 } from "../../wire/mod.ts";
 import type { Connection } from "../cluster/connection.ts";
 import type { ClientCore, PushTarget } from "../cluster/core.ts";
+import { CanceledDeliveries } from "./canceled_deliveries.ts";
 import { Delivery, type MessageToQueue, type SettlePart } from "./delivery.ts";
 import {
   asFlowMQError,
@@ -37,8 +39,11 @@ import {
   RequestTimeoutError,
   withMaybeApplied,
 } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
 import { LeasedOffsets } from "./leased_offsets.ts";
+import type { LeaseHolder, LeaseWatchingRuntime } from "./lease_holder.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import { prepareMessages } from "./messages_with_ack.ts";
 import { clientLimits } from "../common/options.ts";
@@ -52,7 +57,11 @@ import {
   type SettleOptions,
   unsettled,
 } from "./settle_batch.ts";
+import { traceSettleAll } from "./settle_spans.ts";
 import { Settler, type SettlerEvents } from "./settler.ts";
+import type { JobSettings } from "../../queue/format/job_status.ts";
+import type { MessageSchema } from "../typed/message_schema.ts";
+import { ConsumerJobs } from "./consumer_jobs.ts";
 
 /** Callbacks from a partition consumer to the queue consumer. */
 export interface PartitionConsumerEvents {
@@ -68,6 +77,8 @@ export interface PartitionConsumerEvents {
   failed(consumer: PartitionConsumer, error: FlowMQError): void;
   /** Called when partitions were added to the queue. */
   grown(partitionCount: number): void;
+  /** Called when a delivery was canceled. */
+  canceled?(): void;
   /** Called when a settle begins, which can happen even if no message is leased anymore. */
   settling?(): void;
   /** Called when the last leased message has been settled. */
@@ -94,13 +105,17 @@ export interface PartitionConsumerOptions {
   /** The lease duration, or `undefined` to follow the queue's setting. */
   readonly leaseMs: number | undefined;
   readonly renewer: LeaseRenewer;
+  /** As last looked up. The cluster reports changes. @default {no limits and no results} */
+  readonly jobSettings?: JobSettings;
+  readonly resultSchema?: MessageSchema<unknown> | undefined;
 }
 
 export class PartitionConsumer implements SessionMember, PushTarget, SettlerEvents {
   partition: PartitionLocation;
+  readonly jobs: ConsumerJobs;
   readonly #core: ClientCore;
   #session: Session;
-  readonly #options: PartitionConsumerOptions;
+  #options: PartitionConsumerOptions;
   readonly #events: PartitionConsumerEvents;
   readonly #held = new LeasedOffsets();
   /**
@@ -108,6 +123,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
    * will never reach the application.
    */
   #surplus: Map<number, number> | undefined;
+  #canceled: CanceledDeliveries | undefined;
   #share: ConsumerShare;
   #consumerId: number;
   #incarnation = 1;
@@ -146,10 +162,45 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#options = options;
     this.#share = options.share;
     this.#events = events;
+    this.jobs = new ConsumerJobs(
+      {
+        nowMs: () => core.nowMs,
+        isHeld: (offset, deliveryCount) => this.#held.get(offset) === deliveryCount,
+        send: (lists) => {
+          const { id: sessionId, shard, connection } = this.#session;
+          const head = {
+            sessionId,
+            consumerId: this.#consumerId,
+            partitionId: partition.partitionId,
+          };
+          return connection?.request({ kind: "reportProgress", ...head, ...lists }, shard);
+        },
+      },
+      options.jobSettings ?? { maxDeliveries: 0, resultBytesMax: 0 },
+      options.resultSchema,
+    );
     this.#consumerId = core.register(this);
     this.#session = core.sessions.get(partition.shard, "consumers");
     this.#settler = new Settler(core, this.#session, partition, this);
     this.#session.add(this);
+    const { leaseMs, renewer } = options;
+    if (leaseMs === undefined || renewer.extendForMs === 0) return;
+    (core.runtime as LeaseWatchingRuntime).watchLeases?.(this.#asLeaseHolder(leaseMs));
+  }
+
+  #asLeaseHolder(leaseMs: number): LeaseHolder {
+    return {
+      queue: this.partition.queue,
+      leaseMs,
+      extendForMs: this.#options.renewer.extendForMs,
+      held: this.#held,
+      isClosed: () => this.#isStale(this.#incarnation),
+      setLeaseMs: (leaseMs) => {
+        this.#options = { ...this.#options, leaseMs };
+        const { connection } = this.#session;
+        if (connection && !this.#isStale(this.#incarnation)) void this.#attach(connection);
+      },
+    };
   }
 
   /** Whether a settle is awaiting its response. */
@@ -178,6 +229,25 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return this.isCurrent(incarnation) && this.#held.get(offset) === deliveryCount;
   }
 
+  /** Whether a message was canceled, as far as the client knows. */
+  isCanceled(offset: number): boolean {
+    return this.#canceled?.has(offset) ?? false;
+  }
+
+  /** See `Delivery.cancelSignal`. */
+  cancelSignalOf(offset: number): AbortSignal {
+    return this.#ownCanceled.signalOf(offset, (offset) => this.#canceledError(offset));
+  }
+
+  get #ownCanceled(): CanceledDeliveries {
+    return this.#canceled ??= new CanceledDeliveries(this.#held, this.#options.share.prefetch);
+  }
+
+  #canceledError(offset: number): JobCanceledError {
+    const { queue, number: partition } = this.partition;
+    return new JobCanceledError(formatMessageId({ queue, partition, offset }));
+  }
+
   /**
    * Marks a delivery that will not reach the application. It is released when the consumer
    * detaches.
@@ -193,9 +263,27 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     delivery: Delivery,
     incarnation: number,
     options: SettleOptions = plainSettle,
+    result?: Uint8Array,
   ): Promise<AckResult> {
-    if (this.#isStale(incarnation)) return Promise.reject(this.#staleError(delivery));
-    return this.#addToBatch(operation, delivery, options);
+    const { tracing } = this.#core;
+    if (tracing === undefined) {
+      return this.#settle(operation, delivery, incarnation, options, result);
+    }
+    const settle = this.#settle.bind(this, operation, delivery, incarnation, options, result);
+    return tracing.settle(operation, delivery, settle);
+  }
+
+  #settle(
+    operation: SettleOperation,
+    delivery: Delivery,
+    incarnation: number,
+    options: SettleOptions,
+    result: Uint8Array | undefined,
+  ): Promise<AckResult> {
+    if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
+      return Promise.reject(this.#staleError(delivery));
+    }
+    return this.#addToBatch(operation, delivery, options, result);
   }
 
   /** Settles several deliveries of this consumer in the same way; see `ConsumerBatch`. */
@@ -205,7 +293,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     options: SettleOptions,
   ): SettlePart[] {
     const parts: SettlePart[] = [];
-    const canSettle = (delivery: Delivery) => !this.#core.isClosed && delivery.isCurrent;
+    const canSettle = (delivery: Delivery) =>
+      !this.#core.isClosed && delivery.isCurrent && !this.isCanceled(delivery.offset);
     let current = deliveries;
     if (!deliveries.every(canSettle)) {
       const late = deliveries.filter((delivery) => !canSettle(delivery));
@@ -218,8 +307,13 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       to = from + clientLimits.settleCountSoft - batch.count;
       const part = current.slice(from, to);
       parts.push({ deliveries: part, position: batch.count, outcome: batch.outcome });
-      for (const { offset, deliveryCount } of part) batch.add(offset, deliveryCount);
+      for (const { offset, deliveryCount } of part) {
+        this.jobs.settling(offset);
+        batch.add(offset, deliveryCount);
+      }
     }
+    const { tracing } = this.#core;
+    if (tracing !== undefined) traceSettleAll(tracing, this.partition.queue, operation, parts);
     return parts;
   }
 
@@ -229,6 +323,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
 
   /** The error for a delivery that can no longer be settled. */
   #staleError({ offset }: Delivery): FlowMQError {
+    if (this.isCanceled(offset)) return this.#canceledError(offset);
     if (this.#core.isClosed) return new ClientClosedError();
     return new LeaseExpiredError(this.partition.queue, this.partition.number, offset, this.#end);
   }
@@ -238,26 +333,46 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     operation: SettleOperation,
     { offset, deliveryCount }: Pick<Delivery, "offset" | "deliveryCount">,
     options: SettleOptions,
+    result?: Uint8Array,
   ): Promise<AckResult> {
+    if (operation !== SettleOperation.extend) this.jobs.settling(offset);
     const batch = this.#settler.batchFor(operation, options, this.#consumerId);
-    return batch.result(batch.add(offset, deliveryCount));
+    return batch.result(batch.add(offset, deliveryCount, result));
   }
 
   /** Acks a delivery and publishes messages atomically; see `Delivery`. */
-  async ackAndPublish(
+  ackAndPublish(
     delivery: Delivery,
     incarnation: number,
     messages: readonly MessageToQueue<MessageBody>[],
+    jobResult?: Uint8Array,
   ): Promise<AckResult> {
-    if (this.#isStale(incarnation)) throw this.#staleError(delivery);
+    const { tracing } = this.#core;
+    if (tracing === undefined) {
+      return this.#ackAndPublish(delivery, incarnation, jobResult, messages);
+    }
+    const ack = this.#ackAndPublish.bind(this, delivery, incarnation, jobResult);
+    return tracing.ackAndPublish(delivery, messages, ack);
+  }
+
+  async #ackAndPublish(
+    delivery: Delivery,
+    incarnation: number,
+    jobResult: Uint8Array | undefined,
+    messages: readonly MessageToQueue<MessageBody>[],
+  ): Promise<AckResult> {
+    if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
+      throw this.#staleError(delivery);
+    }
     let result: Promise<AckResult>;
     this.#preparing++;
     try {
-      const prepared = await prepareMessages(this.#core, messages);
+      const prepared = await prepareMessages(this.#core, messages, delivery);
       // If the consumer is closing, `close()` waits for this ack, because it started earlier.
       const isOver = incarnation !== this.#incarnation || this.#state === "closed";
       if (this.#core.isClosed || isOver) throw this.#staleError(delivery);
-      result = this.#settler.ackAndPublish(delivery, prepared, this.#consumerId);
+      this.jobs.settling(delivery.offset);
+      result = this.#settler.ackAndPublish(delivery, prepared, this.#consumerId, jobResult);
     } finally {
       this.#preparing--;
       this.#detachWhenSettled();
@@ -307,7 +422,26 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   /** Extends leases and times out acks. Runs ten times per second. */
   sweep(nowMs: number): void {
     this.#extendLeases(nowMs);
+    this.jobs.sweep(nowMs);
     this.#settler.sweep(nowMs);
+  }
+
+  sending(): void {
+    this.jobs.flush();
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#core.pause(ms, this.#core.cluster.closed);
+  }
+
+  noticed(notice: PushOf<"jobNotice">): void {
+    if (notice.partitionId !== this.partition.partitionId) return;
+    this.jobs.noticed(notice, this.#heldMax);
+  }
+
+  /** See `delivered()`. */
+  get #heldMax(): number {
+    return Math.max(1_000, 4 * this.#options.share.prefetch);
   }
 
   settling(): void {
@@ -379,6 +513,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   ready(): void {
     const connection = this.#session.connection!;
     if (this.#state === "open" || this.#state === "lingering") void this.#attach(connection);
+    this.jobs.resend();
     // Settles are checked against the leases in the log, so they need not wait for the attach
     // response.
     this.#settler.resend(connection);
@@ -463,7 +598,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     // A consumer that never settles keeps receiving messages as its leases expire, so `#held` must
     // be bounded. Entries older than several times the prefetch cannot still be leased. Use the
     // initial prefetch: the share shrinks when partitions are added, but existing leases remain.
-    this.#held.dropOldest(Math.max(1_000, 4 * this.#options.share.prefetch));
+    this.#held.dropOldest(this.#heldMax);
   }
 
   drained(connection: Connection, { partitionId, term }: PushOf<"drained">): void {
@@ -474,6 +609,24 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
 
   grown({ partitionId, partitionCount }: PushOf<"queueGrown">): void {
     if (partitionId === this.partition.partitionId) this.#events.grown(partitionCount);
+  }
+
+  canceled({ partitionId, offset }: PushOf<"jobCanceled">): void {
+    if (partitionId !== this.partition.partitionId) return;
+    this.#surplus?.delete(offset);
+    // The broker drops a delivery that is canceled before it is sent, so this one may be unknown.
+    if (this.#held.get(offset) === undefined) return;
+    this.#cancel(offset);
+    if (this.#state === "lingering" && this.#held.size === 0) void this.close();
+    if (this.isIdle) this.#events.idle?.();
+  }
+
+  /** Stops extending the lease of a canceled message. If it is still buffered, it is dropped. */
+  #cancel(offset: number): void {
+    const deliveryCount = this.#held.get(offset);
+    if (deliveryCount !== undefined) this.#held.remove(offset, deliveryCount);
+    this.#ownCanceled.add(offset, (offset) => this.#canceledError(offset));
+    this.#events.canceled?.();
   }
 
   /** Reattaches with a new share of the prefetch. */
@@ -493,9 +646,13 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   settled(batch: SettleBatch, settled: Settled): void {
+    for (let i = 0; i < batch.count; i++) {
+      if (settled.statuses[i] === SettleStatus.canceled) this.#cancel(batch.offsets[i]!);
+    }
     if (batch.operation !== SettleOperation.extend) {
       for (let i = 0; i < batch.count; i++) {
         this.#held.remove(batch.offsets[i]!, batch.deliveryCounts[i]!);
+        this.jobs.settled(batch.offsets[i]!);
       }
     }
     const { renewer } = this.#options;
@@ -532,6 +689,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
           drain: this.#state === "open" && this.#options.drain,
           ...(this.#options.leaseMs === undefined ? {} : { leaseMs: this.#options.leaseMs }),
           partitionCount: this.#share.partitionCount,
+          jobSettings: this.jobs.settings,
           held: [...this.#held],
         },
         shard,
@@ -629,6 +787,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#settler.seal();
     this.#incarnation++;
     this.#held.clear();
+    // Offsets may be reused if the cluster was restored meanwhile.
+    this.#canceled = undefined;
     this.#core.unregister(this.#consumerId);
     if (this.#state === "open") {
       this.#consumerId = this.#core.register(this);

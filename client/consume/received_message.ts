@@ -8,12 +8,15 @@ import {
   decodeMessage,
   decodeUtf8,
   findBody,
+  JOB_ID_HEADER,
   type Message,
   type MessageHeaders,
   type MessageOptions,
+  originOfId,
 } from "../../wire/mod.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
+import { batchIdOf } from "../publish/batch_membership.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {
@@ -86,9 +89,26 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
     return formatMessageId(this);
   }
 
+  /**
+   * The id for `Client.job()`. It is the message id, except after a redrive, when it is the id of
+   * the message that was first published.
+   */
+  get jobId(): string {
+    const id = this.headers[JOB_ID_HEADER];
+    return originOfId(this.queue, id) === undefined ? this.id : id!;
+  }
+
   /** The publish time on the leader's clock. */
   get publishedAt(): Date {
     return new Date(this.publishedAtMs);
+  }
+
+  /**
+   * The id of the job batch of which the message is a member or the completion job, if any. Pass it
+   * to `Client.batch()`.
+   */
+  get batchId(): string | undefined {
+    return batchIdOf(this);
   }
 
   /** The message key, if any. */

@@ -14,7 +14,7 @@ import { encodeBody } from "../typed/message_body.ts";
 import { type ReceivedMessage, textOrBytesOf, valueOf } from "./received_message.ts";
 
 const BYTES_TYPE = "application/octet-stream";
-const JSON_TYPE = /^application\/([^;]+\+)?json\s*(;|$)/i;
+export const JSON_TYPE = /^application\/([^;]+\+)?json\s*(;|$)/i;
 
 /** A reply, addressed to a reply queue. */
 export interface OutgoingReply {

@@ -5,6 +5,7 @@
  */
 
 import {
+  emptyBytes,
   messageTimeMsMax,
   reasonBytesMax,
   type SettleCommand,
@@ -14,6 +15,8 @@ import {
   utf8Length,
 } from "../../wire/mod.ts";
 import { type FlowMQError, LeaseExpiredError } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
@@ -114,6 +117,9 @@ export class SettleBatch {
   readonly offsets: number[] = [];
   /** Identifies the delivery of each message. Only that delivery is settled. */
   readonly deliveryCounts: number[] = [];
+  /** For acks in a queue with job records: the result of each. Sparse. */
+  #results: Uint8Array[] | undefined;
+  resultBytes = 0;
   /** The number of send attempts that may have taken effect. */
   attemptsInDoubt = 0;
   /** Set after a temporary rejection, such as overload. The next sweep resends the batch. */
@@ -154,9 +160,19 @@ export class SettleBatch {
   }
 
   /** Adds a message, and returns its position. */
-  add(offset: number, deliveryCount: number): number {
+  add(offset: number, deliveryCount: number, result?: Uint8Array): number {
+    if (result !== undefined) {
+      (this.#results ??= [])[this.count] = result;
+      this.resultBytes += result.length;
+    }
     this.deliveryCounts.push(deliveryCount);
     return this.offsets.push(offset) - 1;
+  }
+
+  /** The job result of each message; `undefined` if none has one. */
+  get jobResults(): Uint8Array[] | undefined {
+    const results = this.#results;
+    return results && this.offsets.map((_, position) => results[position] ?? emptyBytes);
   }
 
   /** The result for one message. Rejects if it was not settled. */
@@ -176,13 +192,17 @@ export class SettleBatch {
   ): void {
     const { offsets, deliveryCounts } = this;
     const mayBeAlreadyApplied = this.#mayBeAlreadyApplied();
-    const isSettled = (status: number) => mayBeAlreadyApplied || status === SettleStatus.ok;
-    const errorOf = (position: number) =>
-      isSettled(statuses[position]!)
-        ? undefined
-        : new LeaseExpiredError(queue, number, offsets[position]!, {
-          detail: expiryReason(offsets[position]!, deliveryCounts[position]!),
-        });
+    const isSettled = (status: number) =>
+      status === SettleStatus.ok || mayBeAlreadyApplied && status !== SettleStatus.canceled;
+    const errorOf = (position: number) => {
+      if (isSettled(statuses[position]!)) return undefined;
+      const offset = offsets[position]!;
+      if (statuses[position] === SettleStatus.canceled) {
+        return new JobCanceledError(formatMessageId({ queue, partition: number, offset }));
+      }
+      const detail = expiryReason(offset, deliveryCounts[position]!);
+      return new LeaseExpiredError(queue, number, offset, { detail });
+    };
     const resultOf = (position: number) => {
       const error = errorOf(position);
       if (error !== undefined) throw error;

@@ -44,6 +44,8 @@ import { atEndOfTurn } from "../common/turn.ts";
 export interface SettlerEvents {
   /** Called when a batch is created, which needs sweeps for its timeout. */
   settling(): void;
+  /** Called before a batch is sent, for requests that must precede it. */
+  sending?(): void;
   /** Called when the cluster has applied a batch. The consumer must call its `complete()`. */
   settled(batch: SettleBatch, settled: Settled): void;
   /**
@@ -55,6 +57,9 @@ export interface SettlerEvents {
   /** Called when a batch has timed out. The consumer must call its `fail()`. */
   timedOut(batch: SettleBatch): void;
 }
+
+/** No further ack joins a batch whose results have this size. */
+export const RESULT_BYTES_SOFT = 256 * 1024;
 
 /** One attempt to send a batch. */
 class Attempt implements ReplyHandler {
@@ -139,12 +144,16 @@ export class Settler {
 
   /** Returns the batch for the next settle. It is sent at the end of the turn. */
   batchFor(operation: SettleOperation, options: SettleOptions, consumerId: number): SettleBatch {
-    const isFull = (this.#open?.count ?? 0) >= clientLimits.settleCountSoft;
+    const isFull = (this.#open?.count ?? 0) >= clientLimits.settleCountSoft || this.#hasManyResults;
     // Only consecutive settles of one kind share a batch, so that operations on the same message
     // stay in order.
     if (isFull || this.#open?.isFor(operation, options) !== true) this.seal();
     this.#flushSoon();
     return this.#open ??= this.#newBatch(operation, options, consumerId);
+  }
+
+  get #hasManyResults(): boolean {
+    return (this.#open?.resultBytes ?? 0) >= RESULT_BYTES_SOFT;
   }
 
   #flushSoon(): void {
@@ -159,14 +168,18 @@ export class Settler {
     { offset, deliveryCount }: Pick<Delivery, "offset" | "deliveryCount">,
     messages: PreparedMessages,
     consumerId: number,
+    result?: Uint8Array,
   ): Promise<AckResult> {
     const { offsets, publishGroup: posting } = this.#open ?? {};
     // A second ack of the same message needs a new batch, so that the two stay in order.
-    if (posting?.hasCapacityFor(messages) !== true || offsets!.includes(offset)) this.seal();
+    if (
+      posting?.hasCapacityFor(messages) !== true || offsets!.includes(offset) ||
+      this.#hasManyResults
+    ) this.seal();
     this.#flushSoon();
     const batch = this.#open ??= this.#newAckPublishBatch(consumerId);
     batch.publishGroup!.add(messages);
-    return batch.result(batch.add(offset, deliveryCount));
+    return batch.result(batch.add(offset, deliveryCount, result));
   }
 
   #newAckPublishBatch(consumerId: number, deadlineMs?: number): SettleBatch {
@@ -180,10 +193,11 @@ export class Settler {
    */
   #split(batch: SettleBatch): void {
     const { offsets, deliveryCounts, consumerId, deadlineMs, publishGroup: posting } = batch;
+    const { jobResults } = batch;
     const singles = posting!.parts.map((part, position) => {
       const single = this.#newAckPublishBatch(consumerId, deadlineMs);
       single.publishGroup!.add(part);
-      single.add(offsets[position]!, deliveryCounts[position]!);
+      single.add(offsets[position]!, deliveryCounts[position]!, jobResults?.[position]);
       return single;
     });
     batch.splitInto(singles);
@@ -275,6 +289,7 @@ export class Settler {
   }
 
   #send(batch: SettleBatch, connection: Connection): void {
+    this.#events.sending?.();
     batch.attemptsInDoubt++;
     batch.isDeferred = false;
     const correlationId = connection.expect(new Attempt(this, batch, connection));
@@ -283,8 +298,11 @@ export class Settler {
     const { consumerId, offsets, deliveryCounts, operation, options, publishGroup: posting } =
       batch;
     const head = { sessionId: this.#session.id, consumerId, partitionId };
+    const results = batch.jobResults;
     if (posting === undefined) {
-      const acks = { offsets, deliveryCounts };
+      const acks = results === undefined
+        ? { offsets, deliveryCounts }
+        : { offsets, deliveryCounts, results };
       const command = { kind: "settle", operation, ...options, ...head, ...acks } as const;
       connection.send(frameOf(command, batch.isReleaseAsNack, shard, correlationId));
       return;
@@ -294,6 +312,7 @@ export class Settler {
     const acks = {
       offsets: order.map((position) => offsets[position]!),
       deliveryCounts: order.map((position) => deliveryCounts[position]!),
+      ...results && { results: order.map((position) => results[position]!) },
     };
     const { targets, messages } = posting.join();
     const { sequence } = posting;

@@ -30,6 +30,7 @@ import type { PeekedMessage } from "./peek.ts";
  * - `keyReturned`: an earlier message with its key is waiting for a retry;
  * - `keyRate`: its key has reached the per-key rate limit;
  * - `queueRate`: its partition has reached its share of the queue's rate limit;
+ * - `queueConcurrency`: its partition has reached its share of the queue's concurrency limit;
  * - `queueGrowing`: the queue is adding partitions, and another partition may have older messages
  *   with its key;
  * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its next receive request;
@@ -51,6 +52,7 @@ export type ExplanationReason =
   | "keyReturned"
   | "keyRate"
   | "queueRate"
+  | "queueConcurrency"
   | "queueGrowing"
   | "noCredit"
   | "heldBack"
@@ -272,13 +274,22 @@ export function explainCounts(
 }
 
 /**
- * Explains why a ready message waits, from the pause flag and the consumers of its partition alone.
+ * Explains why a ready message waits, from the pause flag, concurrency limit and consumers of its partition alone.
  */
 function waitReasonOf(
-  { paused, consumerCount, consumers, receivers = 0 }: PartitionInspection,
+  { paused, consumerCount, consumers, receivers = 0, concurrency }: PartitionInspection,
   nowMs: number,
 ): { reason: ExplanationReason; why: string } {
   if (paused) return { reason: "paused", why: "is ready, but its queue is paused" };
+  if (concurrency !== undefined && concurrency.leased >= concurrency.share) {
+    const { leased, share } = concurrency;
+    const why = share === 0
+      ? "is ready, but its partition is new, and gets its share of the queue's concurrency " +
+        "limit when jobs in the older partitions finish"
+      : "is ready, but its partition has reached its share of the queue's concurrency limit " +
+        `(maxConcurrency): ${leased} of ${share} leased`;
+    return { reason: "queueConcurrency", why };
+  }
   const present = consumers.filter(({ receiving }) => receiving);
   if (present.length === 0 && receivers > 0) {
     const why = "is ready and waiting for the next receive request (HTTP, SQS or receive())";

@@ -181,10 +181,22 @@ async function requestForMessage<
   verb: string,
   kind: K,
   options: WaitOptions,
-  { queueId }: MessagePrecondition = {},
+  precondition?: MessagePrecondition,
 ): Promise<ReplyTo<K>> {
+  const { what, shard, ...message } = await locateMessage(core, place, verb, options, precondition);
+  return await core.shards.request(what, { kind, ...message } as TypedRequest<K>, options, shard);
+}
+
+/** Finds the shard and the partition id of a message. `what` describes the request in errors. */
+export async function locateMessage(
+  core: ClientCore,
+  place: MessagePlace,
+  verb: string,
+  options: WaitOptions,
+  { queueId }: MessagePrecondition = {},
+): Promise<{ what: string; shard: number; partitionId: number; offset: number }> {
   const queue = await core.queues.refresh(place.queue, options);
-  // This check cannot race with a re-creation: the request below names a partition id, and those
+  // This check cannot race with a re-creation: the request names a partition id, and those
   // are never reused.
   if (queueId !== undefined && queueId !== queue.id) {
     throw new FlowMQError(
@@ -194,6 +206,5 @@ async function requestForMessage<
     );
   }
   const { id: partitionId, shard } = partitionOf(queue, place.partition);
-  const request = { kind, partitionId, offset: place.offset } as TypedRequest<K>;
-  return await core.shards.request(`${verb} ${formatMessageId(place)}`, request, options, shard);
+  return { what: `${verb} ${formatMessageId(place)}`, shard, partitionId, offset: place.offset };
 }

@@ -33,6 +33,7 @@ import { peekQueue } from "./peek.ts";
 import { queueReport } from "./queue_report.ts";
 import { redriveByConsuming } from "./redrive_fallback.ts";
 import { type RedriveReport, RedriveTally } from "./redrive_tally.ts";
+import { incomingMessages } from "./incoming.ts";
 
 /**
  * Options for `Queue.redriveDeadLetters()` and `Queue.redrive()`. `timeoutMs` limits the time
@@ -117,7 +118,30 @@ export async function redriveDeadLetters(
       await redriveByConsuming(core, location, dead, options, tally);
     }
   });
-  return tally.report();
+  const report = tally.report();
+  // The redrive has succeeded, whatever happens to the wait.
+  if (report.moved > 0) await awaitArrival(core, queue, options.signal).catch(() => {});
+  return report;
+}
+
+const ARRIVAL_POLLS_MAX = 50;
+const ARRIVAL_POLL_MS = 20;
+
+/**
+ * Briefly waits for the messages in transit to a queue with job records. A `waitForJob()` right
+ * after the redrive would otherwise still report the old failure.
+ */
+async function awaitArrival(
+  core: ClientCore,
+  queue: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if ((await core.queues.find(queue, { signal })).settings.resultTtlMs === 0) return;
+  for (let polls = 0; polls < ARRIVAL_POLLS_MAX; polls++) {
+    const { count, obstacle } = await incomingMessages(core, queue, { limit: 0, signal });
+    if (count === 0 || obstacle !== undefined) return;
+    await core.pause(ARRIVAL_POLL_MS, signal);
+  }
 }
 
 /** Starts a redrive of one partition, polls until it ends, and adds its result to the tally. */

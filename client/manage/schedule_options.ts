@@ -14,6 +14,7 @@ import {
   checkHeaders,
   type MessageHeaders,
   type ScheduleTiming,
+  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ScheduledMessage } from "../../queue/format/schedule.ts";
@@ -103,6 +104,8 @@ const knownNames: OptionNames<ScheduleOptions & MessageProperties> = [
 const unsupportedOptions = {
   at: "cron or everyMs determines when each message is due",
   uniqueForMs: "a schedule already publishes only once per due time",
+  debounceMs: "use unique to skip a run while the previous one is waiting",
+  debounceMaxMs: "use unique to skip a run while the previous one is waiting",
 } as const;
 
 /** A validated schedule. */
@@ -146,7 +149,9 @@ export function checkSchedule(
   const plain = {
     ...(key === undefined ? {} : { key }),
     // CBOR encodes a Map like an object, so schedules have always accepted one.
-    headers: headers instanceof Map ? headers : checkHeaders(withoutRequestHeaders(headers)),
+    headers: headers instanceof Map
+      ? headers
+      : checkHeaders(withoutJobId(withoutRequestHeaders(headers))),
     body: typeof body === "string" ? encoder.encode(body) : body,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),

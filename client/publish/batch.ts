@@ -31,6 +31,11 @@ const rejectionMessages: {
     "Try again when the deduplication windows of other keys have expired",
 };
 
+/** A message without its added trace headers. The application may reuse a body's bytes, so only their count is kept. */
+interface Untraced extends Omit<CheckedMessage, "body"> {
+  readonly body: string | number;
+}
+
 export class Batch {
   readonly messages: PublishBatch;
   /** The deadline of the first message, on the monotonic clock. */
@@ -54,6 +59,8 @@ export class Batch {
   readonly #calls: Completion[] = [];
   /** For each message, its position in the publisher's call order. */
   readonly #orders: number[] = [];
+  /** By position, for the messages that have added trace headers. */
+  #untraced: Map<number, Untraced> | undefined;
 
   /** Creates an empty batch. `nowMs` is on the monotonic clock. */
   constructor(
@@ -90,20 +97,51 @@ export class Batch {
 
   /** Copies a message into the batch, and returns its encoded size. */
   add(
-    { body, key, headers, options, time }: CheckedMessage,
+    { body, key, headers, options, time, isBatchMember, untraced }: CheckedMessage,
     call: Completion,
     order: number,
   ): number {
+    if (untraced !== undefined) {
+      this.#keepUntraced({ ...untraced, body: typeof body === "string" ? body : body.length });
+    }
     this.#calls.push(call);
     this.#orders.push(order);
+    if (isBatchMember) this.messages.markBatchMembers();
     return this.messages.add(body, key, headers, options, time);
   }
 
   /** Copies a message and its completion from another batch. */
   copyFrom(batch: Batch, at: number): void {
+    const untraced = batch.#untraced?.get(at);
+    if (untraced !== undefined) this.#keepUntraced(untraced);
     this.#calls.push(batch.#calls[at]!);
     this.#orders.push(batch.#orders[at]!);
+    if (batch.messages.hasBatchMembers) this.messages.markBatchMembers();
     this.messages.addRecord(batch.messages.recordAt(at), batch.messages.dedupWindowAt(at));
+  }
+
+  #keepUntraced(next: Untraced): void {
+    (this.#untraced ??= new Map()).set(this.#calls.length, next);
+  }
+
+  /** Returns a batch in which the messages over `bytesMax` have no added trace headers. */
+  fitted(bytesMax: number): Batch {
+    if (this.#untraced === undefined) return this;
+    const copy = this.emptyLike(new PublishArena());
+    for (const [at, call] of this.#calls.entries()) {
+      const untraced = this.#untraced.get(at);
+      if (untraced === undefined || this.messages.contentBytesAt(at) <= bytesMax) {
+        copy.copyFrom(this, at);
+        continue;
+      }
+      // A record ends with its body.
+      const record = this.messages.recordAt(at);
+      const body = typeof untraced.body === "string"
+        ? untraced.body
+        : record.subarray(record.length - untraced.body);
+      copy.add({ ...untraced, body }, call, this.#orders[at]!);
+    }
+    return copy;
   }
 
   callOf(at: number): Completion {

@@ -15,12 +15,16 @@ import {
   type ReplyAddress,
   RequestHeader,
   utf8Length,
+  withoutBatchHeaders,
+  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./message_properties.ts";
+import type { Membership } from "../../queue/format/job_batch.ts";
+import { encodeMembership, membershipOf, withMembership } from "./batch_membership.ts";
 
 /** A validated message, with encoded headers and options. */
 export interface CheckedMessage {
@@ -35,8 +39,12 @@ export interface CheckedMessage {
    * window.
    */
   readonly isUnique: boolean;
-  /** The deduplication options, if the message has `uniqueForMs` or `uniqueUntil`. */
+  /** Whether it joins a job batch. */
+  readonly isBatchMember: boolean;
+  /** The deduplication options, if the message has `uniqueForMs`, `uniqueUntil` or `debounceMs`. */
   readonly time: DedupWindowOptions | undefined;
+  /** The same message without the trace headers that the client has added, if it has any. */
+  readonly untraced?: CheckedMessage;
 }
 
 /**
@@ -52,11 +60,16 @@ export function checkMessage(
   given: MessageBody,
   properties: MessageProperties,
   request?: ReplyAddress,
+  membership: Membership | undefined = membershipOf(properties.batchTicket),
 ): CheckedMessage {
-  const { key, headers: plain, unique } = properties;
-  let headers: Uint8Array | undefined;
-  if (request !== undefined) headers = encodeHeaders(withRequestNote(plain ?? {}, request));
-  else if (plain !== undefined) headers = encodeHeaders(withoutRequestHeaders(plain));
+  const own = core.tracing?.untraced(properties);
+  if (own !== undefined) {
+    const untraced = checkMessage(core, given, own, request, membership);
+    const traced = { ...untraced, headers: headersOf(properties, request, membership), untraced };
+    return fitted(traced, core.cluster.messageBytesMax);
+  }
+  const { key, unique } = properties;
+  const headers = headersOf(properties, request, membership);
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {
     throw argumentTypeError(
@@ -74,7 +87,38 @@ export function checkMessage(
   const options = encodeProperties(properties, core.runtime.clock);
   const time = uniqueTimeOf(properties);
   const isUnique = unique !== undefined && time?.uniqueForMs === undefined;
-  return { body, key, headers, options, place: key ?? unique, isUnique, time };
+  return {
+    body,
+    key,
+    headers,
+    options,
+    place: key ?? unique,
+    isUnique,
+    isBatchMember: membership !== undefined,
+    time,
+  };
+}
+
+/** Drops the added trace headers of a message that exceeds a size limit with them. 0 is no limit. */
+export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessage {
+  const { untraced } = message;
+  if (untraced === undefined || bytesMax === 0) return message;
+  const { body, key, headers } = message;
+  return measureMessage(body, key, headers, bytesMax) > bytesMax ? untraced : message;
+}
+
+function headersOf(
+  { headers: given }: MessageProperties,
+  request: ReplyAddress | undefined,
+  membership: Membership | undefined,
+): Uint8Array | undefined {
+  if (membership !== undefined && given === undefined && request === undefined) {
+    return encodeMembership(membership);
+  }
+  let headers = given && withoutJobId(withoutBatchHeaders(given));
+  if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
+  if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
+  return headers === undefined ? undefined : encodeHeaders(withoutRequestHeaders(headers));
 }
 
 function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHeaders {
@@ -83,12 +127,12 @@ function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHe
 }
 
 /**
- * Throws a `TypeError` if the message has `uniqueForMs` or `uniqueUntil`, for callers that do not
- * support them.
+ * Throws a `TypeError` if the message has `uniqueForMs`, `uniqueUntil` or `debounceMs`, for callers
+ * that do not support them.
  */
 export function assertNoDedupWindow(message: CheckedMessage, context: string): CheckedMessage {
   if (message.time === undefined) return message;
-  const option = message.time.uniqueForMs === undefined ? "uniqueUntil" : "uniqueForMs";
+  const [option] = Object.keys(message.time);
   throw argumentTypeError(
     `Cannot publish ${context} using ${option}: only Queue.publish() and publishBatch() support it`,
   );

@@ -19,6 +19,7 @@ import { isDate, showValue } from "../../runtime/realms.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { OptionNames } from "../common/option_names.ts";
 import { wholeMs } from "../common/options.ts";
+import { debounceOptionsOf } from "./debounce_options.ts";
 
 /** The optional properties of a published message. */
 export interface MessageProperties {
@@ -69,6 +70,22 @@ export interface MessageProperties {
    * the same `unique` and a different digest is rejected with the code `uniqueConflict`.
    */
   readonly uniqueDigest?: string | undefined;
+  /**
+   * Makes the message a member of the job batch with this ticket. `JobBatch.add()` sets it, and also
+   * counts the members for `seal()`.
+   */
+  readonly batchTicket?: string | undefined;
+  /**
+   * With `unique`: debounces the message. It replaces the waiting, never delivered message with the
+   * same `unique`, and is due this long from now. A running job is never replaced. Cannot be
+   * combined with a delay, `uniqueForMs` or `uniqueUntil`. Only for `publish()` and `publishBatch()`.
+   */
+  readonly debounceMs?: number | undefined;
+  /**
+   * With `debounceMs`: the maximum wait. The message is due at most this long after the first of
+   * the messages that replaced each other. @default {no limit}
+   */
+  readonly debounceMaxMs?: number | undefined;
 }
 
 /** A message to be published. */
@@ -92,6 +109,9 @@ export const propertyNames: OptionNames<MessageProperties> = [
   "uniqueForMs",
   "uniqueUntil",
   "uniqueDigest",
+  "batchTicket",
+  "debounceMs",
+  "debounceMaxMs",
 ];
 
 /**
@@ -137,9 +157,11 @@ export function encodeProperties(
  * @throws {TypeError} when a value has the wrong type, or an option that it depends on is missing.
  * @throws {RangeError} when a value is out of range.
  */
-export function uniqueTimeOf(
-  { unique, uniqueForMs: forMs, uniqueUntil, uniqueDigest }: MessageProperties,
-): DedupWindowOptions | undefined {
+export function uniqueTimeOf(properties: MessageProperties): DedupWindowOptions | undefined {
+  if (properties.debounceMs !== undefined || properties.debounceMaxMs !== undefined) {
+    return debounceOptionsOf(properties);
+  }
+  const { unique, uniqueForMs: forMs, uniqueUntil, uniqueDigest } = properties;
   const uniqueForMs = wholeMs(forMs);
   if (uniqueUntil !== undefined) {
     if (uniqueUntil !== "delivery") {

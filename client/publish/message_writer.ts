@@ -11,6 +11,7 @@
 import { messageOf } from "../../runtime/thrown.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
+import type { Tracing } from "../tracing/tracing.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { Publisher, PublishMessageOptions } from "./publisher.ts";
 
@@ -49,12 +50,16 @@ export class ChunkError extends FlowMQError {
  * @param encode Validates a chunk and converts it to a body.
  * @param publisher Returns the queue's publisher.
  * @param options The options for every message.
+ * @param tracing Makes the span that is active now the parent of every publish span.
  */
 export function messageWriter<Chunk>(
   encode: (chunk: Chunk) => MessageBody | Promise<MessageBody>,
   publisher: () => Publisher,
   options: PublishMessageOptions,
+  tracing?: Tracing,
 ): WritableStream<Chunk> {
+  const send = (body: MessageBody) => publisher().publish(body, options);
+  const publish = tracing?.bind(send) ?? send;
   let count = 0;
   let pendingCount = 0;
   let error: ChunkError | undefined;
@@ -72,7 +77,7 @@ export function messageWriter<Chunk>(
       pendingCount++;
       try {
         const body = await encode(chunk);
-        publisher().publish(body, options).catch(fail).then(completed);
+        publish(body).catch(fail).then(completed);
       } catch (cause) {
         fail(cause);
         completed();

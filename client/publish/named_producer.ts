@@ -12,7 +12,12 @@
 import { showValue } from "../../runtime/realms.ts";
 import { argumentRangeError, ErrorCode } from "../../wire/mod.ts";
 import type { Batch } from "./batch.ts";
-import { assertNoDedupWindow, type CheckedMessage, checkMessage } from "./checked_message.ts";
+import {
+  assertNoDedupWindow,
+  type CheckedMessage,
+  checkMessage,
+  fitted,
+} from "./checked_message.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
@@ -83,6 +88,8 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   #session: Session;
   readonly #timeoutMs: number;
   readonly #schema: MessageSchema<unknown> | undefined;
+  /** The size limit of the queue when the producer was opened. */
+  readonly #messageBytesMax: number;
   readonly #producer: PartitionProducer;
   readonly #opened = withResolvers<void>();
   readonly #member: SessionMember = {
@@ -134,12 +141,14 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     partition: PartitionLocation,
     timeoutMs: number,
     schema?: MessageSchema<unknown>,
+    messageBytesMax = 0,
   ) {
     this.name = name;
     this.#core = core;
     this.#partition = partition;
     this.#timeoutMs = timeoutMs;
     this.#schema = schema;
+    this.#messageBytesMax = messageBytesMax;
     this.#progressMs = core.nowMs;
     // Producer names are per shard, so prefix the partition id to scope the name.
     this.#session = core.sessions.open(partition.shard, `${partition.partitionId}/${name}`);
@@ -185,11 +194,17 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   }
 
   #publish(body: MessageBody, properties: NumberedProperties): Promise<Receipt | undefined> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#send(body, properties);
+    return tracing.publish(this.#partition.queue, properties, this.#send.bind(this, body));
+  }
+
+  #send(body: MessageBody, properties: NumberedProperties): Promise<Receipt | undefined> {
     return new Promise((resolve, reject) => {
       if (this.#ended !== undefined) throw this.#asUnsent(this.#ended);
       if (this.#isClosing) throw new ClientClosedError();
       checkOptionNames("publish as a named producer", properties, knownNames, numberedNames);
-      const checked = checkMessage(this.#core, body, properties);
+      const checked = fitted(checkMessage(this.#core, body, properties), this.#messageBytesMax);
       const message = assertNoDedupWindow(checked, "as a named producer");
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));
       this.#core.keepAlive.acquire();

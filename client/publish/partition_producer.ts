@@ -35,6 +35,7 @@ import {
   ErrorCode,
   type Frame,
   PublishArena,
+  publishDebounced,
   type Published,
   publishUniqueFor,
   ReplyType,
@@ -55,7 +56,12 @@ import {
 import { clientLimits } from "../common/options.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
-import { type ErrorOfMessage, largerThan, unsupportedDedupWindow } from "./rejected_messages.ts";
+import {
+  type ErrorOfMessage,
+  largerThan,
+  unsupportedDebounce,
+  unsupportedDedupWindow,
+} from "./rejected_messages.ts";
 import { isTemporaryRejection, SendBackoff } from "./send_backoff.ts";
 import { SendWindow } from "./send_window.ts";
 import { atEndOfTurn } from "../common/turn.ts";
@@ -329,10 +335,15 @@ export class PartitionProducer implements SessionMember {
       else this.#resendAfterBackoff();
     } else if (error.code === ErrorCode.queueGrown) {
       this.#handleQueueGrown(batch);
+    } else if (
+      error.code === ErrorCode.unknownRequest && batch.messages.hasDebounce ||
+      error.code === ErrorCode.debounceUnsupported && !batch.isInDoubt
+    ) {
+      this.#rejectInvalid(batch, unsupportedDebounce(error));
     } else if (error.code === ErrorCode.unknownRequest && batch.messages.hasDedupWindows) {
       this.#rejectInvalid(batch, unsupportedDedupWindow(error));
     } else if (error instanceof QueueSizeLimitError && !batch.isInDoubt) {
-      this.#rejectInvalid(batch, largerThan(error.bytesMax, this.partition.queue));
+      this.#rejectInvalid(batch, largerThan(error.bytesMax, this.partition.queue), error.bytesMax);
     } else if (isTemporaryRejection(error)) {
       this.#resendAfterBackoff(error);
     } else if (needsAttach(error)) {
@@ -468,15 +479,16 @@ export class PartitionProducer implements SessionMember {
 
   /**
    * Fails the invalid messages and resends the others. Neither this batch nor any later one was
-   * stored.
+   * stored. Messages over `bytesMax` first lose their added trace headers.
    */
-  #rejectInvalid(first: Batch, errorOf: ErrorOfMessage): void {
+  #rejectInvalid(first: Batch, errorOf: ErrorOfMessage, bytesMax = Infinity): void {
     const { batches } = this.#window;
     this.#window.resetFrom(first);
     const rejected = batches.splice(batches.indexOf(first)).filter((batch) => !batch.isAbandoned);
     let bytes = 0;
-    for (const batch of rejected) {
-      const others = batch.without(errorOf);
+    for (const [i, batch] of rejected.entries()) {
+      rejected[i] = batch.fitted(bytesMax);
+      const others = rejected[i].without(errorOf);
       if (others.messages.count > 0) batches.push(others);
       bytes += batch.messages.bytes - others.messages.bytes;
     }
@@ -551,7 +563,10 @@ export class PartitionProducer implements SessionMember {
   #send(batch: Batch, connection: Connection): void {
     const attempt = new Attempt(this, batch, connection, this.#window.epoch);
     const correlationId = connection.expect(attempt);
-    const type = batch.messages.hasDedupWindows ? publishUniqueFor : RequestType.publish;
+    let type: number = RequestType.publish;
+    if (batch.messages.hasDedupWindows) {
+      type = batch.messages.hasDebounce ? publishDebounced : publishUniqueFor;
+    }
     const head = batch.messages.encodeHead(type, correlationId, {
       shard: this.session.shard,
       sessionId: this.session.id,

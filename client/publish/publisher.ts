@@ -26,7 +26,7 @@ import {
 } from "../../wire/mod.ts";
 import { Backoff, sleep } from "../../runtime/waiting.ts";
 import { Batch } from "./batch.ts";
-import { type CheckedMessage, checkMessage } from "./checked_message.ts";
+import { type CheckedMessage, checkMessage, fitted } from "./checked_message.ts";
 import {
   AbortableCompletion,
   type Completion,
@@ -95,6 +95,8 @@ export class Publisher implements ProducerEvents, ClientPart {
   /** Whether the queue keeps no copy of the messages that it fans out, as of the last lookup. */
   feedsOnly = false;
   isDormant = false;
+  /** The size limit of the queue, as of the last lookup. */
+  #messageBytesMax = 0;
   #producers: PartitionProducer[] = [];
   /** Retired producers that still await responses. */
   readonly #retired = new Set<PartitionProducer>();
@@ -140,6 +142,12 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   /** Publishes one message; see `Queue.publish`. */
   publish(body: MessageBody, options: PublishMessageOptions): Promise<Receipt> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#publish(body, options);
+    return tracing.publish(this.#queue, options, this.#publish.bind(this, body));
+  }
+
+  #publish(body: MessageBody, options: PublishMessageOptions): Promise<Receipt> {
     return new Promise((resolve, reject) => this.send(body, options, resolve, reject));
   }
 
@@ -176,6 +184,21 @@ export class Publisher implements ProducerEvents, ClientPart {
       return Promise.reject(argumentTypeError("Cannot publish a batch that is not an array"));
     }
     if (messages.length === 0) return Promise.resolve([]);
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#publishBatch(options, messages);
+    return tracing.publishBatch(this.#queue, messages, this.#publishBatch.bind(this, options));
+  }
+
+  /** Like `publishBatch`, for unrelated messages of other publishers. Adds no trace headers. */
+  relayBatch(messages: readonly OutgoingMessage[], options: PublishOptions): Promise<Receipt[]> {
+    const publish = () => this.#publishBatch(options, messages);
+    return this.#core.tracing?.relay(this.#queue, messages, publish) ?? publish();
+  }
+
+  #publishBatch(
+    options: PublishOptions,
+    messages: readonly OutgoingMessage<MessageBody>[],
+  ): Promise<Receipt[]> {
     return new Promise((resolve, reject) => {
       this.#checkCall(options);
       checkOptionNames("publish a batch", options, publishOptionNames);
@@ -378,6 +401,7 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   /** Adds one message to the open batch of its partition. */
   #put(message: CheckedMessage, call: Completion, leftMs = call.timeoutMs): void {
+    message = fitted(message, this.#messageBytesMax);
     const { body, place } = message;
     if (this.feedsOnly && message.isUnique) this.#warnOfUnique();
     const partition = place === undefined
@@ -394,6 +418,9 @@ export class Publisher implements ProducerEvents, ClientPart {
   /** Adds the messages of one call to batches, if possible one for each partition. */
   #place(messages: readonly CheckedMessage[], call: Completion, leftMs = call.timeoutMs): void {
     if (messages.length === 1) return this.#put(messages[0]!, call, leftMs);
+    if (this.#core.tracing !== undefined) {
+      messages = messages.map((one) => fitted(one, this.#messageBytesMax));
+    }
     if (this.feedsOnly && messages.some(({ isUnique }) => isUnique)) this.#warnOfUnique();
     const held = this.#heldBack;
     if (held !== undefined && messages.some((one) => held.concerns(one))) {
@@ -506,6 +533,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   #bind({ partitions, growingFrom, settings }: QueueInfo): void {
+    this.#messageBytesMax = settings.messageBytesMax;
     this.feedsOnly = settings.feedsOnly && settings.feeds.length > 0;
     this.#heldBack = growingFrom === undefined
       ? undefined

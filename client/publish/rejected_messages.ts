@@ -27,3 +27,12 @@ export function unsupportedDedupWindow(cause: FlowMQError): ErrorOfMessage {
   );
   return (messages, at) => messages.dedupWindowAt(at) === undefined ? undefined : error;
 }
+
+/** Fails debounced messages, when some node or their queue does not support them. */
+export function unsupportedDebounce(cause: FlowMQError): ErrorOfMessage {
+  const error = cause.code !== ErrorCode.unknownRequest ? cause : new FlowMQError(
+    "Cannot publish with debounceMs until all nodes are reachable and run FlowMQ 0.4.0 or later",
+    { code: ErrorCode.unknownRequest, cause },
+  );
+  return (messages, at) => messages.dedupWindowAt(at)?.debounceMs === undefined ? undefined : error;
+}

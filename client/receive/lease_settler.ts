@@ -11,6 +11,7 @@ import {
   argumentRangeError,
   argumentTypeError,
   COMMAND_BOUNDS,
+  emptyBytes,
   encodeSettle,
   ErrorCode,
   messageTimeMsMax,
@@ -41,6 +42,10 @@ import {
   withReason,
 } from "../consume/settle_batch.ts";
 import { type LeaseIdParts, parseLeaseId } from "./lease_id.ts";
+import { formatMessageId } from "../common/message_id.ts";
+import { checkResultSize, encodeResult, validateResult } from "../typed/job_result.ts";
+import type { MessageSchema } from "../typed/message_schema.ts";
+import { RESULT_BYTES_SOFT } from "../consume/settler.ts";
 
 /** An operation on a message that `Queue.receive()` has leased. */
 export interface LeaseSettle {
@@ -69,6 +74,11 @@ export interface LeaseSettle {
    * duration, or the queue's leaseMs for an expired shared lease}
    */
   readonly leaseMs?: number | undefined;
+  /**
+   * For an ack: the job's result, if the queue has a `resultTtlMs`; ignored otherwise. Strings and
+   * bytes are stored unchanged, anything else as JSON.
+   */
+  readonly answer?: unknown;
 }
 
 /** The result of one `LeaseSettle`. */
@@ -79,9 +89,9 @@ export interface SettleResult extends AckResult {
    * `leaseLost`: the lease had expired, and the message is being redelivered or is leased to
    * another receiver; or the operation was to extend or requeue a message that is gone. A shared
    * lease is lost only while the message has a non-shared lease, or other messages with its key are
-   * leased.
+   * leased. `canceled`: the message was canceled with `Client.cancelJob()`.
    */
-  readonly status: "ok" | "leaseLost";
+  readonly status: "ok" | "leaseLost" | "canceled";
 }
 
 /** A validated `LeaseSettle`. */
@@ -101,6 +111,9 @@ interface Batch {
   readonly partition: PartitionInfo;
   readonly offsets: number[];
   readonly deliveryCounts: number[];
+  /** For acks with an `answer`. */
+  readonly results: Uint8Array[];
+  resultBytes: number;
   readonly outcome: PromiseWithResolvers<Outcome>;
   readonly timeoutMs: number;
 }
@@ -122,7 +135,11 @@ export class LeaseSettler {
   }
 
   /** See `Queue.settle()`. */
-  async settle(settles: readonly LeaseSettle[], options: WaitOptions): Promise<SettleResult[]> {
+  async settle(
+    settles: readonly LeaseSettle[],
+    options: WaitOptions,
+    resultSchema?: MessageSchema<unknown>,
+  ): Promise<SettleResult[]> {
     checkOptionNames("settle", options, waitOptionNames);
     const timeoutMs = positiveMs(
       "timeoutMs",
@@ -134,8 +151,14 @@ export class LeaseSettler {
     }
     const checkedSettles = settles.map(checkSettle);
     const partitions = await this.#partitionsOf(checkedSettles, { ...options, timeoutMs });
+    const answers = settles.some(({ answer }) => answer !== undefined)
+      ? await this.#resultsOf(settles, checkedSettles, partitions, resultSchema, {
+        ...options,
+        timeoutMs,
+      })
+      : undefined;
     const results = checkedSettles.map((checked, at) =>
-      this.#add(checked, partitions[at]!, timeoutMs)
+      this.#add(checked, partitions[at]!, timeoutMs, answers?.[at])
     );
     return await untilAborted(Promise.all(results), signal);
   }
@@ -168,28 +191,76 @@ export class LeaseSettler {
     });
   }
 
+  /** Encodes and checks the answers of acks. Returns `undefined` if the queue keeps no results. */
+  async #resultsOf(
+    settles: readonly LeaseSettle[],
+    checked: readonly CheckedSettle[],
+    partitions: readonly PartitionInfo[],
+    schema: MessageSchema<unknown> | undefined,
+    wait: WaitOptions,
+  ): Promise<Uint8Array[] | undefined> {
+    const jobs = checked.map(({ place: { offset } }, at) => ({
+      id: formatMessageId({ queue: this.#queue, partition: partitions[at]!.number, offset }),
+    }));
+    const results = settles.map(({ answer }, at) =>
+      answer === undefined ? emptyBytes : encodeResult(jobs[at]!, answer)
+    );
+    for (const [at, result] of results.entries()) {
+      if (schema !== undefined && result.length > 0) {
+        await validateResult(jobs[at]!, result, schema);
+      }
+    }
+    let { settings } = await this.#core.queues.find(this.#queue, wait);
+    // Never drop or reject a result because of outdated settings.
+    if (
+      settings.resultTtlMs === 0 ||
+      results.some(({ length }) => length - 1 > settings.resultBytesMax)
+    ) {
+      ({ settings } = await this.#core.queues.refresh(this.#queue, wait));
+    }
+    if (settings.resultTtlMs === 0) return undefined;
+    results.forEach((result, at) => checkResultSize(jobs[at]!, result, settings.resultBytesMax));
+    return results;
+  }
+
   async #add(
     checked: CheckedSettle,
     partition: PartitionInfo,
     timeoutMs: number,
+    result: Uint8Array = emptyBytes,
   ): Promise<SettleResult> {
     const { leaseId, place: { offset, deliveryCount, isShared }, operation, options } = checked;
     const { delayMs = "", leaseMs = "", reason = "", stack = "" } = options;
     const name = `${partition.id} ${isShared} ${operation} ${delayMs} ${leaseMs} ${timeoutMs} ` +
-      `${reason.length} ${reason}${stack}`;
+      `${result.length > 0} ${reason.length} ${reason}${stack}`;
     let batch = this.#open.get(name);
-    if (batch === undefined || batch.offsets.length >= clientLimits.settleCountSoft) {
+    if (
+      batch === undefined || batch.offsets.length >= clientLimits.settleCountSoft ||
+      batch.resultBytes >= RESULT_BYTES_SOFT
+    ) {
       if (this.#open.size === 0) atEndOfTurn(() => this.#gathered, () => this.#flush());
       else if (batch !== undefined) void this.#send(batch);
       const outcome = withResolvers<Outcome>();
-      batch = { word: checked, partition, offsets: [], deliveryCounts: [], outcome, timeoutMs };
+      batch = {
+        word: checked,
+        partition,
+        offsets: [],
+        deliveryCounts: [],
+        results: [],
+        resultBytes: 0,
+        outcome,
+        timeoutMs,
+      };
       this.#open.set(name, batch);
     }
     this.#gathered++;
     const at = batch.offsets.push(offset) - 1;
     batch.deliveryCounts.push(deliveryCount);
+    if (result.length > 0) batch.results.push(result);
+    batch.resultBytes += result.length;
     const { term, index, statuses } = await batch.outcome.promise;
-    const status = statuses[at] === SettleStatus.ok ? "ok" : "leaseLost";
+    const lost = statuses[at] === SettleStatus.canceled ? "canceled" : "leaseLost";
+    const status = statuses[at] === SettleStatus.ok ? "ok" : lost;
     return { leaseId, status, partition: partition.number, offset, term, index };
   }
 
@@ -218,14 +289,18 @@ export class LeaseSettler {
       }
       const isDone = isRepeated && !isIdempotent(operation);
       const { term, index, statuses } = settled;
-      outcome.resolve({ term, index, statuses: isDone ? statuses.map(() => 0) : statuses });
+      const unlessLost = (status: number) =>
+        status === SettleStatus.leaseLost ? SettleStatus.ok : status;
+      outcome.resolve({ term, index, statuses: isDone ? statuses.map(unlessLost) : statuses });
     } catch (error) {
+      // The size limit for results was lowered.
+      if (hasCode(error, ErrorCode.messageTooLarge)) this.#core.queues.evict(this.#queue);
       outcome.reject(error);
     }
   }
 
   #request(
-    { word: checked, partition, offsets, deliveryCounts, timeoutMs }: Batch,
+    { word: checked, partition, offsets, deliveryCounts, results, timeoutMs }: Batch,
     shard: number,
     doubted: () => void,
   ): Promise<Settled> {
@@ -239,6 +314,7 @@ export class LeaseSettler {
       offsets,
       deliveryCounts,
       ...options,
+      ...(results.length === 0 ? {} : { results }),
     });
     const moved = () => this.#core.queues.evict(this.#queue);
     const request = { kind: "settle", command } as const;
@@ -261,9 +337,8 @@ const operations: ReadonlyMap<unknown, SettleOperation> = new Map(
   ),
 );
 
-/** Validates a settle. Nothing is sent if any settle of the call is invalid. */
-function checkSettle(settle: LeaseSettle): CheckedSettle {
-  const { leaseId, operation: name, delayMs, leaseMs, reason } = settle ?? {};
+/** Parses a lease id, or throws a `TypeError`. */
+export function checkLeaseId(leaseId: string): LeaseIdParts {
   const place = parseLeaseId(leaseId);
   if (place === undefined) {
     const given = JSON.stringify(leaseId);
@@ -272,6 +347,13 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
         'Use the leaseId of a received message, such as "12.4051.1"',
     );
   }
+  return place;
+}
+
+/** Validates a settle. Nothing is sent if any settle of the call is invalid. */
+function checkSettle(settle: LeaseSettle): CheckedSettle {
+  const { leaseId, operation: name, delayMs, leaseMs, reason } = settle ?? {};
+  const place = checkLeaseId(leaseId);
   const operation = operations.get(name);
   if (operation === undefined) {
     throw argumentTypeError(
@@ -280,6 +362,9 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
     );
   }
   const { nack, reject, extend, return: release } = SettleOperation;
+  if (settle.answer !== undefined && operation !== SettleOperation.ack) {
+    throw argumentTypeError(`Cannot ${name} a message with an answer: only an ack has a result`);
+  }
   const requeues = operation === nack || operation === release;
   const options = {
     ...checkDuration("delayMs", delayMs, name, requeues, 0, messageTimeMsMax),

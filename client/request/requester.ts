@@ -118,6 +118,12 @@ export class Requester implements ClientPart {
     body: MessageBody,
     options: RequestOptions,
   ): Promise<ReceivedMessage> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#request(queue, body, options);
+    return tracing.request(queue, options, this.#request.bind(this, queue, body));
+  }
+
+  #request(queue: string, body: MessageBody, options: RequestOptions): Promise<ReceivedMessage> {
     return new Promise((resolve, reject) => {
       checkOptionNames("make a request", options, requestOptionNames, requestOptionNames);
       const signal = signalOf(options.signal);

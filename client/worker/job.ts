@@ -4,18 +4,19 @@
  * @module
  */
 
-import { SettleOperation } from "../../wire/mod.ts";
+import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
 import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
-import { LeaseExpiredError, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
+import { hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { isUnrecoverable } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkReport } from "./work_options.ts";
+import { MessageInvalidError } from "../typed/message_schema.ts";
 
 /** How long a handler may keep running after its signal is aborted. After that, it is abandoned. */
 export const unwindMs = 5_000;
 
 /** Why the signal of a job was aborted. */
-export type JobEnd = "leaseLost" | "timeUp" | "workerEnds";
+export type JobEnd = "canceled" | "leaseLost" | "timeUp" | "workerEnds";
 
 /** How a handler ended. */
 type Outcome =
@@ -36,6 +37,8 @@ interface SettleAttempt {
   readonly operation: SettleOperation;
   readonly hasReply: boolean;
   readonly failure: unknown;
+  /** What the call resolved to. A handler that ends with `return job.ack()` returns it. */
+  readonly receipt?: NackResult;
 }
 
 const ACKED: JobResult = { count: "acked" };
@@ -83,6 +86,10 @@ export class Job implements SettleObserver {
     return this.#end !== undefined;
   }
 
+  get isCanceled(): boolean {
+    return this.#end === "canceled" || this.delivery.isCanceled;
+  }
+
   /** Runs the handler, then settles the message unless the handler has. Never throws. */
   run(handler: JobHandler): void {
     const failed = (error: unknown) => this.#finish({ has: "failed", error });
@@ -99,7 +106,8 @@ export class Job implements SettleObserver {
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void {
     if (this.#isSettling) return;
     const attempt = (failure: unknown) => ({ operation, hasReply, failure });
-    (this.#attempts ??= []).push(result.then(({ failure }) => attempt(failure), attempt));
+    const resolved = (receipt: NackResult) => ({ ...attempt(receipt.failure), receipt });
+    (this.#attempts ??= []).push(result.then(resolved, attempt));
   }
 
   /** Aborts the signal on timeout or lease loss, and abandons a handler that ignores the abort. */
@@ -188,12 +196,22 @@ export class Job implements SettleObserver {
     const { operation, hasReply, failure } =
       attempts.find(({ failure }) => failure === undefined) ?? attempts.at(-1)!;
     if (failure === undefined) {
-      const hasValue = outcome.has === "returned" && outcome.value !== undefined;
+      const hasValue = outcome.has === "returned" && outcome.value !== undefined &&
+        !attempts.some(({ receipt }) => receipt === outcome.value);
       if (operation === SettleOperation.ack && hasValue && !hasReply && delivery.isRequest) {
         warnOnce(
           "reply after ack",
           "cannot reply with the return value of a handler that has acked the request itself. " +
             "Pass the reply to the ack: job.ack({ answer }).",
+        );
+      }
+      if (
+        operation === SettleOperation.ack && hasValue && !hasReply && delivery.resultBytesMax > 0
+      ) {
+        warnOnce(
+          "result after ack",
+          "cannot store the return value of a handler that has acked the job itself. " +
+            "Pass the result to the ack: job.ack({ answer }).",
         );
       }
       return { count: countOf(operation), ...thrown };
@@ -255,9 +273,10 @@ export class Job implements SettleObserver {
       return this.#host.isOver ? { count: "lost", error } : undefined;
     }
     if (count === "acked") {
-      // An invalid reply dead-letters the message, because a retry would repeat the job's side
+      // An invalid reply or result dead-letters the message, because a retry would repeat the job's side
       // effects and produce the same reply.
-      const isReplyInvalid = error instanceof TypeError || error instanceof MessageTooLargeError;
+      const isReplyInvalid = error instanceof TypeError || error instanceof MessageInvalidError ||
+        hasCode(error, ErrorCode.messageTooLarge);
       return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));
     }
     // Stop extending the lease so that it expires, or the message would never be redelivered.

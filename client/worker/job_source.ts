@@ -36,6 +36,7 @@ import {
 import { awaitMessages } from "../receive/long_poll.ts";
 import { Slots } from "./slots.ts";
 import type { CheckedWorkOptions } from "./work_options.ts";
+import { jobSettingsOf } from "../../queue/format/job_status.ts";
 
 /** The long-poll duration. */
 const WATCH_MS = 60_000;
@@ -62,6 +63,8 @@ export interface JobSourceEvents {
    * leased.
    */
   received(delivery: Delivery, partition: number): void;
+  /** Called when a message that the worker has received is canceled. */
+  canceled(): void;
   /** Called when `isIdle` may have become false. */
   active(): void;
   /** Called when consuming has failed permanently. */
@@ -309,7 +312,14 @@ export class JobSource {
     const created = new PartitionConsumer(
       this.#core,
       { queue: this.#queue, partitionId: id, number, shard },
-      { share, drain: partitionCount > 1, leaseMs, renewer },
+      {
+        share,
+        drain: partitionCount > 1,
+        leaseMs,
+        renewer,
+        jobSettings: jobSettingsOf(this.#queue, this.#info!.settings),
+        resultSchema: this.#options.resultSchema,
+      },
       this.#eventsOf(id),
     );
     this.#consumers.set(id, created);
@@ -330,6 +340,7 @@ export class JobSource {
         this.#rebalance();
       },
       returned: () => {},
+      canceled: () => this.#events.canceled(),
       settling: () => this.#events.active(),
       failed: (consumer, error) => {
         this.#all.delete(consumer);

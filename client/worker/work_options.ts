@@ -15,6 +15,7 @@ import type { Delivery } from "../consume/delivery.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positiveMs, wholeMs } from "../common/options.ts";
+import type { MessageSchema } from "../typed/message_schema.ts";
 
 /**
  * Runs one job.
@@ -102,10 +103,14 @@ export interface WorkReport {
    * their acks were confirmed.
    */
   readonly lost: number;
+  /** Jobs that were canceled while they ran. They are not reported to `onFailure`. */
+  readonly canceled: number;
 }
 
 /** Validated worker options, with defaults. */
-export type CheckedWorkOptions = ReturnType<typeof checkWorkOptions>;
+export type CheckedWorkOptions = ReturnType<typeof checkWorkOptions> & {
+  readonly resultSchema?: MessageSchema<unknown> | undefined;
+};
 
 /**
  * Validates worker options.

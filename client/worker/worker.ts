@@ -25,6 +25,7 @@ import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
@@ -32,6 +33,7 @@ import { validationFailureOf } from "../consume/schema_validation.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { Job, type JobHost, type JobResult, unwindMs } from "./job.ts";
 import { isTransient, JobSource } from "./job_source.ts";
+import { JobSpans } from "./job_spans.ts";
 import {
   type CheckedWorkOptions,
   checkWorkOptions,
@@ -47,6 +49,7 @@ export async function work<Value>(
   handler: JobHandler<Value>,
   options: WorkOptions<Value> = {},
   schema?: MessageSchema<Value>,
+  resultSchema?: MessageSchema<unknown>,
 ): Promise<WorkReport> {
   if (typeof handler !== "function") {
     throw argumentTypeError(
@@ -59,7 +62,7 @@ export async function work<Value>(
       "Cannot start a worker with a generator function as the handler: use an async function",
     );
   }
-  const checked = checkWorkOptions(options as WorkOptions);
+  const checked = { ...checkWorkOptions(options as WorkOptions), resultSchema };
   if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
   const validated = schema === undefined ? handler : validating(core, schema, handler);
   const worker = new Worker(core, queue, validated as JobHandler, checked);
@@ -134,7 +137,8 @@ class Worker implements ClientPart, JobHost {
   /** Messages that wait for a job to end, oldest first. Nearly always empty. */
   #waiting: WaitingMessage[] = [];
   readonly #jobs = new Set<Job>();
-  readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
+  readonly #spans: JobSpans | undefined;
+  readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 };
   /** The number of aborted jobs whose messages stay leased until the worker detaches. */
   #unreleased = 0;
   /** Calls of `onFailure` that have not finished. */
@@ -156,6 +160,8 @@ class Worker implements ClientPart, JobHost {
   /** The time of the last sweep. Cheaper than reading the clock for each message. */
   #sweptMs: number;
   #isStarting = false;
+  /** Set while `#endCanceled` is scheduled. */
+  #isCanceling = false;
   /** Set while checking whether the queue is empty. */
   #isDraining = false;
   /** The number of running handlers. `#jobs` also includes jobs that await their acks. */
@@ -182,6 +188,7 @@ class Worker implements ClientPart, JobHost {
     this.#core = core;
     this.#sweptMs = core.nowMs;
     this.#handler = handler;
+    this.#spans = core.tracing && new JobSpans(core.tracing);
     this.#options = options;
     this.#source = new JobSource(core, queue, options, {
       received: (delivery, partition) => {
@@ -189,6 +196,11 @@ class Worker implements ClientPart, JobHost {
         if (this.#isStopping) return delivery.letGo();
         this.#waiting.push({ delivery, partition, sinceMs: this.#sweptMs });
         this.#startSoon();
+      },
+      canceled: () => {
+        // One pass for all notices that arrive together, as when a batch is canceled.
+        if (!this.#isCanceling) this.#context.run(() => this.#endCanceled());
+        this.#isCanceling = true;
       },
       active: () => this.#wake(),
       failed: (error) => this.#fail(error),
@@ -278,7 +290,21 @@ class Worker implements ClientPart, JobHost {
     const job = new Job(this, delivery, partition, aborter, nowMs);
     this.#jobs.add(job);
     if (++this.#begun === this.#options.maxJobs) this.#stop();
-    job.run(this.#handler);
+    if (this.#spans === undefined) job.run(this.#handler);
+    else this.#spans.run(job, this.#handler);
+  }
+
+  /** Aborts the canceled jobs. Each keeps its slot until its handler has ended. */
+  #endCanceled(): void {
+    this.#isCanceling = false;
+    const { nowMs } = this.#core;
+    for (const job of this.#jobs) {
+      if (job.isAborted || !job.delivery.isCanceled) continue;
+      job.end("canceled", new JobCanceledError(job.delivery.id), nowMs);
+    }
+    const dropped = this.#waiting.filter(({ delivery }) => delivery.isCanceled);
+    this.#waiting = this.#waiting.filter(({ delivery }) => !delivery.isCanceled);
+    for (const { partition } of dropped) this.#source.ended(partition);
   }
 
   handled(): void {
@@ -288,7 +314,10 @@ class Worker implements ClientPart, JobHost {
 
   ended(job: Job, result: JobResult): void {
     const { aborter, delivery, partition } = job;
+    // However its handler has ended, a canceled job has not failed.
+    if (result.count !== "acked" && job.isCanceled) result = { count: "canceled" };
     this.#jobs.delete(job);
+    this.#spans?.end(job, result);
     if (this.sharesSignals && !job.isAborted) this.#unusedAborters.push(aborter);
     if (result.awaitsDetach) this.#unreleased++;
     else this.#counts[result.count]++;

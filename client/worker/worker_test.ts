@@ -9,7 +9,7 @@ import type { Delivery } from "../consume/delivery.ts";
 import { UnrecoverableError } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./work_options.ts";
 
-const nothing: WorkReport = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
+const nothing: WorkReport = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 };
 
 const noStats = {
   published: 0,

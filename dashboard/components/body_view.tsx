@@ -1,5 +1,5 @@
 /**
- * Displays a message body. It is always rendered as text, never as markup.
+ * Displays a message body or a job result. It is always rendered as text, never as markup.
  *
  * @module
  */
@@ -14,7 +14,15 @@ const SHOWN_MAX = 100_000;
 
 const NAMES: { readonly [F in BodyFormat]: string } = { text: "Text", json: "JSON", hex: "Hex" };
 
-export function BodyView({ message, name }: { message: Body; name: string }) {
+interface BodyViewProps {
+  readonly message: Body;
+  /** The file name of a download. */
+  readonly name: string;
+  readonly subject?: "Body" | "Result";
+}
+
+export function BodyView({ message, name, subject = "Body" }: BodyViewProps) {
+  const noun = subject.toLowerCase();
   const forms = useMemo(() => formatsOf(message), [message.body, message.bodyBase64]);
   const [chosen, choose] = useState<BodyFormat | undefined>();
   const form = chosen !== undefined && forms.includes(chosen) ? chosen : forms[0]!;
@@ -34,7 +42,7 @@ export function BodyView({ message, name }: { message: Body; name: string }) {
   return (
     <div class="body">
       <div class="tools">
-        <span class="switch" role="group" aria-label="Body format">
+        <span class="switch" role="group" aria-label={`${subject} format`}>
           {forms.map((one) => (
             <button
               type="button"
@@ -49,11 +57,11 @@ export function BodyView({ message, name }: { message: Body; name: string }) {
         <small>{bytes(whole.length)}</small>
         <button type="button" class="small" onClick={save}>Download</button>
       </div>
-      {whole.length === 0 ? <p class="nothing">The body is empty.</p> : (
+      {whole.length === 0 ? <p class="nothing">The {noun} is empty.</p> : (
         <pre
           tabIndex={0}
-          aria-label={`Body as ${NAMES[form]}`}
-        >{shown}{isTruncated && "\n… truncated. Download the body to see all of it."}</pre>
+          aria-label={`${subject} as ${NAMES[form]}`}
+        >{shown}{isTruncated && `\n… truncated. Download the ${noun} to see all of it.`}</pre>
       )}
     </div>
   );

@@ -16,12 +16,19 @@ export function Badge({ mood, children }: { mood: Tone; children: ComponentChild
   return <span class={`badge ${mood}`}>{children}</span>;
 }
 
-/** Badge colors by message state. Removed and unpublished messages have none. */
+/** Badge colors by the state of a message, job or batch. Other states are gray. */
 const STATES: Readonly<Record<string, Tone>> = {
   ready: "calm",
   leased: "busy",
   delayed: "warn",
   acked: "good",
+  running: "busy",
+  open: "busy",
+  sealed: "busy",
+  completed: "good",
+  failed: "bad",
+  expired: "bad",
+  dropped: "bad",
 };
 
 export function StateBadge({ state }: { state: string }) {
@@ -42,6 +49,24 @@ export function Figure(
       <dt>{name}</dt>
       <dd>{children}</dd>
     </div>
+  );
+}
+
+export type Fact = readonly [name: ComponentChildren, value: ComponentChildren];
+
+/** A list of labeled values. Empty values are omitted. */
+export function Facts({ facts }: { facts: readonly Fact[] }) {
+  return (
+    <dl class="facts">
+      {facts.map(([name, value], i) =>
+        value && (
+          <div key={i}>
+            <dt>{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        )
+      )}
+    </dl>
   );
 }
 

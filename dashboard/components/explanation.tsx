@@ -30,6 +30,7 @@ const SUGGESTED_FIXES: {
   keyLeased: seeConsumers,
   keyRate: changeSettings,
   queueRate: changeSettings,
+  queueConcurrency: changeSettings,
   noQuorum: seeNodes,
   noLeader: seeNodes,
   heldBack: seeConsumers,
@@ -48,7 +49,7 @@ function seeConsumers(queue: string) {
 
 function changeSettings(queue: string) {
   return hasPermission("manage", queue) &&
-    <a class="button small" href={queueLink(queue, "settings")}>Change the rate limit</a>;
+    <a class="button small" href={queueLink(queue, "settings")}>Change the limit</a>;
 }
 
 function seeNodes() {

@@ -31,6 +31,11 @@ export function reasonTitle(reason: string | undefined): string {
   return reason === undefined ? "Published directly" : REASON_TITLES.get(reason) ?? reason;
 }
 
+/** The whole error, with control characters escaped. */
+export function errorText(detail: string): string {
+  return DETAIL_TITLES.get(detail) ?? escapeControls(detail);
+}
+
 /** The error in one line. */
 export function errorTitle({ reason, detail = "" }: Failure): string {
   const line = detail.trimStart().split("\n", 1)[0]!.slice(0, 300);

@@ -39,6 +39,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   retroactiveDelay: { group: "delivery", name: "Retroactive delay" },
   ratePerSecond: { group: "delivery", name: "Rate limit", example: "5/m" },
   rateBurst: { group: "delivery", name: "Burst" },
+  maxConcurrency: { group: "delivery", name: "Concurrency limit" },
   receiveWaitMs: { group: "delivery", name: "Long-poll time" },
   maxDeliveries: { group: "failure", name: "Max deliveries" },
   backoffFirstMs: { group: "failure", name: "Initial backoff" },
@@ -62,6 +63,8 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   feeds: { group: "others", name: "Fan-out", example: "invoices,mails?key=eu-*" },
   feedsOnly: { group: "others", name: "Fan-out only" },
   historyMs: { group: "memory", name: "History" },
+  resultTtlMs: { group: "memory", name: "Keep job results" },
+  resultBytesMax: { group: "memory", name: "Max result size" },
   purgeDeduplication: { group: "memory", name: "Purge resets deduplication" },
   removeUnusedMs: { group: "memory", name: "Delete when unused" },
   tags: { group: "notes", name: "Tags", example: "team=mail,cost=12" },
@@ -144,6 +147,13 @@ export function dataLossWarnings(
   if (next.historyMs < now.historyMs) {
     losses.push(
       "Older history will be deleted, and messages that were acked in that period can no longer be replayed.",
+    );
+  }
+  if (next.resultTtlMs < now.resultTtlMs) {
+    losses.push(
+      `${
+        next.resultTtlMs === 0 ? "All" : "Older"
+      } job records will be deleted, with their results.`,
     );
   }
   if (next.ttlMs > 0 && next.ttlMs !== now.ttlMs && !next.deadLetterExpired) {

@@ -30,7 +30,9 @@ Deno.test("an invalid setting is rejected with the expected format", () => {
 });
 
 Deno.test("destructive setting changes describe the data loss", () => {
-  const now = queueSettings({ historyMs: 60_000 });
+  const now = queueSettings({ historyMs: 60_000, resultTtlMs: 60_000 });
+  assertEquals(dataLossWarnings(now, { resultTtlMs: 1_000 }, 10).length, 1);
+  assertEquals(dataLossWarnings(now, { resultTtlMs: 90_000 }, 10), []);
   assertEquals(dataLossWarnings(now, { leaseMs: 60_000 }, 10), []);
   assertEquals(dataLossWarnings(now, { maxMessages: 5 }, 10), [], "publishers wait");
   assertEquals(dataLossWarnings(now, { maxMessages: 50, overflow: "dropOldest" }, 10), []);

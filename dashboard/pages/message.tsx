@@ -1,18 +1,28 @@
 /**
- * The message page: its state, why it is waiting, its content and its history.
+ * The message page: its state, why it is waiting, its job, its content and its history.
  *
  * @module
  */
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
+import { isFinished } from "../../queue/format/job_batch.ts";
+import { JOB_ID_HEADER } from "../../queue/format/job_record.ts";
+import { isPendingJob } from "../../queue/format/job_status.ts";
 import { isDeadLetterQueue, sourceQueueOf } from "../../queue/format/queue_name.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import type { HistoryEventJson, Message, MessageHistory } from "../../http/common/shapes.ts";
 import { BodyView } from "../components/body_view.tsx";
 import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
 import { DropWarning } from "../components/drop_warning.tsx";
-import { Card, ErrorMessage, StateBadge, type Tone } from "../components/common.tsx";
+import {
+  Card,
+  ErrorMessage,
+  type Fact,
+  Facts,
+  StateBadge,
+  type Tone,
+} from "../components/common.tsx";
 import { ExplanationLine } from "../components/explanation.tsx";
 import { type Resource, useResource } from "../state/resource.ts";
 import { deadLetterCountOf, deadLetterQueueNameOf } from "../state/dead_letter_counts.ts";
@@ -21,10 +31,13 @@ import { notify } from "../state/notices.ts";
 import { change } from "../state/queue_actions.ts";
 import { live } from "../state/live.ts";
 import { applyToDeadLetters, type DeadLetterAction } from "../state/redrive.ts";
-import { goTo, messageLink, queueLink } from "../state/route.ts";
+import { goTo, messageLink, type Place, queueLink } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 import { reasonTitle } from "../format/errors.ts";
+import { type BatchRole, batchRoleOf, visibleHeaders } from "../format/jobs.ts";
 import { ago, count, formatDuration, formatTime } from "../format/numbers.ts";
+import { BatchLink, useBatch } from "./batches.tsx";
+import { CancelJob, JobCard, ResultCard, useJob } from "./job.tsx";
 
 /**
  * For each history event: a color, the text before the client's name, and an optional explanation.
@@ -44,15 +57,11 @@ const EVENT_LABELS: {
   expired: ["bad", "Expired by"],
   dropped: ["bad", "Dropped by", "the queue was full"],
   removed: ["bad", "Deleted by"],
+  canceled: ["bad", "Canceled by"],
+  replaced: ["calm", "Replaced by"],
   purged: ["bad", "Purged by"],
   replayed: ["calm", "Replayed by", "a copy was added to the queue"],
 };
-
-interface MessageProps {
-  readonly queue: string;
-  readonly partition: string;
-  readonly offset: string;
-}
 
 /**
  * The refresh interval in milliseconds. A message can change without any change in its queue's
@@ -60,29 +69,53 @@ interface MessageProps {
  */
 const REFRESH_MS = 5_000;
 
-export function MessagePage({ queue, partition, offset }: MessageProps) {
+export function MessagePage({ queue, partition, offset }: Place) {
   const id = `${queue}/${partition}/${offset}`;
   const place = { queue, partition, offset };
+  // A publisher may read the job, but not the message.
+  const mayRead = hasPermission("consume", queue);
+  const job = useJob(place);
+  const status = job.value;
   const found = useResource(
-    endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}", place),
+    mayRead ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}", place) : undefined,
     {},
     { everyMs: REFRESH_MS },
   );
   const why = useResource(
-    endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/explanation", place),
+    mayRead
+      ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/explanation", place)
+      : undefined,
     {},
     { stamp: found.value?.state, everyMs: REFRESH_MS },
   );
   const history = useResource(
-    endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/history", place),
+    mayRead
+      ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/history", place)
+      : undefined,
     {},
     { stamp: found.value?.state, everyMs: REFRESH_MS },
   );
   const { state, message } = found.value ?? {};
+  const { value: info } = useResource(endpoint("GET /v1/queues/{queue}", { queue }));
+  const reload = async (): Promise<void> => {
+    await Promise.all([found.reload(), why.reload(), history.reload()]);
+  };
+  // The job is polled more often than the message. Keep the two from contradicting each other.
+  useEffect(() => {
+    if (state !== undefined) void reload();
+  }, [status?.state]);
+  const ownRole = message && batchRoleOf(message);
+  // A batch has the id of its completion job, so it can be found without the message's headers.
+  const mayBeCompletion = message === undefined
+    ? !mayRead || state === "gone"
+    : ownRole?.batchId === id;
+  const { value: batch } = useBatch(mayBeCompletion ? place : undefined);
+  const role: BatchRole | undefined = ownRole ?? (batch && { batchId: id, role: "completion" });
+  const holdsBatch = batch !== undefined && !isFinished(batch.state);
   const death = message && state !== "acked" ? deadLetterHeadersOf(message) : undefined;
   // Used as a key, so that an open confirmation closes if the queue is recreated and the id is
   // reused.
-  const queueId = message?.queueId;
+  const queueId = message?.queueId ?? info?.id;
   if (message !== undefined && death !== undefined) {
     return <DeadLetterPage key={queueId} queue={queue} message={message} death={death} />;
   }
@@ -93,13 +126,26 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
       queue={queue}
     />
   ));
+  const headline = message === undefined ? status?.state ?? state : state;
+  const newestId = status?.messageId ?? id;
+  const fileName = id.replaceAll(/[^\w.-]/g, "-");
   return (
     <article>
       <header class="title">
         <h2>{id}</h2>
-        {state !== undefined && <StateBadge state={state} />}
-        {hasPermission("manage", queue) && message?.state === "delayed" && (
+        {headline !== undefined && <StateBadge state={headline} />}
+        {hasPermission("manage", queue) && message?.state === "delayed" && !holdsBatch && (
           <RunNow queue={queue} message={message} reload={found.reload} />
+        )}
+        {hasPermission("manage", queue) && status !== undefined && isPendingJob(status.state) && (
+          <CancelJob
+            key={`${queueId} ${newestId}`}
+            id={newestId}
+            queueId={queueId}
+            isRunning={status.state === "running"}
+            holdsBatch={holdsBatch}
+            reload={job.reload}
+          />
         )}
         {hasPermission("manage", queue) && (state === "ready" || state === "delayed") && (
           <ConfirmButton
@@ -126,20 +172,37 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
         <a href={queueLink(queue, "messages")}>All messages</a>
       </header>
       <ErrorMessage error={found.error ?? why.error} />
-      {state === "gone"
-        ? <DeadLetterLink queue={queue} id={id}>{explanations}</DeadLetterLink>
-        : explanations}
-      <div class="columns">
-        {message !== undefined && (
-          <Card title="Body">
-            <BodyView message={message} name={id.replaceAll(/[^\w.-]/g, "-")} />
-          </Card>
-        )}
-        <div>
-          {message !== undefined && <Details message={message} />}
-          <History queue={queue} history={history} />
-        </div>
-      </div>
+      {role !== undefined && <BatchLink {...role} />}
+      {state !== "gone" && !holdsBatch && explanations}
+      <JobCard
+        queue={queue}
+        job={job}
+        resultTtlMs={info?.settings.resultTtlMs}
+        originalId={message?.headers[JOB_ID_HEADER]}
+        holdsBatch={holdsBatch}
+      />
+      {state === "gone" &&
+        (status === undefined ? job.error !== undefined : status.state === "failed") && (
+        <DeadLetterLink queue={queue} id={newestId} shownError={status?.error}>
+          {status === undefined && explanations}
+        </DeadLetterLink>
+      )}
+      {status !== undefined && <ResultCard job={status} name={fileName} />}
+      {mayRead
+        ? (
+          <div class="columns">
+            {message !== undefined && (
+              <Card title="Body">
+                <BodyView message={message} name={fileName} />
+              </Card>
+            )}
+            <div>
+              {message !== undefined && <Details message={message} />}
+              <History queue={queue} history={history} />
+            </div>
+          </div>
+        )
+        : <p class="hint">Viewing the message requires the permission consume={queue}.</p>}
     </article>
   );
 }
@@ -175,9 +238,17 @@ export function RunNow({ queue, message, reload, isSmall }: RunNowProps) {
   return <ActionButton kind={isSmall ? "small" : "main"} run={run}>Run now</ActionButton>;
 }
 
+interface DeadLetterLinkProps {
+  readonly queue: string;
+  readonly id: string;
+  /** An error that the page already shows. */
+  readonly shownError: string | undefined;
+  readonly children: ComponentChildren;
+}
+
 /** Links to the dead letter of a message that has left its queue. Without one, it shows its children. */
 function DeadLetterLink(
-  { queue, id, children }: { queue: string; id: string; children: ComponentChildren },
+  { queue, id, shownError, children }: DeadLetterLinkProps,
 ) {
   const { queues } = live.value!;
   const numbers = queues.get(queue)!;
@@ -202,7 +273,9 @@ function DeadLetterLink(
           <strong>{reasonTitle(letter.reason)}</strong>. It is now the dead letter{" "}
           <a href={messageLink(letter.id)}>{letter.id}</a>.
         </p>
-        {letter.detail !== undefined && <pre class="error-detail">{letter.detail}</pre>}
+        {letter.detail !== undefined && letter.detail !== shownError && (
+          <pre class="error-detail">{letter.detail}</pre>
+        )}
       </Card>
     );
   }
@@ -276,6 +349,7 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
     : isDeadLetterQueue(queue)
     ? sourceQueueOf(queue)
     : origin;
+  const role = batchRoleOf(message);
   const list = queueLink(owner, "dead-letters");
   const apply = async (action: DeadLetterAction): Promise<void> => {
     if ((await applyToDeadLetters(owner, action, [message])).length > 0) goTo(list);
@@ -311,6 +385,7 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
         <a href={list}>All dead letters</a>
       </header>
       {hasPermission("publish", origin) && <DropWarning queue={origin} />}
+      {role !== undefined && <BatchLink {...role} />}
       <Card title="Error">
         <p>
           <strong>{reasonTitle(death.reason)}</strong> in{" "}
@@ -341,7 +416,7 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
 
 function Details({ message, isDead }: { message: Message; isDead?: boolean }) {
   const { key, headers, options, deliveryCount, publishedAt, dueAt, lease } = message;
-  const facts: [string, string | null | undefined][] = [
+  const facts: Fact[] = [
     [isDead ? "Arrived" : "Published", `${formatTime(publishedAt)}, ${ago(publishedAt)}`],
     ["Deliveries", isDead ? undefined : String(deliveryCount)],
     ["Key", key],
@@ -355,27 +430,13 @@ function Details({ message, isDead }: { message: Message; isDead?: boolean }) {
         ? formatDuration(Number(value))
         : String(value),
     ]),
+    ...visibleHeaders(headers).map((
+      [name, value],
+    ): Fact => [<code key={name}>{name}</code>, value || " "]),
   ];
   return (
     <Card title="Details">
-      <dl class="facts">
-        {facts.map(([name, value]) =>
-          value && (
-            <div key={name}>
-              <dt>{name}</dt>
-              <dd>{value}</dd>
-            </div>
-          )
-        )}
-        {Object.entries(headers).map(([name, value]) => (
-          <div key={`header ${name}`}>
-            <dt>
-              <code>{name}</code>
-            </dt>
-            <dd>{value}</dd>
-          </div>
-        ))}
-      </dl>
+      <Facts facts={facts} />
     </Card>
   );
 }

@@ -10,10 +10,11 @@ import type { Message } from "../../http/common/shapes.ts";
 import { ErrorMessage, StateBadge } from "../components/common.tsx";
 import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { useResource } from "../state/resource.ts";
-import { messageLink, route } from "../state/route.ts";
+import { goTo, isMessageId, messageLink, route } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 import { escapeControls } from "../format/bodies.ts";
 import { ago, count, until } from "../format/numbers.ts";
+import { mayReadJobs } from "./job.tsx";
 import { MessagePage, RunNow } from "./message.tsx";
 import type { QueueProps } from "./queue.tsx";
 
@@ -27,13 +28,52 @@ const PREVIEW_BYTES = 200;
 
 export function Messages({ queue }: QueueProps) {
   const [, , , partition, offset] = route.value;
+  const { name } = queue;
+  const denied = <p class="nothing">Viewing messages requires the permission consume={name}.</p>;
+  if (!mayReadJobs(name)) return denied;
   if (partition !== undefined && offset !== undefined) {
-    return <MessagePage queue={queue.name} partition={partition} offset={offset} />;
+    return (
+      <MessagePage
+        key={`${partition}/${offset}`}
+        queue={name}
+        partition={partition}
+        offset={offset}
+      />
+    );
   }
-  if (!hasPermission("consume", queue.name)) {
-    return <p class="nothing">Viewing messages requires the permission consume={queue.name}.</p>;
-  }
-  return <MessageList queue={queue} />;
+  if (hasPermission("consume", name)) return <MessageList queue={queue} />;
+  return (
+    <section aria-label="Messages">
+      <div class="tools">
+        <FindJob queue={name} />
+      </div>
+      {denied}
+    </section>
+  );
+}
+
+/** Opens a job by its id, also one that has finished and is no longer listed. */
+function FindJob({ queue }: { queue: string }) {
+  const open = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const id = String(new FormData(event.currentTarget as HTMLFormElement).get("job")).trim();
+    goTo(messageLink(isMessageId(id) ? id : `${queue}/${id}`));
+  };
+  return (
+    <form class="tools find-job" onSubmit={open}>
+      <input
+        name="job"
+        required
+        pattern="\s*(.+/)?\d{1,15}/\d{1,15}\s*"
+        title={`A job id, such as ${queue}/0/17 or 0/17`}
+        placeholder="Job id"
+        aria-label="Job id"
+        autocomplete="off"
+        autocapitalize="off"
+      />
+      <button type="submit">Find job</button>
+    </form>
+  );
 }
 
 function MessageList({ queue }: QueueProps) {
@@ -80,6 +120,7 @@ function MessageList({ queue }: QueueProps) {
           aria-label="From offset"
           onChange={(event) => setOffset(event.currentTarget.value)}
         />
+        <FindJob queue={name} />
       </div>
       <ErrorMessage error={error} />
       {messages !== undefined && (

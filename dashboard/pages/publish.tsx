@@ -24,6 +24,13 @@ const OPTIONS = [
   ["delay", "Delay", "Time before delivery, such as 10s, 5m or 1h30m"],
   ["ttl", "TTL", "The message expires after this time"],
   ["priority", "Priority", "0 to 9: higher priorities are delivered first"],
+  ["unique", "Deduplication key", "A duplicate of an unfinished message is not stored"],
+  [
+    "debounce",
+    "Debounce",
+    "Replaces the waiting message with this deduplication key, and waits this long",
+  ],
+  ["debounce-max", "Max debounce", "The longest wait, from the first message of a burst"],
 ] as const;
 
 export function Publish({ queue, kind, onPublished }: PublishProps) {
@@ -34,7 +41,7 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
     const target = queue ?? text("queue").trim();
     const header = text("headers").split("\n").filter((line) => line.trim() !== "");
     const options = Object.fromEntries(OPTIONS.map(([name]) => [name, text(name).trim()]));
-    const { id } = await fetchJson(
+    const { id, duplicate } = await fetchJson(
       endpoint("POST /v1/queues/{queue}/messages", { queue: target }),
       {
         query: { ...options, header },
@@ -44,7 +51,7 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
         headers: isJson(text("body")) ? { "content-type": "application/json" } : {},
       },
     );
-    notify(`Published ${id}`);
+    notify(duplicate ? `Not stored: it is a duplicate of ${id}` : `Published ${id}`);
     setOpen(false);
     onPublished?.();
     if (queue === undefined) goTo(queueLink(target));
@@ -70,7 +77,7 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
               <small>Stored as entered. For JSON, the content type is set automatically.</small>
             </label>
             <details>
-              <summary>Key, delay, priority, headers</summary>
+              <summary>Key, delay, priority, debounce, headers</summary>
               <div class="fields">
                 {OPTIONS.map(([name, label, help]) => (
                   <label key={name}>

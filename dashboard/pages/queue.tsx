@@ -16,6 +16,7 @@ import { goTo, queueLink, route } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 import { deadLetterCountOf } from "../state/dead_letter_counts.ts";
 import { compactCount, count, pluralize } from "../format/numbers.ts";
+import { Batches, useHasBatches } from "./batches.tsx";
 import { DeadLetters } from "./dead_letters.tsx";
 import { Messages } from "./messages.tsx";
 import { Publish } from "./publish.tsx";
@@ -46,13 +47,15 @@ const TABS: Readonly<Record<string, Tab>> = {
     page: DeadLetters,
     count: (queue) => deadLetterCountOf(queue, live.value!.queues),
   },
+  batches: { title: "Batches", page: Batches },
   schedules: { title: "Schedules", page: Schedules },
   settings: { title: "Settings", page: Settings },
 };
 
 export function QueuePage({ name, tab }: { name: string; tab: string }) {
+  const queue = live.value?.queues.get(name);
+  const hasBatches = useHasBatches(queue);
   if (live.value === undefined) return <AwaitingQueues />;
-  const queue = live.value.queues.get(name);
   if (queue === undefined) {
     return (
       <div class="nothing">
@@ -68,7 +71,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
   // Hide the queue's Purge and Delete buttons where the page has buttons for messages, because they
   // would be easy to confuse.
   const hasOwnActions = current === "dead-letters" ||
-    current === "messages" && route.value.length > 3;
+    (current === "messages" || current === "batches") && route.value.length > 3;
   const Page = TABS[current]!.page;
   return (
     <>
@@ -79,6 +82,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
       </header>
       <nav class="tabs" aria-label={`Sections of ${name}`}>
         {Object.entries(TABS).map(([part, { title, count: countOf }]) => {
+          if (part === "batches" && !hasBatches && current !== part) return null;
           const number = countOf?.(queue) ?? 0;
           // Dead letters are retried from the page of their source queue.
           const place = part === "dead-letters" && queue.forDeadLetters !== true

@@ -245,8 +245,8 @@ function SearchBox({ value, onInput, onKeyDown }: SearchBoxProps) {
         type="search"
         ref={box}
         value={value}
-        placeholder="Search by queue name or message id"
-        aria-label="Search by queue name or message id"
+        placeholder="Search by queue name, job or message id"
+        aria-label="Search by queue name, job or message id"
         aria-keyshortcuts="/"
         onInput={(event) => onInput(event.currentTarget.value)}
         onKeyDown={onKeyDown}

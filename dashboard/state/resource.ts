@@ -21,11 +21,11 @@ export interface Resource<T> {
 }
 
 /** When a response becomes stale. */
-export interface Freshness {
+export interface Freshness<T> {
   /** A value that changes whenever the response would. */
   readonly stamp?: unknown;
-  /** The maximum age of the response. */
-  readonly everyMs?: number;
+  /** The maximum age of the response. A function must keep its identity between renders. */
+  readonly everyMs?: number | ((last: Resource<T>) => number);
 }
 
 /**
@@ -36,7 +36,7 @@ export interface Freshness {
 export function useResource<T>(
   what: Endpoint<T> | undefined,
   query: RequestOptions["query"] = {},
-  { stamp, everyMs }: Freshness = {},
+  { stamp, everyMs }: Freshness<NoInfer<T>> = {},
 ): Resource<T> {
   const loader = useMemo(
     () => new ResourceLoader<T>(what, query, everyMs),
@@ -51,7 +51,7 @@ class ResourceLoader<T> {
   readonly resource: Signal<Resource<T>>;
   readonly #endpoint: Endpoint<T> | undefined;
   readonly #query: RequestOptions["query"];
-  readonly #everyMs: number | undefined;
+  readonly #everyMs: Freshness<T>["everyMs"];
   readonly #closed = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #requestedAtMs = -Infinity;
@@ -61,7 +61,7 @@ class ResourceLoader<T> {
   constructor(
     what: Endpoint<T> | undefined,
     query: RequestOptions["query"],
-    everyMs: number | undefined,
+    everyMs: Freshness<T>["everyMs"],
   ) {
     this.#endpoint = what;
     this.#query = query;
@@ -90,12 +90,13 @@ class ResourceLoader<T> {
   }
 
   async #load(): Promise<void> {
+    if (this.#endpoint === undefined) return;
     this.#state = "asking";
     this.#requestedAtMs = performance.now();
     const { signal } = this.#closed;
     const { reload } = this.resource.value;
     try {
-      const value = await fetchJson(this.#endpoint!, { query: this.#query ?? {}, signal });
+      const value = await fetchJson(this.#endpoint, { query: this.#query ?? {}, signal });
       this.resource.value = { value, reload };
     } catch (error) {
       if (signal.aborted) return;
@@ -104,7 +105,9 @@ class ResourceLoader<T> {
     }
     const isStale = this.#state as string === "again";
     this.#state = "idle";
+    const everyMs = this.#everyMs;
     if (isStale) this.refresh();
-    else if (this.#everyMs !== undefined) this.#wait(this.#everyMs);
+    else if (typeof everyMs === "function") this.#wait(everyMs(this.resource.value));
+    else if (everyMs !== undefined) this.#wait(everyMs);
   }
 }

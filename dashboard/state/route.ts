@@ -39,10 +39,28 @@ export function isMessageId(text: string): boolean {
   return MESSAGE_ID.test(text.trim());
 }
 
+/** The parts of the id of a message, job or batch. */
+export type Place = { readonly [Part in "queue" | "partition" | "offset"]: string };
+
+export function placeOf(id: string): Place | undefined {
+  const [, queue, partition, offset] = MESSAGE_ID.exec(id.trim()) ?? [];
+  return queue === undefined ? undefined : { queue, partition: partition!, offset: offset! };
+}
+
+function linkById(tab: string, id: string): string {
+  const place = placeOf(id);
+  return place === undefined
+    ? "#/"
+    : link("queues", place.queue, tab, place.partition, place.offset);
+}
+
 /** The page of a message, by its id. */
 export function messageLink(id: string): string {
-  const [, queue, partition, offset] = MESSAGE_ID.exec(id.trim()) ?? [];
-  return queue === undefined ? "#/" : link("queues", queue, "messages", partition!, offset!);
+  return linkById("messages", id);
+}
+
+export function batchLink(id: string): string {
+  return linkById("batches", id);
 }
 
 export function goTo(address: string): void {

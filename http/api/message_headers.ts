@@ -6,7 +6,7 @@
  */
 
 import type { RequestHeaders } from "../common/host.ts";
-import type { MessageHeaders } from "../../client/mod.ts";
+import type { Delivery, MessageHeaders } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { decodeHeader } from "./text_decoding.ts";
 import type { Warn } from "./warnings.ts";
@@ -75,6 +75,22 @@ export function headersTo(message: MessageHeaders, warn: Warn): Record<string, s
     warn("headers-omitted", `Message headers too large for HTTP headers: ${omitted.join(", ")}`);
   }
   return { "content-type": "application/octet-stream", ...response };
+}
+
+/** The headers of a response or request whose body is a delivered message. */
+export function deliveryHeaders(
+  message: Pick<Delivery, "id" | "key" | "headers" | "deliveryCount" | "publishedAt">,
+  warn: Warn,
+): Record<string, string> {
+  const { id, key, headers, deliveryCount, publishedAt } = message;
+  return {
+    ...headersTo(headers, warn),
+    // Percent-encoded, because queue names and keys can contain non-ASCII characters.
+    "flowmq-id": encodeURI(id),
+    ...(key === undefined ? {} : { "flowmq-key": encodeURIComponent(key) }),
+    "flowmq-delivery-count": String(deliveryCount),
+    "flowmq-published-at": publishedAt.toISOString(),
+  };
 }
 
 /**

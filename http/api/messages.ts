@@ -1,10 +1,11 @@
 /**
- * Operations that inspect messages, and remove or promote single ones.
+ * Operations that inspect messages, and remove, cancel or promote single ones.
  *
  * @module
  */
 
 import { coreOf } from "../../client/client.ts";
+import { cancelJob } from "../../client/manage/cancel_job.ts";
 import { messagePlace, promoteMessage, removeMessage } from "../../client/manage/message_by_id.ts";
 import { peekQueue } from "../../client/manage/peek.ts";
 import { type Client, formatMessageId, type WaitOptions } from "../../client/mod.ts";
@@ -32,7 +33,7 @@ export const preview = integerParameter(
 );
 
 /** Builds a message id from the path parameters. */
-function idOf(
+export function idOf(
   { queue, partition, offset }: { queue: string; partition: string; offset: string },
 ): string {
   if (/^\d{1,15}$/.test(partition) && /^\d{1,15}$/.test(offset)) {
@@ -138,6 +139,32 @@ export const messageOperations = [
     async handle({ client, path, query: { queueId }, wait }) {
       const place = messagePlace(idOf(path));
       return json({ removal: await removeMessage(coreOf(client), place, wait, { queueId }) });
+    },
+  }),
+  operation({
+    id: "cancelJob",
+    method: "POST",
+    path: `${path}:cancel`,
+    tag,
+    summary: "Cancel a waiting or running job",
+    query: precondition,
+    answers: {
+      200: jsonResponseSpec(
+        "Whether this request canceled the job, and in which state; unknown if a response was lost",
+        {
+          cancellation: word(
+            "canceledWaiting",
+            "canceledRunning",
+            "alreadyCanceled",
+            "finished",
+            "unknown",
+          ),
+        },
+      ),
+    },
+    async handle({ client, path, query: { queueId }, wait }) {
+      const place = messagePlace(idOf(path));
+      return json({ cancellation: await cancelJob(coreOf(client), place, wait, { queueId }) });
     },
   }),
   operation({

@@ -7,6 +7,7 @@
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { notFound, rejectionResponse } from "../common/problem.ts";
 import { publicUrlOf } from "../common/public_url.ts";
+import { batchOperations } from "./batches.ts";
 import { clusterOperations } from "./cluster.ts";
 import { deadLetterOperations } from "./dead_letters.ts";
 import { messageOperations } from "./messages.ts";
@@ -19,6 +20,7 @@ import { makeRequest } from "./requests.ts";
 import { scheduleOperations } from "./schedules.ts";
 import { userOperations } from "./users.ts";
 import { watch } from "./watch.ts";
+import { jobOperations } from "./jobs.ts";
 
 /** The first matching operation handles a request, so the most frequent ones come first. */
 const OPERATIONS = [
@@ -27,7 +29,9 @@ const OPERATIONS = [
   makeRequest,
   ...queueOperations,
   ...messageOperations,
+  ...jobOperations,
   ...deadLetterOperations,
+  ...batchOperations,
   ...scheduleOperations,
   ...clusterOperations,
   watch,

@@ -6,6 +6,7 @@
 
 import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
+import { checkJoinable } from "../common/batch_ticket.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { batchWithOtherRequests } from "../common/request_batching.ts";
@@ -61,6 +62,15 @@ const query = {
     "With unique: releases the deduplication key on the first delivery instead of on the ack.",
     ["delivery"],
   ),
+  debounce: duration(
+    "With unique: replaces the waiting message with that key, and delays delivery by this duration.",
+    messageTimeMsMax,
+  ),
+  "debounce-max": duration(
+    "With debounce: the maximum wait, measured from the first message of a burst.",
+    messageTimeMsMax,
+  ),
+  join: text("The ticket of an unfinished job batch. The message becomes a member of it."),
   create: booleanParameter("Whether to create the queue if it does not exist. Default: true."),
   lines: booleanParameter(
     "Whether the body is JSON Lines, with one message per line. Default: decided by Content-Type.",
@@ -73,6 +83,9 @@ const OPTIONS: Readonly<Record<string, string>> = {
   ttl: "ttlMs",
   "unique-for": "uniqueForMs",
   "unique-until": "uniqueUntil",
+  debounce: "debounceMs",
+  "debounce-max": "debounceMaxMs",
+  join: "batchTicket",
   timeout: "timeoutMs",
   header: "headers",
 };
@@ -108,9 +121,14 @@ export const publishMessage = operation({
     },
     201: jsonResponseSpec("The message is stored", shapes.receipt),
   },
-  async handle({ request, host, client, path, query: { lines, ...query }, warn }) {
+  async handle({ request, host, client, path, query: { lines, ...query }, wait, warn }) {
     const options = optionsOf(query);
     const key = request.headers.get("idempotency-key");
+    if (key !== null && options.batchTicket !== undefined) {
+      // A retry would get the original response, and yet count as another member.
+      throw new RequestError("Cannot use Idempotency-Key and join together: remove one of them");
+    }
+    if (options.batchTicket !== undefined) await checkJoinable(client, options.batchTicket, wait);
     const ignored = OPTION_HEADERS.find((name) => request.headers.has(name));
     if (ignored !== undefined) {
       warn("header-ignored", `${ignored} has no effect: options belong in the query`);

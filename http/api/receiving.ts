@@ -9,7 +9,7 @@ import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { deliveryJson } from "../common/json_forms.ts";
-import { headersTo } from "./message_headers.ts";
+import { deliveryHeaders } from "./message_headers.ts";
 import {
   json,
   jsonBody,
@@ -32,6 +32,7 @@ import {
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
+import { anyJson } from "../common/job_json.ts";
 
 const tag = "Messages";
 
@@ -39,24 +40,45 @@ const leaseMax = COMMAND_BOUNDS.looseLeaseMsMax;
 
 /** Responds with the message body, and puts the metadata in headers. */
 function messageResponse(message: LeasedMessage, warn: Warn): Response {
-  const { id, leaseId, leaseEndsAtMs, deliveryCount, publishedAt, key } = message;
   const headers = {
-    ...headersTo(message.headers, warn),
-    "flowmq-lease": leaseId,
-    "flowmq-lease-ends-at": new Date(leaseEndsAtMs).toISOString(),
-    // Percent-encoded, because queue names and keys can contain non-ASCII characters.
-    "flowmq-id": encodeURI(id),
-    ...(key === undefined ? {} : { "flowmq-key": encodeURIComponent(key) }),
-    "flowmq-delivery-count": String(deliveryCount),
-    "flowmq-published-at": publishedAt.toISOString(),
+    ...deliveryHeaders(message, warn),
+    "flowmq-lease": message.leaseId,
+    "flowmq-lease-ends-at": new Date(message.leaseEndsAtMs).toISOString(),
   };
   return new Response(message.body as Uint8Array<ArrayBuffer>, { headers });
 }
 
 function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
-  const { id, leaseId, leaseEndsAtMs } = message;
+  const { id, jobId, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
-  return { id, leaseId, leaseEndsAt, ...deliveryJson(message) };
+  return { id, leaseId, leaseEndsAt, jobId, ...deliveryJson(message) };
+}
+
+/** The response to a receiver that no longer has its lease. */
+export function lostLeaseResponse(isCanceled: boolean): ReturnType<typeof rejectionResponse> {
+  if (isCanceled) {
+    return rejectionResponse(409, "jobCanceled", "The job was canceled: stop working on it");
+  }
+  return rejectionResponse(
+    409,
+    "leaseLost",
+    "The lease was lost: the message will be redelivered, or another consumer has leased it",
+  );
+}
+
+/** Decodes the binary result of a settle in a request body. */
+function withAnswer(
+  { answerBase64, ...settle }: LeaseSettle & { readonly answerBase64?: string },
+): LeaseSettle {
+  if (answerBase64 === undefined) return settle;
+  if (settle.answer !== undefined) {
+    throw new RequestError("Pass either answer or answerBase64, not both");
+  }
+  try {
+    return { ...settle, answer: Uint8Array.fromBase64(answerBase64) };
+  } catch {
+    throw new RequestError(`The answerBase64 of lease ${settle.leaseId} is not valid Base64`);
+  }
 }
 
 /** The operations that each option of a settle applies to. */
@@ -69,9 +91,9 @@ const SETTLE_OPTIONS = [
 const settleResult = record<SettleResult>({
   leaseId: string,
   status: annotate(
-    word("ok", "leaseLost"),
+    word("ok", "leaseLost", "canceled"),
     "leaseLost: the message will be redelivered or is leased to another receiver, or it no longer exists " +
-      "and the operation needs it.",
+      "and the operation needs it. canceled: the job was canceled.",
   ),
   partition: uint,
   offset: uint,
@@ -172,6 +194,8 @@ export const receivingOperations = [
       "delayMs?": annotate(uint, { maximum: messageTimeMsMax }),
       "reason?": string,
       "leaseMs?": annotate(positive, { maximum: leaseMax }),
+      "answer?": annotate(anyJson, "For an ack: the job's result, if the queue has a resultTtlMs."),
+      "answerBase64?": annotate(string, "Instead of answer: a binary result."),
     }, { additionalProperties: false })], { maxItems: httpLimits.messagesMax }),
     isBodyOptional: true,
     answers: {
@@ -201,7 +225,7 @@ export const receivingOperations = [
         ...(query.release ?? []).map((leaseId) => {
           return { leaseId, operation: "release" as const, delayMs, reason };
         }),
-        ...body,
+        ...body.map(withAnswer),
       ];
       if (settles.length === 0) {
         throw new RequestError("No leases to settle. Pass a lease id, as in ?ack=12.4051.1");
@@ -213,11 +237,7 @@ export const receivingOperations = [
         if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);
         return json({ results });
       }
-      return rejectionResponse(
-        409,
-        "leaseLost",
-        "The lease was lost: the message will be redelivered, or another consumer has leased it",
-      );
+      return lostLeaseResponse(results.every(({ status }) => status === "canceled"));
     },
   }),
 ];

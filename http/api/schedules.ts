@@ -8,7 +8,7 @@ import { priorityMax } from "../../wire/format/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { scheduleJson } from "../common/json_forms.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
-import { annotate, positive, text, type TypeOf, uint, word } from "../common/json_schema.ts";
+import { annotate, positive, text, uint, word } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
 
@@ -32,8 +32,11 @@ const fields = {
   "uniqueUntil?": annotate(word("delivery"), "Deduplicate only until that message is delivered."),
 };
 
-/** Converts a request body to the client's schedule options. */
-function optionsOf<T extends TypeOf<typeof fields>>({ bodyBase64, ...options }: T, warn: Warn) {
+/** Replaces `bodyBase64` in a request body with the decoded `body`. */
+export function withDecodedBody<T extends { body?: string; bodyBase64?: string }>(
+  { bodyBase64, ...options }: T,
+  warn: Warn,
+) {
   if (bodyBase64 !== undefined && options.body !== undefined) {
     warn("field-ignored", "body is ignored because bodyBase64 is set");
   }
@@ -82,7 +85,10 @@ export const scheduleOperations = [
     },
     async handle({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
-      const { schedule, created } = await schedules.add({ ...optionsOf(body, warn), ...wait });
+      const { schedule, created } = await schedules.add({
+        ...withDecodedBody(body, warn),
+        ...wait,
+      });
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },
   }),
@@ -104,7 +110,7 @@ export const scheduleOperations = [
     },
     async handle({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
-      const options = { ...optionsOf(body, warn), ...wait, create: false };
+      const options = { ...withDecodedBody(body, warn), ...wait, create: false };
       const { schedule, created } = await schedules.ensure(path.schedule, options);
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },

@@ -29,7 +29,7 @@ const fields: readonly (keyof Delivery)[] = [
 /** Printed fields that describe the old message or its delivery, and are not content. */
 const metadata: ReadonlySet<string> = new Set([
   ...["id", "queue", "partition", "offset", "term", "index", "state", "deliveryCount"],
-  ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId"],
+  ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId", "jobId"],
   ...["message", "reason", "deliveries", "died", "published", "detail", "stack"],
 ]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [
@@ -41,6 +41,8 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
   "uniqueForMs",
   "uniqueUntil",
   "uniqueDigest",
+  "debounceMs",
+  "debounceMaxMs",
 ];
 
 /**

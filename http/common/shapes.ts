@@ -87,6 +87,8 @@ export const outgoing = named("Outgoing", {
     "uniqueForMs?": uint,
     "uniqueUntil?": word("delivery"),
     "uniqueDigest?": text,
+    "debounceMs?": uint,
+    "debounceMaxMs?": uint,
   }, "Publish options. atMs is in milliseconds since 1970."),
 }, "A message to publish. It needs body or bodyBase64.");
 
@@ -132,6 +134,7 @@ const delivery = {
 export type Leased = TypeOf<typeof leased>;
 export const leased = named("Leased", {
   id: text,
+  jobId: annotate(text, "The id of its job. It differs from id after a redrive."),
   leaseId: text,
   leaseEndsAt: timestamp,
   ...delivery,

@@ -1,6 +1,6 @@
 /**
  * Builds the npm package in `dist/npm/`: the client with its types, and the program, each as one
- * self-contained file. Deno can also load both by URL.
+ * self-contained file, and the test broker. Deno can also load them by URL.
  *
  * @module
  */
@@ -9,6 +9,7 @@ import { repositoryRoot } from "../../tests/paths.ts";
 import { bundleTypes } from "../client_module.ts";
 import { finish, packParts } from "../compile.ts";
 import { licenses } from "../licenses.ts";
+import { bundleTesting, linkTesting, polyfillsSource } from "./testing.ts";
 
 /**
  * Imported through variables and without a lock file, so that users who only run the program do not
@@ -29,7 +30,14 @@ async function bundle(source: string, output: string): Promise<void> {
 /** Builds the CommonJS module for `require()` and Jest. */
 async function bundleCommonJs(source: string, output: string): Promise<void> {
   const { rollup } = await import(tools.rollup);
-  const modules = await rollup({ input: `${folder}/${source}`, external: /^node:/ });
+  const modules = await rollup({
+    input: `${folder}/${source}`,
+    external: /^node:|\/mod\.ts$/,
+    makeAbsoluteExternalsRelative: false,
+    onwarn(warning: { code: string }, warn: (warning: object) => void): void {
+      if (warning.code !== "UNUSED_EXTERNAL_IMPORT") warn(warning);
+    },
+  });
   await modules.write({
     file: `${folder}/${output}`,
     format: "cjs",
@@ -54,8 +62,11 @@ await Deno.remove(folder, { recursive: true }).catch(() => {});
 await bundle("packaging/npm/program.ts", "flowmq.js");
 await rewriteWorkerUrls("flowmq.js");
 await bundle("mod.ts", "client.js");
+await bundleTesting(folder);
 await finish(folder, await packParts());
 await bundleCommonJs("client.js", "client.cjs");
+await bundleCommonJs("testing.js", "testing.cjs");
+await linkTesting(folder);
 const types = await bundleTypes();
 for (const name of ["client.d.ts", "client.d.cts"]) {
   await Deno.writeTextFile(`${folder}/${name}`, types);
@@ -66,7 +77,7 @@ await Deno.writeTextFile(`${folder}/client.js`, `// @ts-self-types="./client.d.t
 
 await Deno.copyFile(`${repositoryRoot}packaging/npm/launcher.js`, `${folder}/launcher.js`);
 await Deno.copyFile(`${repositoryRoot}README.md`, `${folder}/README.md`);
-await Deno.writeTextFile(`${folder}/LICENSE`, await licenses());
+await Deno.writeTextFile(`${folder}/LICENSE`, await licenses(polyfillsSource));
 // The checkout's package.json is for installs from git. Drop its script, which npm would warn
 // about.
 const text = await Deno.readTextFile(`${repositoryRoot}package.json`);

@@ -114,6 +114,7 @@ export class CatalogModel {
 
   #mayHave(name: string, settings: QueueSettings): boolean {
     const { deadLetterQueue, forDeadLetters } = settings;
+    if (settings.maxConcurrency > 0 && settings.maxConcurrency < settings.partitions) return false;
     if (this.#hasLoop(name, settings)) return false;
     if (deadLetterQueue === "") return forDeadLetters || !this.#isDeadLetterTarget(name);
     if (this.#forwardsDeadLetters(settings)) {
@@ -140,7 +141,7 @@ export class CatalogModel {
     const tags = Object.entries({ ...wanted.tags, ...changeTags })
       .filter((entry): entry is [string, string] => entry[1] !== null).sort();
     const settings = { ...wanted, tags: Object.fromEntries(tags) };
-    if (partitions < is || !this.#mayHave(command.name, settings)) {
+    if (partitions < is || !this.#mayHave(command.name, { ...settings, partitions })) {
       return refused("settingsInvalid");
     }
     if (partitions > is) {

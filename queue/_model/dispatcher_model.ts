@@ -20,6 +20,7 @@ interface OwnerModel {
   readonly paused: boolean;
   readonly growingFrom: number | undefined;
   readonly isHolding: boolean;
+  readonly hasAllWindows: boolean;
   readonly messages: ModelMessage[];
   readonly keys: KeyModel;
   readonly consumers: ConsumersModel;
@@ -80,8 +81,9 @@ export class DispatcherModel {
     return received;
   }
 
-  /** Whether the rate limits allow a message to join the current run. */
+  /** Whether the limits allow a message to join the current run. */
   #continuesRun({ key }: ModelMessage): boolean {
+    if (this.isAtConcurrencyLimit) return false;
     return this.#rateAllows() && this.#partition.keys.freeAtMs(key!) <= this.#shard.nowMs;
   }
 
@@ -91,7 +93,9 @@ export class DispatcherModel {
     const ready = messages.filter(({ state }) => state === "ready");
     const isHeldBack = ({ key, isInOrder }: ModelMessage) =>
       isHolding && (key !== undefined || isInOrder);
-    if (ready.every(isHeldBack) || !this.#rateAllows()) return undefined;
+    if (ready.every(isHeldBack) || this.isAtConcurrencyLimit || !this.#rateAllows()) {
+      return undefined;
+    }
     const turn = isHolding ? { key: undefined } : keys.next(messages, this.#shard.nowMs);
     if (turn === "nobody") return undefined;
     const free = ready.filter((message) => message.key === undefined && !isHeldBack(message));
@@ -168,6 +172,17 @@ export class DispatcherModel {
       this.#fullAtMs = Math.max(this.#fullAtMs, this.#shard.nowMs) + this.#pace.tokenMs;
     }
     this.#partition.noteLease(HistoryEventKind.leased, message);
+  }
+
+  /** Whether it has all the leases that it gets when the limit is dealt to the partitions in turn. */
+  get isAtConcurrencyLimit(): boolean {
+    const { settings: { maxConcurrency, partitions }, number, messages } = this.#partition;
+    if (maxConcurrency === 0) return false;
+    const dealt = Array.from({ length: maxConcurrency }, (_, turn) => turn % partitions);
+    // Random steps also create partitions with a number beyond the partition count.
+    const share = dealt.filter((to) => to === Math.min(number, partitions - 1)).length;
+    const leased = messages.filter(({ state }) => state === "leased").length;
+    return !this.#partition.hasAllWindows || leased >= share;
   }
 
   /** The partition's rate limit per second; 0 for none. */

@@ -21,6 +21,7 @@ export const orderedSettings: fc.Arbitrary<QueueSettings> = fc.record({
   leaseMs: fc.constantFrom(100, 250),
   order: fc.constantFrom("key", "key", "key", "fifo"),
   keyConcurrency: fc.constantFrom(0, 0, 2),
+  maxConcurrency: fc.constantFrom(0, 0, 0, 0, 5),
   keyRatePerSecond: fc.constantFrom(0, 0, 0, 0, 5),
   ratePerSecond: fc.constantFrom(0, 0, 0, 0, 20),
   backoffFirstMs: fc.constantFrom(0, 0, 40),

@@ -28,6 +28,8 @@ export interface ModelMessage {
   unique: string | undefined;
   /** Its deduplication key applies only until the first delivery. */
   isUniqueUntilDelivery: boolean;
+  /** If it is debounced: when its burst began. */
+  burstAtMs?: number | undefined;
   term: number;
   /** The due time, if delayed. */
   dueMs: number;

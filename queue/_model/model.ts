@@ -35,6 +35,7 @@ import { type Arrived, byId, PartitionModel } from "./partition_model.ts";
 import { RedriveListModel } from "./redrive_model.ts";
 import { ScheduleListModel } from "./schedule_model.ts";
 import { PublishedModel, SessionListModel } from "./session_model.ts";
+import { JobBatchHeader } from "../format/job_batch.ts";
 
 /** The reference model of shard 0. */
 export class Model implements ModelShard {
@@ -65,10 +66,17 @@ export class Model implements ModelShard {
     if (command.kind === "beginTerm") {
       this.sessions.detachAll();
       for (const { consumers } of this.partitions) consumers.renewAll();
+      for (const { cancellations } of this.partitions) cancellations.renew(this.nowMs);
     }
     this.#advanceTime();
+    for (const { jobBatches } of this.partitions) jobBatches.observe();
+    const acking = "results" in command ? this.#partition(command.partitionId)?.jobs : undefined;
+    if (acking !== undefined) acking.hasResults = true;
     const reply = this.#execute(meta, command);
+    if (acking !== undefined) acking.hasResults = false;
+    for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const partition of byId(this.partitions)) partition.dispatcher.dispatch();
+    for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const { consumers } of byId(this.partitions)) consumers.reportDrained();
     return reply;
   }
@@ -187,6 +195,19 @@ export class Model implements ModelShard {
         if (partition === undefined) return refused("partitionNotFound");
         return this.redrives.apply(command, partition, this);
       }
+      case "createBatch":
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch":
+      case "finishMembers":
+      case "batchAnnounced": {
+        if (this.level < 3) return refused("overloaded");
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        return command.kind === "createBatch"
+          ? partition.createBatch(meta, command)
+          : partition.jobBatches.apply(command);
+      }
       case "openSession":
         return this.sessions.open(command);
       case "attachSession":
@@ -255,17 +276,30 @@ export class Model implements ModelShard {
       case "deletePartition":
         this.#deletePartition(command.partitionId);
         return { kind: "ok" };
+      case "cancelJob":
       case "removeMessage":
       case "promoteMessage": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         const message = partition.messages[command.offset];
         if (message === undefined) return refused("messageNotFound");
+        if (command.kind === "cancelJob") return partition.cancelJob(message, command.token);
         if (!isLive(message)) return refused("messageGone");
         if (!isWaiting(message)) return refused("messageLeased");
         if (command.kind === "promoteMessage") return partition.promote(message);
         partition.remove(message);
         return { kind: "ok" };
+      }
+      case "reportProgress": {
+        const { sessionId = 0 } = command;
+        if (this.level < 3) return refused("overloaded");
+        if (sessionId !== 0 && this.sessions.find(sessionId) === undefined) {
+          return refused("sessionNotFound");
+        }
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        if (!partition.jobs.isEnabled) return refused("noJobRecords");
+        return { kind: "settled", statuses: partition.reportProgress(command) };
       }
       case "replay": {
         const partition = this.#partition(command.partitionId);
@@ -410,8 +444,8 @@ export class Model implements ModelShard {
       const mustWait = ({ unique, uniqueForMs }: MessageDetails) =>
         unique !== undefined && (uniqueForMs === undefined || !partition.hasAllWindows);
       if (partition.isHolding && asked.some(mustWait)) return refused("queueGrowing");
-      if (partition.isFull) return refused("queueFull");
-      reply = partition.store(meta, count, bytes, details, sessionId, command.labels);
+      if (partition.lacksCapacityFor(asked)) return refused("queueFull");
+      reply = partition.store(meta, count, bytes, details, sessionId, command.labels, command);
     }
     published.add({ base, count, reply });
     return reply;
@@ -452,15 +486,22 @@ export class Model implements ModelShard {
     if (partition === undefined) return refused("partitionNotFound");
     const consumer = partition.consumers.find(sessionId, consumerId);
     const statuses = offsets.map((offset, at) =>
-      partition.isHeld(consumer, offset, deliveryCounts[at]!) ? 2 : 1
+      partition.isHeld(consumer, offset, deliveryCounts[at]!)
+        ? 2
+        : partition.cancellations.find(offset)
+        ? 3
+        : 1
     );
-    if (statuses.includes(1)) return { kind: "settled", statuses };
+    if (statuses.some((status) => status !== 2)) return { kind: "settled", statuses };
     if (!this.outbox.hasCapacityFor(targets.length)) return refused("overloaded");
     const isForDead = partition.queueName.endsWith(".dead") || partition.settings.forDeadLetters;
     const comesBack = isForDead && this.level >= 2 ? { as: "return" } as const : {};
     if (isForDead || !this.#storeReplies(meta, command)) {
       for (const [position, target] of targets.entries()) {
-        this.outbox.put({ target, entryIndex: this.index, position, ...comesBack });
+        const header = command.batchMembers?.headersOf(position)[JobBatchHeader.member];
+        const isMember = !isForDead && partition.jobBatches.addChild(offsets, header);
+        const as = isMember ? { as: "member" } as const : comesBack;
+        this.outbox.put({ target, entryIndex: this.index, position, ...as });
       }
     }
     for (const offset of offsets) partition.ack(partition.messages[offset]!);
@@ -501,7 +542,8 @@ export class Model implements ModelShard {
       return { kind: "transferred", takenId };
     }
     const { details, labels } = command;
-    const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels);
+    const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels, command);
+    if (command.returning !== undefined) partition.jobs.link(firstOffset, command.returning);
     partition.taken.set(sourceShard, lastId);
     return { kind: "transferred", takenId: lastId, firstOffset };
   }

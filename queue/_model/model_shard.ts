@@ -4,7 +4,12 @@
  * @module
  */
 
-import type { ConsumerRef, ReservedEffect, RevokedLogins } from "../messages/effects.ts";
+import type {
+  CanceledDelivery,
+  ConsumerRef,
+  ReservedEffect,
+  RevokedLogins,
+} from "../messages/effects.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import type { AccessModel } from "./access_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
@@ -30,6 +35,7 @@ export interface ModelEffects {
   sessionsEnded: { sessionId: number }[];
   consumersEnded: ConsumerRef[];
   queuesGrown: ConsumerRef[];
+  canceled: CanceledDelivery[];
   loginsEnded: RevokedLogins[];
 }
 
@@ -63,6 +69,7 @@ export function noEffects(): ModelEffects {
     sessionsEnded: [],
     consumersEnded: [],
     queuesGrown: [],
+    canceled: [],
     loginsEnded: [],
   };
 }

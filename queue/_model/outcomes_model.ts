@@ -13,6 +13,7 @@ import { isParked, type ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { DeathCause } from "../format/transfer.ts";
+import type { JobsModel } from "./jobs_model.ts";
 
 export interface OwnerModel {
   readonly id: number;
@@ -21,6 +22,7 @@ export interface OwnerModel {
   readonly settings: QueueSettings;
   readonly messages: readonly ModelMessage[];
   readonly keys: KeyModel;
+  readonly jobs: JobsModel;
   note(kind: HistoryEventKind, event: PartialEvent): void;
 }
 
@@ -170,6 +172,7 @@ export class OutcomesModel {
     if (level < 3) return false;
     message.deliveryCount = deliveryCount;
     this.#delay(message, Infinity);
+    this.#owner.jobs.set(message.offset, { reason });
     const group = this.#parked.find(({ cause }) =>
       cause.reason === reason && cause.detail === detail
     );
@@ -186,7 +189,15 @@ export class OutcomesModel {
       target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
       position,
-      death: { queue, partition, offset, deliveryCount, ...cause, atMs },
+      death: {
+        queue,
+        partition,
+        offset,
+        deliveryCount,
+        ...cause,
+        atMs,
+        ...this.#owner.jobs.originOf(offset),
+      },
     });
     this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });
     message.state = "dead";

@@ -5,9 +5,16 @@
  * @module
  */
 
-import type { CommandMeta, CommandOf, PublishDetails, SettleCommand } from "../format/commands.ts";
+import type {
+  CommandMeta,
+  CommandOf,
+  MessageDetails,
+  PublishDetails,
+  SettleCommand,
+} from "../format/commands.ts";
 import { HistoryEventKind } from "../partition/history_events.ts";
 import type { QueueState } from "../partition/partition.ts";
+import { CancellationsModel } from "./cancellations_model.ts";
 import { ConsumersModel } from "./consumers_model.ts";
 import { CopiesModel } from "./copies_model.ts";
 import { DispatcherModel } from "./dispatcher_model.ts";
@@ -28,6 +35,9 @@ import type { PartitionStats } from "../partition/partition_stats.ts";
 import type { Duplicate } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { DedupWindowsModel } from "./dedup_windows_model.ts";
+import { JobBatchesModel } from "./job_batch_model.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { JobsModel } from "./jobs_model.ts";
 
 /** The fields of a partition that change with its queue. */
 type ModelQueueState = Omit<QueueState, "growingFrom"> & { growingFrom?: number | undefined };
@@ -66,14 +76,17 @@ export class PartitionModel {
   growingFrom: number | undefined;
   readonly messages: ModelMessage[] = [];
   readonly keys: KeyModel;
+  readonly jobs: JobsModel;
   readonly consumers: ConsumersModel;
   /** The id of the last transfer stored from each shard. */
   readonly taken = new Map<number, number>();
   readonly history = new HistoryModel();
   readonly copies = new CopiesModel();
+  readonly cancellations = new CancellationsModel();
   /** The partition count of each fan-out target. */
   feedPartitions: readonly number[];
   readonly dispatcher: DispatcherModel;
+  readonly jobBatches: JobBatchesModel;
   readonly #texts: DedupWindowsModel;
   readonly #shard: ModelShard;
   readonly #outcomes: OutcomesModel;
@@ -97,10 +110,12 @@ export class PartitionModel {
     this.growingFrom = growingFrom;
     this.feedPartitions = command.feedPartitions ?? [];
     this.keys = new KeyModel(settings, shard);
+    this.jobs = new JobsModel(this, shard);
     this.#shard = shard;
     this.consumers = new ConsumersModel(this, shard);
     this.#outcomes = new OutcomesModel(this, shard);
     this.dispatcher = new DispatcherModel(this, this.#outcomes, shard);
+    this.jobBatches = new JobBatchesModel(this, shard, (one) => this.#outcomes.requeue(one));
     this.#texts = new DedupWindowsModel(partitionNumber, shard);
   }
 
@@ -178,21 +193,27 @@ export class PartitionModel {
       ...this.#pendingRanges.map(({ expiresAtMs }) => expiresAtMs),
       ...this.keys.rests.values(),
       this.#texts.firstDeadlineMs,
+      this.jobs.firstDeadlineMs,
+      this.jobBatches.firstDeadlineMs,
+      this.cancellations.firstDeadlineMs,
       this.dispatcher.restsUntilMs,
     );
   }
 
   /**
-   * Processes due deadlines, and returns the number of messages and deduplication windows
-   * processed.
+   * Processes due deadlines, and returns the number of messages, deduplication windows and job
+   * records processed.
    */
   advanceTime(countMax: number): number {
-    const count = this.#advanceHistory(countMax);
-    return count + this.#texts.dropExpired(countMax - count);
+    let count = this.#advanceHistory(countMax);
+    this.cancellations.dropExpired(this.#shard.nowMs);
+    count += this.#texts.dropExpired(countMax - count);
+    return count + this.jobs.dropExpired(countMax - count);
   }
 
   #advanceHistory(countMax: number): number {
-    const count = this.#advanceMessages(countMax);
+    let count = this.#advanceMessages(countMax);
+    count += this.jobBatches.advanceTime(countMax - count);
     const { nowMs, outbox } = this.#shard;
     const { history } = this;
     history.forget(nowMs);
@@ -219,18 +240,28 @@ export class PartitionModel {
     details?: PublishDetails,
     sessionId = 0,
     labels?: MessageLabels,
+    command?: CommandOf<"publish" | "transfer">,
   ): ModelReply & { kind: "published" } {
     const { index, term, timestampMs: publishedAtMs } = meta;
     const { nowMs } = this.#shard;
     const firstOffset = this.messages.length;
     if (!this.messages.some(isLive)) this.#ranges = [];
     const repeats: Duplicate[] = [];
+    const replacements: [replaced: ModelMessage, by: number][] = [];
     for (let position = 0; position < count; position++) {
       const asked = details?.at(position) ?? {};
       const { key, delayMs = this.settings.delayMs, atMs, ttlMs = Infinity, priority = 0 } = asked;
       const unique = asked.uniqueForMs === undefined ? asked.unique : undefined;
       const { level, calendarAheadMs } = this.#shard;
-      const dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      let burstAtMs: number | undefined;
+      if (asked.debounceMs !== undefined) {
+        const replaced = this.#replacedBy(asked);
+        if (replaced !== undefined) replacements.push([replaced, firstOffset + position]);
+        burstAtMs = replaced?.burstAtMs ?? nowMs;
+        dueMs = Math.min(nowMs + asked.debounceMs, burstAtMs + (asked.debounceMaxMs ?? Infinity));
+        for (const one of this.messages) if (one.unique === unique) one.unique = undefined;
+      }
       const alive = this.messages.find((message) =>
         unique !== undefined && message.unique === unique && this.#isKeyActive(message)
       );
@@ -244,7 +275,8 @@ export class PartitionModel {
       if (earlier !== undefined) repeats.push(earlier);
       this.messages.push({
         unique,
-        isUniqueUntilDelivery: asked.uniqueUntil === "delivery",
+        isUniqueUntilDelivery: asked.uniqueUntil === "delivery" || burstAtMs !== undefined,
+        burstAtMs,
         term,
         offset,
         entryIndex: index,
@@ -270,10 +302,52 @@ export class PartitionModel {
     }
     this.#bytesPublished += bytes;
     this.note(HistoryEventKind.published, { offset: firstOffset, count, sessionId });
+    for (const [message, by] of replacements) {
+      this.#outcomes.takeOut(message);
+      message.state = "repeated";
+      const detail = `${this.queueName}/${this.number}/${by}`;
+      this.note(HistoryEventKind.replaced, { offset: message.offset, detail });
+    }
+    if (command?.batchMembers !== undefined) {
+      const stored = this.messages.slice(firstOffset);
+      this.jobBatches.join(stored, command.batchMembers, command.kind === "transfer", repeats);
+    }
     if (labels !== undefined) this.#copy(this.messages.slice(firstOffset), labels);
     this.#dropOldest();
     const receipt = { firstOffset, count, index, term, publishedAtMs, duplicate: false };
     return { kind: "published", ...receipt, ...(repeats.length === 0 ? {} : { repeats }) };
+  }
+
+  /** Whether it is full, and a batch does more than replace messages. */
+  lacksCapacityFor(batch: readonly MessageDetails[]): boolean {
+    if (!this.isFull) return false;
+    return this.#size.bytes >= this.#shareOf(this.settings.maxBytes) ||
+      batch.some((one) => one.debounceMs === undefined || this.#replacedBy(one) === undefined);
+  }
+
+  /** The message that a debounced one replaces, if any. */
+  #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): ModelMessage | undefined {
+    const { nowMs } = this.#shard;
+    return this.messages.find((one) =>
+      one.unique === unique && isWaiting(one) && one.deliveryCount === 0 && !isParked(one) &&
+      !this.#outcomes.isLate(one) &&
+      (one.state === "delayed" && one.dueMs > nowMs ||
+        nowMs - (one.burstAtMs ?? nowMs) < debounceMaxMs)
+    );
+  }
+
+  createBatch(meta: CommandMeta, command: CommandOf<"createBatch">): ModelReply {
+    const { jobBatches, settings } = this;
+    const known = jobBatches.batches.find((one) => one.command.token === command.token);
+    if (known !== undefined) return jobBatches.replyWith(known);
+    if (this.isDeadLetterPartition) return refused("invalidArgument");
+    if (this.isFull) return refused("queueFull");
+    const atMs = Math.max(0, this.#shard.nowMs + this.#shard.calendarAheadMs + command.expiresInMs);
+    const at = () => ({ atMs, priority: command.priority, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
+    this.settings = { ...settings, ttlMs: 0, retroactiveTtl: true };
+    this.store(meta, 1, command.bytes, { hasOptions: true, at });
+    this.settings = settings;
+    return jobBatches.open(this.messages.at(-1)!, command, atMs);
   }
 
   /** Whether a message's deduplication key is still in effect. */
@@ -306,6 +380,7 @@ export class PartitionModel {
     const { operation, offsets, deliveryCounts, reason, delayMs, leaseMs } = command;
     const statuses = offsets.map((offset, at) => {
       const message = this.messages[offset];
+      if (this.cancellations.find(offset)) return 3;
       if (message !== undefined && (!isLive(message) || isParked(message))) return 0;
       if (!this.isHeld(consumer, offset, deliveryCounts[at]!)) return 1;
       const held = message!;
@@ -329,6 +404,22 @@ export class PartitionModel {
     return statuses;
   }
 
+  /** Stores the progress of the messages that the sender has leased. */
+  reportProgress(command: CommandOf<"reportProgress">): number[] {
+    const { sessionId = 0, consumerId, offsets, deliveryCounts, values } = command;
+    return offsets.map((offset, at) => {
+      const { state, holder, deliveryCount: newest } = this.messages[offset] ?? {};
+      const count = deliveryCounts[at]!;
+      const isHolder = sessionId === 0 && consumerId === 1
+        ? holder === this.consumers.sharedHolder && count > 0 && count <= newest!
+        : holder?.sessionId === sessionId && count === newest &&
+          (sessionId === 0 || holder.consumerId === consumerId);
+      if (state !== "leased" || !isHolder) return this.cancellations.find(offset) ? 3 : 1;
+      this.jobs.set(offset, { progress: values[at]! });
+      return 0;
+    });
+  }
+
   isHeld(consumer: ModelConsumer | undefined, offset: number, deliveryCount: number): boolean {
     const message = this.messages[offset];
     return consumer !== undefined && message?.state === "leased" && message.holder === consumer &&
@@ -345,6 +436,7 @@ export class PartitionModel {
     return offsets.map((offset, at) => {
       const message = this.messages[offset];
       if (message === undefined) return 1;
+      if (this.cancellations.find(offset)) return 3;
       if (!isLive(message) || isParked(message)) return operation === 0 || operation === 3 ? 0 : 1;
       const { state, deliveryCount: newest, holder } = message;
       const deliveryCount = deliveryCounts[at]!;
@@ -373,7 +465,7 @@ export class PartitionModel {
       this.noteLease(HistoryEventKind.rejected, shared, reason);
       this.#outcomes.reject(message, reason);
     } else if (operation === 2) {
-      if (this.#isKeyBusy(message)) return 1;
+      if (this.#isKeyBusy(message) || this.dispatcher.isAtConcurrencyLimit) return 1;
       this.#outcomes.takeOut(message);
       this.#outcomes.requeue(message);
       const looseMs = leaseMs ?? this.settings.leaseMs;
@@ -432,14 +524,43 @@ export class PartitionModel {
     return waiting.length + held.length;
   }
 
-  remove(message: ModelMessage): void {
+  remove(message: ModelMessage, kind: HistoryEventKind = HistoryEventKind.removed): void {
     message.state = "purged";
     this.#outcomes.wakeKey(message);
-    this.note(HistoryEventKind.removed, message);
+    this.note(kind, message);
+  }
+
+  /** Cancels a message, and returns the state that it had if it was live. */
+  cancel(offset: number, token = 0): "waiting" | "running" | undefined {
+    const message = this.messages[offset];
+    if (message === undefined || !isLive(message)) return undefined;
+    const holder = message.state === "leased" ? message.holder : undefined;
+    const outcome = holder !== undefined && !message.isPending ? "running" : "waiting";
+    if (outcome === "running" && holder!.sessionId !== 0) {
+      const { sessionId, consumerId, partitionId } = holder!;
+      this.#shard.effects.canceled.push({ sessionId, consumerId, partitionId, offset });
+    }
+    this.cancellations.add(
+      { offset, outcome, token, wasDelivered: message.deliveryCount > 0 },
+      Math.max(this.#shard.nowMs, outcome === "running" ? message.deadlineMs : 0),
+    );
+    this.#outcomes.takeOut(message);
+    this.remove(message, HistoryEventKind.canceled);
+    if (holder !== undefined) this.consumers.updateTurn(holder);
+    return outcome;
+  }
+
+  cancelJob({ offset }: ModelMessage, token: number): ModelReply {
+    const earlier = this.cancellations.find(offset);
+    const isRetry = token !== 0 && earlier?.token === token;
+    const outcome = this.cancel(offset, token) ??
+      (earlier === undefined ? "finished" : isRetry ? earlier.outcome : "alreadyCanceled");
+    return { kind: "cancellation", outcome };
   }
 
   /** Ends the delay of a waiting message. */
   promote(message: ModelMessage): ModelReply {
+    if (this.jobBatches.isHeld(message)) return refused("batchRunning");
     const { nowMs } = this.#shard;
     if (message.state !== "delayed") return refused("messageReady");
     if (message.expiresAtMs <= nowMs || isParked(message)) return refused("messageGone");
@@ -484,6 +605,7 @@ export class PartitionModel {
     Object.assign(this, { settings, paused, revision, growingFrom, feedPartitions });
     if (this.dispatcher.rate !== rate) this.dispatcher.resetRate();
     this.keys.update(this.messages, settings);
+    this.jobs.applySettings();
     this.remember();
     consumers.all.forEach((consumer, at) => {
       if (consumers.leaseMs(consumer) !== lastedMs[at]) consumers.extendAll(consumer);
@@ -540,6 +662,7 @@ export class PartitionModel {
       this.consumers.updateTurn(consumer);
     }
     this.consumers.renewAll();
+    this.cancellations.renew(this.#shard.nowMs);
   }
 
   /** Enables or disables the history. */
@@ -570,6 +693,7 @@ export class PartitionModel {
   /** Records an event, if history is enabled. */
   note(kind: HistoryEventKind, event: PartialEvent): void {
     this.history.note(kind, event, this.#shard);
+    this.jobs.observe(kind, event);
   }
 
   /** Records an event of a delivery. */

@@ -30,6 +30,13 @@ const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
     delayMs: fc.constantFrom(30, 200),
     ttlMs: fc.constantFrom(150, 600),
   }, { requiredKeys: ["unique", "uniqueUntil"] }),
+  fc.record({
+    unique: fc.constantFrom("u", "v"),
+    debounceMs: fc.constantFrom(10, 60),
+    debounceMaxMs: fc.constantFrom(60, 150),
+    ttlMs: fc.constantFrom(150, 600),
+    key: fc.constantFrom("a", "b"),
+  }, { requiredKeys: ["unique", "debounceMs"] }),
   fc.record({ key: fc.constantFrom("a", "b") }),
 );
 /** The options of a batch. Most batches have none. */

@@ -13,6 +13,7 @@ export const leaseMs = fc.constantFrom(100, 250, 1_000);
 export const limits = {
   maxMessages: fc.constantFrom(0, 0, 0, 3, 8),
   maxBytes: fc.constantFrom(0, 0, 0, 25, 90),
+  maxConcurrency: fc.constantFrom(0, 0, 0, 0, 2, 3, 7),
   overflow: fc.constantFrom<"reject" | "dropOldest">("reject", "dropOldest"),
 };
 /**
@@ -39,6 +40,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   rateBurst: fc.constantFrom(0, 0, 4),
   fairKeys: fc.boolean(),
   historyMs: fc.constantFrom(0, 300, 2_500),
+  resultTtlMs: fc.constantFrom(0, 200, 3_000),
   feeds: fc.constantFrom<QueueSettings["feeds"]>(
     [],
     [],

@@ -308,6 +308,15 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 8, arbitrary: setUser },
   { weight: 1, arbitrary: command(userName.map((name) => ({ kind: "removeUser", name }))) },
   {
+    weight: 8,
+    arbitrary: command(fc.record({
+      kind: fc.constant("cancelJob" as const),
+      partitionId: knownPartition,
+      offset: fc.oneof(fc.nat(4), fc.nat(30)),
+      token: fc.nat(2),
+    })),
+  },
+  {
     weight: 10,
     arbitrary: command(fc.record({
       kind: fc.constantFrom("removeMessage", "promoteMessage"),

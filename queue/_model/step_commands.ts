@@ -12,6 +12,7 @@ import type { Model } from "./model.ts";
 import { redriveCommand, type RedriveStep } from "./redrive_steps.ts";
 import { replyQueueOf } from "../format/reply_queue.ts";
 import type { QueueSettings } from "../format/settings.ts";
+import { jobBatchCommand, type JobBatchStep } from "./job_batch_steps.ts";
 
 export const REPLY_QUEUE: string = replyQueueOf("0".repeat(32));
 
@@ -120,6 +121,7 @@ export type Step =
   /** A partition moves to another shard, and back. */
   | { kind: "move"; pickPartition: number }
   | RedriveStep
+  | JobBatchStep
   | { kind: "passToDeadline"; lessMs: number }
   | { kind: "failover" }
   | { kind: "capture" };
@@ -235,6 +237,8 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         }
         : { kind: "resumeSchedule", partitionId, id, number, nextMs };
     }
+    case "jobBatch":
+      return jobBatchCommand(step, model, (other) => commandOf(other, model, index));
     case "redrive":
       return redriveCommand(step, model);
     case "replay": {

@@ -45,6 +45,7 @@ import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import { isStaged, type OpenRestore, RestoreIndex } from "./restore_index.ts";
 import {
+  concurrencyProblem,
   editProblem,
   type QueueSettings,
   queueSettingsProblem,
@@ -149,7 +150,7 @@ export class Catalog {
       return refused("invalidArgument", `Invalid shard count: ${shardCount}`);
     }
     const wanted = sharedSettings(this.#links.asTarget(name, settings));
-    const problem = this.#links.problem(name, wanted);
+    const problem = concurrencyProblem(wanted) ?? this.#links.problem(name, wanted);
     if (problem !== undefined) return refused("settingsInvalid", problem);
     const queue = this.#addQueue(name, wanted, shardCount);
     if ("kind" in queue) return queue;

@@ -102,6 +102,29 @@ export const COMMANDS = {
     level: FEATURES.promotions,
     fields: { partitionId: "uint", offset: "uint" },
   },
+  /** End a message in any live state. `token` is random, and identifies a retry. */
+  cancelJob: {
+    code: 135,
+    from: ["client"],
+    level: FEATURES.cancellations,
+    fields: { partitionId: "uint", offset: "uint", token: "uint" },
+  },
+  /** Store the progress of leased jobs. Idempotent. */
+  reportProgress: {
+    code: 130,
+    from: ["client"],
+    level: FEATURES.jobRecords,
+    fields: {
+      partitionId: "uint",
+      /** Absent for sessionless leases. */
+      sessionId: "uint?",
+      consumerId: "uint",
+      offsets: "uints",
+      deliveryCounts: "uints",
+      /** JSON. */
+      values: "texts",
+    },
+  },
   /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,
@@ -232,6 +255,52 @@ export const COMMANDS = {
     from: ["leader"],
     level: FEATURES.redrives,
     fields: { partitionId: "uint", id: "text", reason: "text" },
+  },
+
+  // Job batches. Each is identified by the offset of its completion job. All are idempotent.
+
+  createBatch: { code: 140, from: ["client"], level: FEATURES.jobBatches },
+  /** State the number of members that were published. */
+  sealBatch: {
+    code: 141,
+    from: ["client"],
+    level: FEATURES.jobBatches,
+    fields: { partitionId: "uint", offset: "uint", token: "text", count: "uint" },
+  },
+  cancelBatch: {
+    code: 142,
+    from: ["client"],
+    level: FEATURES.jobBatches,
+    fields: { partitionId: "uint", offset: "uint" },
+  },
+  /** The cumulative counts of a partition with members of the batch. See `SourceReport`. */
+  reportBatch: {
+    code: 143,
+    from: ["node"],
+    level: FEATURES.jobBatches,
+    fields: {
+      partitionId: "uint",
+      offset: "uint",
+      token: "text",
+      source: "text",
+      queue: "text",
+      partition: "uint",
+      counts: "uints",
+    },
+  },
+  /** A batch has finished: the partition stops counting its members, or cancels them. */
+  finishMembers: {
+    code: 144,
+    from: ["node"],
+    level: FEATURES.jobBatches,
+    fields: { partitionId: "uint", ticket: "text", cancels: "boolean" },
+  },
+  /** All partitions that have reported to a finished batch have applied `finishMembers`. */
+  batchAnnounced: {
+    code: 145,
+    from: ["node"],
+    level: FEATURES.jobBatches,
+    fields: { partitionId: "uint", offset: "uint" },
   },
 
   // Sessions and their consumers.

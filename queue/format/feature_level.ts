@@ -106,6 +106,8 @@ export const FEATURES = {
   settleGroups: 3,
   /** A delayed message can be made ready by its id (`promoteMessage`). */
   promotions: 3,
+  /** A job can be canceled in any state (`cancelJob`). */
+  cancellations: 3,
   /** A dead letter has the stack trace of its last error (`outcomes.ts`). */
   errorStacks: 3,
   /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */
@@ -114,6 +116,14 @@ export const FEATURES = {
   parkedDeadLetters: 3,
   /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
   largeTransfers: 3,
+  /** Job batches (`job_batch_commands.ts`). */
+  jobBatches: 3,
+  /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */
+  queueConcurrency: 3,
+  /** Job records, results and progress (`job_table.ts`). */
+  jobRecords: 3,
+  /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */
+  debounce: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -50,6 +50,12 @@ export interface MachineLimits {
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
   readonly schedulesPerShard: number;
+  /** Job batches of a shard whose completion jobs are live. @default {10_000} */
+  readonly batches: number;
+  /** Finished job batches that a shard keeps after their completion jobs have ended. @default {50_000} */
+  readonly batchRecords: number;
+  /** Pairs of a partition of the shard and a job batch that has members in it. @default {100_000} */
+  readonly batchSources: number;
   /** The approximate memory limit for all histories of a shard. @default {67_108_864} */
   readonly historyBytes: number;
   /** Messages of a partition that are being replayed at one time. @default {1_000_000} */
@@ -59,6 +65,11 @@ export interface MachineLimits {
    * 50 characters. @default {268_435_456}
    */
   readonly rememberedBytes: number;
+  /**
+   * The approximate memory limit for the records of a shard's completed jobs. Other job state gets
+   * up to half as much in addition. @default {268_435_456}
+   */
+  readonly jobRecordBytes: number;
 }
 
 export const DEFAULT_LIMITS: MachineLimits = {
@@ -77,9 +88,13 @@ export const DEFAULT_LIMITS: MachineLimits = {
   outboxDeadLetters: 20_000,
   schedulesPerPartition: 1_000,
   schedulesPerShard: 10_000,
+  batches: 10_000,
+  batchRecords: 50_000,
+  batchSources: 100_000,
   historyBytes: 64 * 1024 * 1024,
   replaying: 1_000_000,
   rememberedBytes: 256 * 1024 * 1024,
+  jobRecordBytes: 256 * 1024 * 1024,
 };
 
 /**
@@ -108,6 +123,8 @@ export const COMMAND_BOUNDS = {
   prefetchMax: 65_536,
   /** Priorities start at 0, the default. */
   priorityMax: 9,
+  /** Bytes of a job's progress, as JSON. */
+  progressBytesMax: 1_024,
   /** Bytes of a deduplication key. */
   uniqueBytesMax: 1_024,
   /** The longest deduplication window: one week. */
@@ -158,6 +175,13 @@ export const COMMAND_BOUNDS = {
    * kept in the state.
    */
   scheduledBytesMax: 65_535,
+  /** Generations of a job batch: its published members, their children, and so on. */
+  batchGenerationsMax: 1_000,
+  /** The partitions that have members of one job batch. */
+  batchSourcesMax: 1_024,
+  batchExpiryMsMax: 366 * DAY_MS,
+  /** The total bytes of a completion job's headers and body. */
+  batchCompletionBytesMax: 65_536,
   /** Ids of consumers and partitions are 32 bits on the wire. */
   u32Max: 0xffff_ffff,
 } as const;

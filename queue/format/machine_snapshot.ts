@@ -16,11 +16,13 @@
  */
 
 import type { StoredUser } from "../format/users.ts";
+import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
 import type { PartitionIdentity, PartitionInfo, QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 import type { DeathCause, Transfer } from "./transfer.ts";
+import type { JobNote } from "./job_record.ts";
 
 /** The version of the layout below. */
 export const SNAPSHOT_VERSION = 3;
@@ -119,6 +121,13 @@ export type PartitionContent =
   | OffsetRuns & { readonly kind: "dated" }
   /** The delayed messages that wait to be dead-lettered (`parked_messages.ts`), oldest group first. */
   | OffsetRuns & { readonly kind: "parked"; readonly cause: DeathCause }
+  /** The errors, progress and origins of live jobs. Sorted by offset. */
+  | {
+    readonly kind: "jobNotes";
+    readonly notes: readonly (JobNote & { readonly offset: number })[];
+  }
+  /** Finished jobs as in `job_record.ts`, in the order in which they ended. */
+  | { readonly kind: "jobRecords"; readonly records: Uint8Array }
   /** Only if the partition has a history. A long client list spans several of these parts. */
   | HistoryPart & { readonly kind: "history" }
   /** Oldest first. */
@@ -127,6 +136,8 @@ export type PartitionContent =
   | OffsetRuns & { readonly kind: "replayable" }
   /** Messages being replayed that are not in the outbox yet, ascending. */
   | OffsetRuns & { readonly kind: "replaying" }
+  /** Job batches and their members. They follow the other parts of the partition. */
+  | JobBatchPart
   /** Messages whose fan-out copies wait for outbox capacity, ascending. */
   | CopiesPart & { readonly kind: "copies" };
 
@@ -347,6 +358,8 @@ export interface PartitionPart extends PartitionIdentity {
   readonly bytesHeld?: number;
   /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
   readonly unfailed?: Float64Array;
+  /** Recent cancellations: see `cancellations.ts`. */
+  readonly canceled?: Float64Array;
   /** Poison candidates, ascending: see `outcomes.ts`. */
   readonly suspects?: Float64Array;
   readonly dead?: number;
@@ -451,6 +464,8 @@ export interface DedupKeySnapshot {
   readonly term: Float64Array;
   /** 1 if the key applies only until the first delivery; absent if none does. */
   readonly untilDelivery?: Uint8Array;
+  /** When the burst of a debounced message began, or else `Infinity`; absent if none is debounced. */
+  readonly burstAtMs?: Float64Array;
 }
 
 /** Deduplication window entries: each key and its first message. Some may have expired. */

@@ -4,11 +4,13 @@
  * @module
  */
 
+import type { CancelReply } from "./cancellation.ts";
 import type { UserRecord } from "../format/users.ts";
 import type { ListedNode } from "./member_list.ts";
 import type { QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
+import type { JobBatchInfo, MemberVerdict } from "./job_batch.ts";
 
 /** Why a command was rejected. `wire/format/error_codes.ts` has the same names. */
 export type RejectionReason =
@@ -36,6 +38,10 @@ export type RejectionReason =
   | "messageReady"
   /** The message would overtake an earlier one of its key. */
   | "messageBlocked"
+  /** The result of a job exceeds its queue's limit. */
+  | "messageTooLarge"
+  | "noJobRecords"
+  | "jobRecordsFull"
   /** The queue keeps no history. */
   | "noHistory"
   | "sequenceGap"
@@ -51,6 +57,11 @@ export type RejectionReason =
   /** A redrive of the queue is already running. */
   | "redriveRunning"
   | "redriveNotFound"
+  | "batchNotFound"
+  /** The batch is sealed with another count. */
+  | "batchSealed"
+  /** The message is the completion job of a batch that has not finished. */
+  | "batchRunning"
   | "userNotFound"
   /** A different user with this name exists. */
   | "userExists"
@@ -179,12 +190,15 @@ export type Reply =
     /** For a named producer: its next sequence number for each partition. */
     readonly producers?: readonly ProducerPosition[];
   }
+  | CancelReply
   | { readonly kind: "purged"; readonly count: number }
   /** The number of messages being replayed. */
   | { readonly kind: "replayed"; readonly count: number }
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }
   | { readonly kind: "redrive"; readonly redrive: Redrive }
+  | { readonly kind: "jobBatch"; readonly batch: JobBatchInfo }
+  | { readonly kind: "batchVerdict"; readonly verdict: MemberVerdict }
   | { readonly kind: "user"; readonly user: UserRecord }
   /** The revision of the users that the shard has now. */
   | { readonly kind: "usersCopied"; readonly revision: number }

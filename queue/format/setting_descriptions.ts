@@ -60,4 +60,9 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   retroactiveTtl: "Apply a change of the TTL to existing messages that have no TTL of their own.",
   retroactiveDelay: "Apply a change of the delay to delayed messages that were never delivered.",
   purgeDeduplication: "A purge also ends all deduplication windows.",
+  resultTtlMs:
+    "How long the status and result of a finished job are kept. A change also applies to existing records. 0 disables job records.",
+  resultBytesMax: "Maximum size of a job's result in bytes.",
+  maxConcurrency:
+    "Maximum number of leased messages in the whole queue, across all consumers. It is split evenly across the partitions, and must be at least their number. 0 means no limit.",
 };

@@ -125,6 +125,18 @@ export interface QueueSettings {
   readonly retroactiveDelay: boolean;
   /** A purge also ends all deduplication windows. @default {false} */
   readonly purgeDeduplication: boolean;
+  /**
+   * How long the status and result of a finished job are kept. A change also applies to existing records. 0 disables
+   * job records. @default {0}
+   */
+  readonly resultTtlMs: number;
+  /** Maximum size of a job's result in bytes. @default {65536} */
+  readonly resultBytesMax: number;
+  /**
+   * Maximum number of leased messages in the whole queue, across all consumers. It is split evenly across the
+   * partitions, and must be at least their number. 0 means no limit. @default {0}
+   */
+  readonly maxConcurrency: number;
 }
 
 /** The settings given when creating or updating a queue. All are optional. */
@@ -179,6 +191,9 @@ export const QUEUE_SETTINGS = {
   retroactiveTtl: since("retroactiveSettings", booleanSetting()),
   retroactiveDelay: since("retroactiveSettings", booleanSetting()),
   purgeDeduplication: since("retroactiveSettings", booleanSetting()),
+  resultTtlMs: since("jobRecords", integerSetting({ default: 0, min: 0, max: 366 * DAY_MS })),
+  resultBytesMax: since("jobRecords", integerSetting({ default: 65_536, min: 1, max: 1_048_576 })),
+  maxConcurrency: since("queueConcurrency", integerSetting({ default: 0, min: 0, max: 1_000_000 })),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */
@@ -312,9 +327,21 @@ export function queueSettingsProblem(given: GivenSettings): string | undefined {
 /** Validates an update of a queue. Returns an error message, or `undefined` if it is allowed. */
 export function editProblem(current: QueueSettings, wanted: QueueSettings): string | undefined {
   // Validate the tags again, because after merging they may exceed the size limit.
-  if (wanted.partitions >= current.partitions) return tagsProblem(wanted.tags);
+  if (wanted.partitions >= current.partitions) {
+    return tagsProblem(wanted.tags) ?? concurrencyProblem(wanted);
+  }
   return `Cannot reduce the number of partitions from ${current.partitions} to ${wanted.partitions}: ` +
     "it can only be increased";
+}
+
+/** Returns an error message if the concurrency limit would leave a partition without a share. */
+export function concurrencyProblem(
+  { maxConcurrency, partitions }: QueueSettings,
+): string | undefined {
+  if (maxConcurrency === 0 || maxConcurrency >= partitions) return undefined;
+  return `Cannot split a maxConcurrency of ${maxConcurrency} across ${partitions} partitions: ` +
+    `each needs at least 1. Set maxConcurrency to ${partitions} or more, or use a queue with ` +
+    "fewer partitions";
 }
 
 /** Names each setting that differs, with both values. */

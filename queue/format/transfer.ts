@@ -26,9 +26,9 @@ export interface Transfer {
   /**
    * `copy`: a fan-out copy. `return`: a dead letter that a client republished. `redrive`: a dead
    * letter that the cluster redrives, which keeps its dead-letter information. Otherwise absent.
-   * Requires feature level 2.
+   * Requires feature level 2. `member`: an ack added it to a job batch. Requires feature level 3.
    */
-  readonly as?: "copy" | "return" | "redrive";
+  readonly as?: "copy" | "return" | "redrive" | "member";
 }
 
 /** Why a message was dead-lettered. It is the value of the header `flowmq-dead-reason`. */
@@ -53,6 +53,8 @@ export interface DeadLetterRecord {
   readonly detail?: string;
   /** The stack trace of `detail`. Needs the feature `errorStacks`. */
   readonly stack?: string;
+  /** In a queue with job records: the job's first message (`jobOrigin`). */
+  readonly origin?: number;
   /** When it was dead-lettered. */
   readonly atMs: number;
 }

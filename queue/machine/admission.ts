@@ -23,8 +23,9 @@ export type PendingPublish = Omit<PublishCommand, "kind" | "bytes" | "details"> 
 
 /** Why a partition rejects a publish; `undefined` if it admits it. */
 export function publishRejection(partition: Partition, command: PendingPublish): Reply | undefined {
+  const lacksCapacity = partition.isFull && !partition.onlyReplaces(command.count, command.details);
   return growthRejection(partition, command) ??
-    (partition.isFull ? queueFull(partition.identity) : undefined);
+    (lacksCapacity ? queueFull(partition.identity) : undefined);
 }
 
 /**

@@ -89,6 +89,9 @@ import { ShardTables } from "./shard_tables.ts";
 import { NULL_TALLY, type Tally } from "../partition/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { reportProgress } from "./job_commands.ts";
+import { applyJobBatchCommand } from "./job_batch_commands.ts";
+import type { JobBatchIndex } from "./job_batch_index.ts";
 
 /** A pending move of a partition to another shard. */
 export interface PartitionMove {
@@ -362,6 +365,11 @@ export class ShardMachine {
     return this.#tables.redrives;
   }
 
+  /** The job batches of the local partitions, and the work for their reconciler. */
+  get jobBatches(): Omit<JobBatchIndex, "update" | "remove" | "mostRetained"> {
+    return this.#tables.jobBatches;
+  }
+
   /** The messages in transit from this shard to other queues. */
   get outbox(): Pick<
     Outbox,
@@ -530,6 +538,13 @@ export class ShardMachine {
         return moveDeadLetters(tables, command);
       case "failRedrive":
         return failRedrive(tables, command);
+      case "createBatch":
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch":
+      case "finishMembers":
+      case "batchAnnounced":
+        return applyJobBatchCommand(tables, meta, command);
       case "openSession":
         return openSession(tables, meta, command);
       case "attachSession":
@@ -549,9 +564,12 @@ export class ShardMachine {
         return raiseLevel(tables, command.level);
       case "setCalendar":
         return setCalendar(tables, command.aheadMs);
+      case "cancelJob":
       case "removeMessage":
       case "promoteMessage":
         return changeMessage(tables, command);
+      case "reportProgress":
+        return reportProgress(tables, command);
       case "replay":
         return replay(tables, command);
       case "createPartition":

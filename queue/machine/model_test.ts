@@ -38,6 +38,8 @@ import { scheduleStep } from "../_model/schedule_steps.ts";
 import { commandOf, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
 import type { Transfer } from "../format/transfer.ts";
+import { jobBatchStep } from "../_model/job_batch_steps.ts";
+import { withJobs } from "../_model/job_steps.ts";
 
 const anyStep = fc.oneof(
   { weight: 15, arbitrary: step },
@@ -78,7 +80,8 @@ class Pair {
     }
     this.#clockMs += step.passMs;
     const command = commandOf(step, this.model, this.#index);
-    if (command !== undefined) this.apply(command);
+    const queueOf = (id: number) => this.machine.identity(id)?.queueName;
+    if (command !== undefined) this.apply(withJobs(command, this.#index, queueOf));
   }
 
   apply(command: Command): void {
@@ -122,6 +125,8 @@ class Pair {
       assertSame(machine.partition(partition.id)?.stats(), partition.stats(), "stats");
       this.#compareHistory(partition);
       this.#compareViews(partition);
+      this.#compareJobs(partition);
+      this.#compareJobBatches(partition);
       for (const consumer of partition.consumers.all) {
         const { sessionId, consumerId, partitionId } = consumer;
         const leases = machine.partition(partitionId)!.leases(sessionId, consumerId);
@@ -150,6 +155,17 @@ class Pair {
       a.partitionId - b.partitionId;
     assertSame(machine.drained().sort(byId), model.drained().sort(byId), "drained");
     assertSame(machine.catalog?.tasks(), model.catalog.tasks(), "tasks");
+  }
+
+  #compareJobBatches({ id, jobBatches: model }: PartitionModel): void {
+    const index = this.machine.jobBatches;
+    const batches = Array.from(index.batchesOf(id).values(), (batch) => batch.info());
+    assertSame(batches, model.batches.map((batch) => model.infoOf(batch)), "job batches");
+    assertSame(
+      index.sourcesOf(id).map((one) => [one.ticket, one.canceledAtMs ?? one.counts.encode()]),
+      model.sources.map((one) => [one.ticket, one.canceledAtMs ?? model.countsOf(one)]),
+      "the counts of batch members",
+    );
   }
 
   /** Compares a page from some offset, or a full paged scan: in each state, or for a key. */
@@ -204,6 +220,15 @@ class Pair {
   /**
    * Performs one of the catalog's pending tasks, as the reconciler would, but always in this shard.
    */
+  #compareJobs({ id, number, jobs, messages }: PartitionModel): void {
+    const view = this.machine.partition(id)!;
+    // A sample of the offsets, which is different after each command.
+    for (let offset = this.#index % 4; offset <= messages.length; offset += 4) {
+      const home = offset < 5 && this.#index % 3 === 0 ? 1 - Math.min(1, number) : number;
+      assertSame(view.job(offset, home), jobs.find(offset, home), "a job");
+    }
+  }
+
   #reconcile(pickItem: number): void {
     const items = this.model.catalog.tasks();
     const item = items[pickItem % items.length];
@@ -370,6 +395,7 @@ function plainEffects(effects: Effects): ModelEffects {
     sessionsEnded: [...sessionsEnded],
     consumersEnded: [...consumersEnded],
     queuesGrown: [...queuesGrown],
+    canceled: [...effects.canceled],
     loginsEnded: [...loginsEnded],
   };
   for (let at = 0; at < deliveries.count; at++) {
@@ -424,6 +450,10 @@ function compare(
 
 Deno.test("ShardMachine.apply() matches the reference model", () => {
   compare(settings, anyStep, RUNS);
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with job batches", () => {
+  compare(settings, fc.oneof(step, jobBatchStep), Math.ceil(RUNS / 10));
 });
 
 Deno.test("ShardMachine.apply() matches the reference model with key runs", () => {

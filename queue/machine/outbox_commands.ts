@@ -20,6 +20,8 @@ import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { ackRejection } from "./job_commands.ts";
+import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
 
 /**
  * Atomically acks messages and publishes others. Does nothing if any lease is lost.
@@ -49,10 +51,12 @@ export function settleAndPublish(
   for (let at = 0; at < offsets.length; at++) {
     const isHeld = consumer !== undefined &&
       partition.isHeld(consumer, offsets[at]!, deliveryCounts[at]!);
-    statuses[at] = isHeld ? SettleStatus.notDone : SettleStatus.leaseLost;
+    statuses[at] = isHeld ? SettleStatus.notDone : partition.lostStatus(offsets[at]!);
     isLost ||= !isHeld;
   }
   if (isLost) return { kind: "settled", statuses };
+  const rejection = partition.jobs && ackRejection(tables, partition, command);
+  if (rejection !== undefined) return rejection;
   const { outbox } = tables;
   if (outbox.freeCapacity < targets.length) {
     return refused(
@@ -66,7 +70,12 @@ export function settleAndPublish(
     ? "return"
     : undefined;
   if (as !== undefined || !storeReplies(tables, meta, command)) {
-    targets.forEach((target, position) => outbox.post(target, meta.index, position, as));
+    const members = as === undefined && command.batchMembers !== undefined
+      ? partition.jobBatches?.members.addChildren(offsets, command.batchMembers, targets.length)
+      : undefined;
+    targets.forEach((target, position) =>
+      outbox.post(target, meta.index, position, members?.has(position) ? "member" : as)
+    );
   }
   settles.add(command.sequence);
   tables.touch(partition);
@@ -74,7 +83,12 @@ export function settleAndPublish(
     kind: "settled",
     statuses: partition.settle(
       consumer,
-      { operation: SettleOperation.ack, offsets, deliveryCounts },
+      {
+        operation: SettleOperation.ack,
+        offsets,
+        deliveryCounts,
+        ...command.results && { results: command.results },
+      },
       tables.nowMs,
     ),
   };
@@ -121,6 +135,10 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
   if (hasMovedKey(tables, partition, count, command.keys)) {
     return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
   }
+  const { batchMembers } = command;
+  if (batchMembers !== undefined && !hasFeature(tables.level, "jobBatches")) {
+    return notUpgraded(tables);
+  }
   if (partition.isFull) return queueFull(partition.identity);
   const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
     hasFeature(tables.level, "largeTransfers");
@@ -136,7 +154,9 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     tables.nowMs,
     0,
     command.labels,
+    batchMembers && arrivingMembers(tables, batchMembers, true),
   );
+  if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   tables.transferMarks.set(partitionId, sourceShard, lastId);
   tables.touch(partition);
   return { kind: "transferred", takenId: lastId, firstOffset };

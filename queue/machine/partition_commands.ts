@@ -5,7 +5,14 @@
  */
 
 import { publishRejection } from "./admission.ts";
-import type { CommandMeta, CommandOf, PublishCommand, SettleCommand } from "../format/commands.ts";
+import { cancelJob } from "./cancel_commands.ts";
+import {
+  type CommandMeta,
+  type CommandOf,
+  type PublishCommand,
+  type SettleCommand,
+  SettleOperation,
+} from "../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { entriesOf } from "../messages/dedup_windows.ts";
@@ -23,6 +30,8 @@ import { queueSettingsProblem, sharedSettings } from "../format/settings.ts";
 import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { ackRejection, announceJobSettings } from "./job_commands.ts";
+import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, meta: CommandMeta, command: PublishCommand): Reply {
@@ -81,7 +90,9 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
   }
   // Rejections from here on consume no sequence numbers: the batch may be retried, here or
   // elsewhere.
-  const rejection = publishRejection(partition, command);
+  const { batchMembers } = command;
+  const rejection = publishRejection(partition, command) ??
+    (batchMembers && membersRejection(tables, partition, batchMembers, count));
   if (rejection !== undefined) return rejection;
   const { index, term, timestampMs: publishedAtMs } = meta;
   const firstOffset = partition.publish(
@@ -93,6 +104,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     tables.nowMs,
     sessionId,
     command.labels,
+    batchMembers && arrivingMembers(tables, batchMembers, false),
   );
   const { repeats } = partition;
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
@@ -149,15 +161,19 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   tables.touch(partition);
+  if (partition.jobs !== undefined && operation === SettleOperation.ack) {
+    const rejection = ackRejection(tables, partition, command);
+    if (rejection !== undefined) return rejection;
+  }
   // A closed consumer has no leases, but its retried acks still get the right response.
   const consumer = session?.consumer(consumerId, partitionId);
   return { kind: "settled", statuses: partition.settle(consumer, command, tables.nowMs) };
 }
 
-/** Removes or promotes one message, unless it is leased. */
+/** Cancels one message, or removes or promotes it unless it is leased. */
 export function changeMessage(
   tables: ShardTables,
-  command: CommandOf<"removeMessage" | "promoteMessage">,
+  command: CommandOf<"cancelJob" | "removeMessage" | "promoteMessage">,
 ): Reply {
   const { partitionId, offset } = command;
   const isRemoval = command.kind === "removeMessage";
@@ -172,11 +188,18 @@ export function changeMessage(
       `Message ${id} not found: the next published message gets offset ${nextOffset}`,
     );
   }
+  if (command.kind === "cancelJob") return cancelJob(tables, partition, offset, command.token);
   if (partition.isLeased(offset)) {
     return refused(
       "messageLeased",
       `Message ${id} is leased to a consumer: it can be ${isRemoval ? "removed" : "promoted"} ` +
         "after the lease ends",
+    );
+  }
+  if (!isRemoval && partition.jobBatches?.isHeld(offset)) {
+    return refused(
+      "batchRunning",
+      `Message ${id} is the completion job of a running batch. To run it now, cancel the batch`,
     );
   }
   const outcome = isRemoval
@@ -255,10 +278,12 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   // Ignore a late command from a former leader of shard 0.
   if (revision <= partition.identity.revision) return OK;
   const settings = sharedSettings(command.settings);
-  const hasGrown = settings.partitions > partition.identity.settings.partitions;
+  const before = partition.identity.settings;
+  const hasGrown = settings.partitions > before.partitions;
   partition.update({ settings, paused, revision, ...extrasOf(command) }, tables.nowMs);
   tables.watchChanges(partition);
   tables.touch(partition);
+  announceJobSettings(tables, partition, before);
   if (!hasGrown) return OK;
   for (const { sessionId, consumerId } of partition.consumers) {
     tables.effects.queuesGrown.push({ sessionId, consumerId, partitionId });

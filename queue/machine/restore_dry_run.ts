@@ -43,6 +43,12 @@ export class RestoreDryRun {
       if (!mayPark && command.parts.some(({ kind }) => kind === "parked")) {
         return { problem: "Pending dead letters need feature level 3. Finish the upgrade first" };
       }
+      const hasBatches = command.parts.some(({ kind }) =>
+        kind === "jobBatches" || kind === "batchSources" || kind === "batchMembers"
+      );
+      if (hasBatches && !hasFeature(this.#shard.level, "jobBatches")) {
+        return { problem: "Job batches need feature level 3. Finish the upgrade first" };
+      }
       if (command.after === 0) this.#stage = undefined;
       const result = this.#apply(command, this.#stage ??= this.#setUp());
       if (result !== "behind") return result;

@@ -52,6 +52,8 @@ import { NULL_TALLY } from "../partition/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
 import { TermHistory } from "./term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { JobBudget } from "../partition/job_table.ts";
+import { JobBatchIndex } from "./job_batch_index.ts";
 
 export class ShardTables {
   readonly shard: number;
@@ -61,6 +63,7 @@ export class ShardTables {
   readonly tombstones: Tombstones;
   readonly schedules: ScheduleTable;
   readonly redrives = new RedriveTable();
+  readonly jobBatches = new JobBatchIndex((id) => this.partitions.findBusy(id));
   /** Messages in transit to other queues. */
   readonly outbox: Outbox;
   /** The last transfer that each partition stored from each shard's outbox. */
@@ -69,6 +72,8 @@ export class ShardTables {
   readonly historyBudget: HistoryBudget;
   /** The memory budget for deduplication windows. */
   readonly dedupBudget: DedupBudget;
+  /** The memory budget for job records. */
+  readonly jobBudget: JobBudget;
   /** The queues of the cluster. Only in shard 0. */
   readonly catalog: Catalog | undefined;
   /** The cluster's shard count. Only in shard 0. */
@@ -113,6 +118,7 @@ export class ShardTables {
     this.outbox = new Outbox(limits.outboxTransfers, limits.outboxDeadLetters);
     this.historyBudget = new HistoryBudget(limits.historyBytes);
     this.dedupBudget = new DedupBudget(limits.rememberedBytes);
+    this.jobBudget = new JobBudget(limits.jobRecordBytes);
     this.catalog = shard === 0 ? new Catalog(limits, this) : undefined;
     this.shardNumbers = shard === 0 ? new ShardCount() : undefined;
     this.members = shard === 0 ? new MemberTable() : undefined;
@@ -205,6 +211,7 @@ export class ShardTables {
     this.#watch.unwatch(partition);
     this.transferMarks.deletePartition(id);
     this.redrives.deletePartition(id);
+    this.jobBatches.remove(partition);
   }
 
   /** Marks a partition for dispatch at the end of the command. */
@@ -353,6 +360,7 @@ export class ShardTables {
 
   /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #watchOrQuiesce(partition: Partition): void {
+    if (partition.jobBatches !== undefined) this.jobBatches.update(partition);
     if (partition.waitsForOutbox) this.#waitingForOutbox.add(partition);
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);
     if (this.partitions.quiesce(partition)) this.#watch.unwatch(partition);

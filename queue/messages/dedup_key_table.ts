@@ -30,6 +30,8 @@ export interface DedupKeyOwner {
   readonly term: number;
   /** Whether its key applies only until its first delivery. */
   readonly endsAtDelivery?: true;
+  /** If it is debounced: when the first message of its burst was published. */
+  readonly burstAtMs?: number;
 }
 
 /** Consecutive entries of the list. New ones are appended to the last chunk. */
@@ -84,9 +86,11 @@ export class DedupKeyTable {
   }
 
   /** Appends the entries of a snapshot part. */
-  restore({ texts, offset, term, untilDelivery }: DedupKeySnapshot): void {
+  restore({ texts, offset, term, untilDelivery, burstAtMs }: DedupKeySnapshot): void {
     for (let at = 0; at < texts.length; at++) {
-      const message = { offset: offset[at]!, term: term[at]! };
+      const burstMs = burstAtMs?.[at] ?? Infinity;
+      const burst = burstMs === Infinity ? {} : { burstAtMs: burstMs };
+      const message = { offset: offset[at]!, term: term[at]!, ...burst };
       const isShort = untilDelivery?.[at] === 1;
       this.#append(texts[at]!, isShort ? { ...message, endsAtDelivery: true } : message);
     }
@@ -160,6 +164,9 @@ function* partsOf(
       term: Float64Array.from(messages, ({ term }) => term),
       ...(messages.some(({ endsAtDelivery }) => endsAtDelivery)
         ? { untilDelivery: Uint8Array.from(messages, (one) => one.endsAtDelivery ? 1 : 0) }
+        : {}),
+      ...(messages.some(({ burstAtMs }) => burstAtMs !== undefined)
+        ? { burstAtMs: Float64Array.from(messages, (one) => one.burstAtMs ?? Infinity) }
         : {}),
     };
   }

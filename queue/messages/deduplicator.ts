@@ -97,6 +97,19 @@ export class Deduplicator {
       : this.#checkWindow(offset, text, options, batch);
   }
 
+  /** The owner of a key without a window, if it still waits for its first delivery. */
+  undelivered(text: string, nowMs: number): DedupKeyOwner | undefined {
+    const owner = this.#liveKeys?.find(text);
+    return owner !== undefined && this.#awaitsDelivery(owner.offset, nowMs) ? owner : undefined;
+  }
+
+  /** Makes a message of the batch being published the owner of a key without a window. */
+  assign(text: string, message: DedupKeyOwner, nowMs: number): void {
+    // The new message always counts as active in the sweep, because its expiry time may not be
+    // recorded yet.
+    this.liveKeys.add(text, message, (one) => one === message || this.#isActive(one, nowMs));
+  }
+
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */
   scopeOf(offset: number, text: string, partition: number, nowMs: number): DedupScope | undefined {
     const first = this.#windows?.find(text, nowMs);
@@ -178,9 +191,7 @@ export class Deduplicator {
     const earlier = this.liveKeys.find(text);
     if (earlier === undefined || !this.#isActive(earlier, nowMs)) {
       const message = { offset, term, ...(uniqueUntil && { endsAtDelivery: true as const }) };
-      // The new message always counts as active in the sweep, because its expiry time is not
-      // recorded yet.
-      this.liveKeys.add(text, message, (one) => one === message || this.#isActive(one, nowMs));
+      this.assign(text, message, nowMs);
       return undefined;
     }
     const { batches } = this.#ranges;
@@ -196,6 +207,11 @@ export class Deduplicator {
   #isActive({ offset, endsAtDelivery }: DedupKeyOwner, nowMs: number): boolean {
     const messages = this.#messages;
     if (!endsAtDelivery) return messages.has(offset);
+    return this.#awaitsDelivery(offset, nowMs);
+  }
+
+  #awaitsDelivery(offset: number, nowMs: number): boolean {
+    const messages = this.#messages;
     return messages.has(offset) && messages.deliveryCountOf(offset) === 0 &&
       !this.#ranges.isExpired(offset, nowMs);
   }

@@ -40,6 +40,11 @@ export interface ReservedEffect extends ConsumerRef {
   readonly after: number;
 }
 
+/** A delivery whose message was canceled. */
+export interface CanceledDelivery extends ConsumerRef {
+  readonly offset: number;
+}
+
 /**
  * Clients to disconnect: those of `user` or, without it, those that connected before authentication
  * was required.
@@ -73,6 +78,15 @@ export interface Effects {
   readonly consumersEnded: readonly ConsumerRef[];
   /** Consumers of a queue that gained partitions. Their clients are notified. */
   readonly queuesGrown: readonly ConsumerRef[];
+  /** Deliveries that were canceled. Their consumers are notified. */
+  readonly canceled: readonly CanceledDelivery[];
+  /** Consumers of a queue whose `JobSettings` changed. Their clients are notified. */
+  readonly jobSettingsChanged: readonly ConsumerRef[];
+  /**
+   * Pairs of a partition id and the offset of a job that finished, or `ANY_JOB`. Only for queues
+   * with job records.
+   */
+  readonly jobsEnded: readonly number[];
   /** Partitions that have messages for `Dispatcher.receive`, or were removed. */
   readonly available: readonly number[];
   /** Clients that lost access. Every node disconnects them, not only the leader. */
@@ -104,6 +118,9 @@ export class EffectBuffer implements Effects {
   readonly sessionsMoved: { readonly sessionId: number }[] = [];
   readonly consumersEnded: ConsumerRef[] = [];
   readonly queuesGrown: ConsumerRef[] = [];
+  readonly canceled: CanceledDelivery[] = [];
+  readonly jobSettingsChanged: ConsumerRef[] = [];
+  readonly jobsEnded: number[] = [];
   readonly available: number[] = [];
   readonly loginsEnded: RevokedLogins[] = [];
 
@@ -117,6 +134,9 @@ export class EffectBuffer implements Effects {
     if (this.sessionsMoved.length > 0) this.sessionsMoved.length = 0;
     if (this.consumersEnded.length > 0) this.consumersEnded.length = 0;
     if (this.queuesGrown.length > 0) this.queuesGrown.length = 0;
+    if (this.canceled.length > 0) this.canceled.length = 0;
+    if (this.jobSettingsChanged.length > 0) this.jobSettingsChanged.length = 0;
+    if (this.jobsEnded.length > 0) this.jobsEnded.length = 0;
     if (this.available.length > 0) this.available.length = 0;
     if (this.loginsEnded.length > 0) this.loginsEnded.length = 0;
   }

@@ -334,7 +334,7 @@ export class Messages {
 
   /**
    * Applies the delay, priority, TTL and key of each new message. `isDuplicate` returns whether
-   * deduplication discards a message.
+   * deduplication discards a message, and `debounce` when a debounced message is due.
    */
   applyDetails(
     firstOffset: number,
@@ -343,12 +343,16 @@ export class Messages {
     nowMs: number,
     { level, calendarAheadMs }: ClusterClockState,
     isDuplicate: (offset: number, unique: string, options: MessageDetails) => boolean,
+    debounce: (offset: number, options: MessageDetails) => number,
   ): void {
     if (this.#keyed !== undefined) this.#keyed.nowMs = nowMs;
     for (let offset = firstOffset; offset < this.nextOffset; offset++) {
       const options = details?.at(offset - firstOffset) ?? NO_DETAILS;
       const { key, delayMs = settings.delayMs, atMs, ttlMs = 0, priority: wanted = 0 } = options;
-      if (options.unique !== undefined && isDuplicate(offset, options.unique, options)) {
+      const { unique, debounceMs } = options;
+      if (
+        unique !== undefined && debounceMs === undefined && isDuplicate(offset, unique, options)
+      ) {
         this.expireAfter(offset, 0, nowMs);
         this.end(offset);
         continue;
@@ -360,7 +364,8 @@ export class Messages {
       if (ttlMs > 0 && settings.retroactiveTtl) {
         this.#ranges.ownExpiries.append(offset, nowMs + effectiveTtlMs, true);
       } else this.expireAfter(offset, effectiveTtlMs, nowMs);
-      const dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      if (debounceMs !== undefined) dueMs = debounce(offset, options);
       const hasKey = this.#usesKeys && key !== undefined;
       if (hasKey) this.#table.setHash(offset, hashKey(key));
       if (dueMs > nowMs) {

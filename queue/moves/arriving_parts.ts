@@ -7,8 +7,11 @@
  * @module
  */
 
+import { shiftCancellations } from "../partition/cancellations.ts";
 import { translateId } from "../tables/foreign_ids.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
+import { shiftRecords } from "../format/job_record.ts";
+import { shiftedJobBatchPart } from "./job_batch_parts.ts";
 
 /** How the target shard of a move differs from the source shard. */
 export interface ShardDifference {
@@ -73,6 +76,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       const { movingTo: _, expiredToMs, rateFullAtMs, restsUntilMs, ...rest } = part;
       return {
         ...rest,
+        ...(part.canceled && { canceled: shiftCancellations(part.canceled, shiftMs) }),
         ...(expiredToMs === undefined ? {} : { expiredToMs: expiredToMs + shiftMs }),
         ...(rateFullAtMs === undefined ? {} : { rateFullAtMs: rateFullAtMs + shiftMs }),
         ...(restsUntilMs === undefined ? {} : { restsUntilMs: restsUntilMs + shiftMs }),
@@ -91,7 +95,11 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       // (`expiry_index.ts`).
       return { ...part, expiresAtMs: part.expiresAtMs.map((ms) => ms + Math.sign(ms) * shiftMs) };
     case "uniques":
-      return { ...part, term: part.offset.map(termOf) };
+      return {
+        ...part,
+        term: part.offset.map(termOf),
+        ...(part.burstAtMs && { burstAtMs: later(part.burstAtMs) }),
+      };
     // The index and term stay those of the old shard, so that a duplicate gets the original
     // receipt.
     case "remembered":
@@ -104,6 +112,13 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       return { ...part, deadlineMs: later(part.deadlineMs) };
     case "delayed":
       return { ...part, dueMs: later(part.dueMs) };
+    case "jobRecords":
+      return { ...part, records: shiftRecords(part.records, shiftMs) };
+    case "jobBatches":
+    case "batchReports":
+    case "batchSources":
+    case "batchMembers":
+      return shiftedJobBatchPart(part, shiftMs);
     case "history":
       return {
         ...part,
@@ -128,6 +143,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "returned":
     case "dated":
     case "parked":
+    case "jobNotes":
     case "replayable":
     case "replaying":
     case "copies":

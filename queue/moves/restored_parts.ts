@@ -12,6 +12,7 @@
 import { restoredId } from "../tables/foreign_ids.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
+import { restoredJobBatchPart } from "./job_batch_parts.ts";
 
 /** The target of a partition's restore. */
 export interface RestoreTarget {
@@ -73,6 +74,12 @@ export function* restoredParts(
       case "transferMarks":
       // Redrives are not restored: the operator decides again what to do with the dead letters.
       case "redrives":
+        break;
+      case "jobBatches":
+      case "batchReports":
+      case "batchSources":
+      case "batchMembers":
+        yield restoredJobBatchPart(part, place.nameOf);
         break;
       case "copies": {
         // Pending fan-out copies are dropped if their target queue is not restored.

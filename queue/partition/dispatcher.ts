@@ -12,10 +12,14 @@
  * that waited for its consumer is delivered regardless of the limit, and later messages wait
  * longer.
  *
+ * Each lease, also that of a waiting poison candidate, counts against the queue's concurrency limit
+ * (`concurrency_limit.ts`).
+ *
  * @module
  */
 
 import type { CommandOf } from "../format/commands.ts";
+import { concurrencyShare, type LimitedPartition } from "./concurrency_limit.ts";
 import {
   type Consumer,
   NO_POISON_CANDIDATE,
@@ -30,15 +34,13 @@ import type { Messages } from "../messages/messages.ts";
 import type { Outcomes } from "./outcomes.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { PartitionRate, type RatePart } from "./partition_limits.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { ReceivedMessage } from "../format/replies.ts";
 import type { Retention } from "./retention.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Tally } from "./tally.ts";
 
 /** The partition whose messages are delivered. */
-interface Owner {
-  readonly identity: PartitionIdentity;
+interface Owner extends LimitedPartition {
   readonly tally: Tally;
   /** Frees the state of ended messages. */
   freeEnded(): void;
@@ -95,6 +97,17 @@ export class Dispatcher {
     return this.#rate;
   }
 
+  /** The partition's share of the queue's concurrency limit; `Infinity` if there is none. */
+  get concurrencyShare(): number {
+    return concurrencyShare(this.#partition);
+  }
+
+  /** Whether the concurrency limit allows no further lease. */
+  get isAtConcurrencyLimit(): boolean {
+    return this.#partition.identity.settings.maxConcurrency > 0 &&
+      this.#messages.leases.size >= this.concurrencyShare;
+  }
+
   /** See {@linkcode PartitionRate.set}. */
   setRate(settings: QueueSettings, partitions: number, number: number, level: number): void {
     if (settings.ratePerSecond === 0 && this.#rate === NO_RATE) return;
@@ -143,7 +156,11 @@ export class Dispatcher {
   /** An upper bound for the number of messages that `receive` can lease. */
   get available(): number {
     const isThrottled = this.rate.restsUntilMs < Infinity;
-    return isThrottled || this.#partition.identity.paused ? 0 : this.#messages.available;
+    const { paused, settings } = this.#partition.identity;
+    if (isThrottled || paused) return 0;
+    const { available, leases } = this.#messages;
+    if (settings.maxConcurrency === 0) return available;
+    return Math.max(0, Math.min(available, this.concurrencyShare - leases.size));
   }
 
   /**
@@ -206,7 +223,7 @@ export class Dispatcher {
     const { paused } = this.#partition.identity;
     invariant(
       !this.#messages.hasTurns || this.#consumers.ring.head === undefined || paused ||
-        this.rate.restsUntilMs < Infinity,
+        this.rate.restsUntilMs < Infinity || this.isAtConcurrencyLimit,
       "No message is deliverable while a consumer has credit",
     );
   }
@@ -268,7 +285,7 @@ export class Dispatcher {
       if (offset === undefined) return;
       const length = keyRuns && keyed !== undefined ? keyed.runFrom(offset) : 1;
       yield offset;
-      for (let left = length - 1; left > 0 && this.#rateAllows(nowMs); left--) {
+      for (let left = length - 1; left > 0 && this.#limitsAllow(nowMs); left--) {
         offset = keyed!.nextInRun(offset, nowMs);
         if (offset === undefined) break;
         yield offset;
@@ -278,11 +295,12 @@ export class Dispatcher {
 
   /** The next message to deliver; `undefined` if all are blocked. */
   #next(starvationLimit: number, nowMs: number): number | undefined {
-    return this.#rateAllows(nowMs) ? this.#messages.next(starvationLimit, nowMs) : undefined;
+    return this.#limitsAllow(nowMs) ? this.#messages.next(starvationLimit, nowMs) : undefined;
   }
 
-  /** Whether the queue's rate limit allows a delivery. */
-  #rateAllows(nowMs: number): boolean {
+  /** Whether the queue's concurrency limit and rate limit allow a delivery. */
+  #limitsAllow(nowMs: number): boolean {
+    if (this.isAtConcurrencyLimit) return false;
     return !this.rate.isLimited || this.rate.allows(nowMs);
   }
 

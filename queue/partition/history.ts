@@ -26,6 +26,7 @@ import {
   type HistoryEventsCapture,
 } from "./history_events.ts";
 import { HistoryBudget } from "./history_budget.ts";
+import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { HistoryEventsSnapshot, HistoryPart, OffsetRuns } from "../format/machine_snapshot.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
@@ -33,6 +34,7 @@ import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { NULL_TALLY, type Tally } from "./tally.ts";
+import { JobBudget, type JobShard } from "./job_table.ts";
 
 /** The shard state that a partition and its history depend on. */
 export interface PartitionShard {
@@ -46,12 +48,16 @@ export interface PartitionShard {
   readonly calendarAheadMs: number;
   readonly historyBudget: HistoryBudget;
   readonly dedupBudget: DedupBudget;
+  readonly jobBudget: JobBudget;
   readonly outbox: Pick<
     Outbox,
     "deadLetter" | "admitsDeadLetter" | "replay" | "copy" | "isFullAbove"
   >;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
+  readonly effects: JobShard["effects"] & {
+    readonly canceled: { push(delivery: CanceledDelivery): unknown };
+  };
 }
 
 /** A stub shard, for tests of a single partition. */
@@ -62,6 +68,7 @@ export const NO_SHARD: PartitionShard = {
   calendarAheadMs: 0,
   historyBudget: new HistoryBudget(0),
   dedupBudget: new DedupBudget(Infinity),
+  jobBudget: new JobBudget(Infinity),
   outbox: {
     deadLetter: () => true,
     admitsDeadLetter: () => true,
@@ -71,6 +78,7 @@ export const NO_SHARD: PartitionShard = {
   },
   sessions: new Map(),
   tally: NULL_TALLY,
+  effects: { jobsEnded: { push: () => {} }, canceled: { push: () => {} } },
 };
 
 /** Statistics of a history. */

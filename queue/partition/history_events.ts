@@ -38,6 +38,10 @@ export const HistoryEventKind = {
   purged: 13,
   /** A replay sent a copy back to the queue. */
   replayed: 14,
+  /** Canceled, while waiting or leased. */
+  canceled: 15,
+  /** Replaced by a debounced message; the detail is the id of that message. */
+  replaced: 16,
 } as const satisfies Record<HappeningName, number>;
 export type HistoryEventKind = (typeof HistoryEventKind)[keyof typeof HistoryEventKind];
 
@@ -56,7 +60,9 @@ export type HappeningName =
   | "dropped"
   | "removed"
   | "purged"
-  | "replayed";
+  | "replayed"
+  | "canceled"
+  | "replaced";
 
 /** A history event. */
 export interface HistoryEvent {

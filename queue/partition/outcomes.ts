@@ -1,6 +1,7 @@
 /**
  * Message outcomes. A message is requeued for another delivery, or it **ends** in a terminal state:
- * acked, dead-lettered, expired, dropped or removed. Each state but acked has a counter.
+ * acked, dead-lettered, expired, dropped, removed, canceled or replaced. Each state but acked has a
+ * counter: canceled shares that of removed, and replaced that of deduplicated messages.
  *
  * If the outbox has no capacity for a dead letter, the message is parked until it has
  * (`parked_messages.ts`). Below feature level 3, it is retried shortly afterward instead.
@@ -15,6 +16,7 @@
 
 import { type SettleCommand, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
 import { backoffMs } from "../messages/backoff.ts";
+import { Cancellations } from "./cancellations.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { Copies } from "./copies.ts";
 import { HistoryEventKind } from "./history_events.ts";
@@ -32,6 +34,9 @@ import { deadLetterQueueOf } from "../format/queue_name.ts";
 import type { Retention } from "./retention.ts";
 import type { Tally } from "./tally.ts";
 import type { DeathCause, DeathReason } from "../format/transfer.ts";
+import { type JobEnding, jobOrigin } from "../format/job_record.ts";
+import type { JobTable } from "./job_table.ts";
+import type { JobBatches } from "../batches/job_batches.ts";
 
 interface Owner {
   readonly identity: PartitionIdentity;
@@ -43,6 +48,7 @@ interface Owner {
   readonly storesStacks: boolean;
   /** Whether dead letters are parked while the outbox is full. */
   readonly parksDeadLetters: boolean;
+  readonly dispatcher: { readonly isAtConcurrencyLimit: boolean };
   readonly tally: Tally;
 }
 
@@ -65,11 +71,18 @@ export type Failure = "leaseExpired" | "sessionTimedOut";
 /** The fields of the partition's snapshot header for failures and ended messages. */
 type OutcomesPart = Pick<
   PartitionPart,
-  "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects"
+  "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects" | "canceled"
 >;
 
 /** The terminal state of a message. */
-export type TerminalState = "acked" | "dead" | "expired" | "dropped" | "removed";
+export type TerminalState =
+  | "acked"
+  | "dead"
+  | "expired"
+  | "dropped"
+  | "removed"
+  | "canceled"
+  | "replaced";
 
 const NOTHING_ENDED: OutcomesPart = {};
 
@@ -79,17 +92,23 @@ export class Outcomes {
   expired = 0;
   /** Messages dropped because the queue was full, or rejected in a dead-letter queue. */
   dropped = 0;
-  /** Messages that were purged or removed by id. */
+  /** Messages that were purged, removed by id or canceled. */
   purged = 0;
-  /** Messages that were not stored because of deduplication. */
+  /** Messages that were not stored because of deduplication, or were replaced by debouncing. */
   repeated = 0;
+  /** Set while the partition has job batches, or members of any. */
+  jobBatches: JobBatches | undefined;
   /** The offsets of the poison candidates. */
   poisonCandidates: Set<number> = NO_SET;
+  /** Set while there are recent cancellations. */
+  cancellations: Cancellations | undefined;
   /**
    * By offset: the number of deliveries that were released without a failure. Few messages have
    * any.
    */
   #releaseCounts: Map<number, number> = NO_MAP;
+  /** Set by the partition while its queue keeps job records. */
+  jobs: JobTable | undefined;
   #parked: ParkedMessages | undefined;
 
   readonly #partition: Owner;
@@ -127,6 +146,11 @@ export class Outcomes {
     return Number.isSafeInteger(offset) && offset >= 0 && this.isParked(offset);
   }
 
+  /** The number of a live message's deliveries that were released without a failure. */
+  releasesOf(offset: number): number {
+    return this.#releaseCounts.get(offset) ?? 0;
+  }
+
   /** Moves parked messages to the outbox while it has capacity. */
   sendParked(nowMs: number): void {
     if (this.#parked === undefined) return;
@@ -148,10 +172,18 @@ export class Outcomes {
     by?: Consumer,
     deliveryCount?: number,
     detail?: string,
+    result?: Uint8Array,
   ): void {
     this.#retention.history?.record(HistoryEventKind[state], offset, by, deliveryCount, detail);
+    this.jobs?.end(
+      offset,
+      endingOf(state, by, detail),
+      this.#messages.deliveryCountOf(offset),
+      result,
+    );
     if (state === "acked") this.#partition.tally.acked++;
-    else if (state === "removed") this.purged++;
+    else if (state === "removed" || state === "canceled") this.purged++;
+    else if (state === "replaced") this.repeated++;
     else {
       this[state]++;
       this.#partition.tally[state]++;
@@ -163,6 +195,7 @@ export class Outcomes {
     this.#messages.end(offset);
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
     if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
+    this.jobBatches?.ended(offset, state);
   }
 
   /**
@@ -182,14 +215,18 @@ export class Outcomes {
   /** Ends a new message that was fanned out. It counts as acked, but cannot be replayed. */
   #endFannedOut(offset: number): void {
     this.#retention.history?.recordRange(HistoryEventKind.acked, offset, 1);
+    this.jobs?.end(offset, "forwarded", 0);
     this.#partition.tally.acked++;
     this.#messages.end(offset);
+    this.jobBatches?.ended(offset, "acked");
   }
 
   /** Removes all unleased messages, and returns their number. */
   purge(): number {
     const messages = this.#messages;
+    this.jobs?.purge(messages);
     const count = messages.endWaiting();
+    this.jobBatches?.purged();
     this.#parked = undefined;
     for (const offset of this.#releaseCounts.keys()) {
       if (!messages.has(offset)) this.#releaseCounts.delete(offset);
@@ -208,10 +245,11 @@ export class Outcomes {
     deliveryCount: number,
     { operation, delayMs, reason, stack, leaseMs }: SettleRequest,
     nowMs: number,
+    result?: Uint8Array,
   ): void {
     switch (operation) {
       case SettleOperation.ack:
-        return this.end(offset, "acked", holder, deliveryCount);
+        return this.end(offset, "acked", holder, deliveryCount, undefined, result);
       case SettleOperation.nack:
         return this.nack(offset, holder, nowMs, reason, delayMs, stack);
       case SettleOperation.extend:
@@ -234,6 +272,7 @@ export class Outcomes {
     deliveryCount: number,
     request: SettleRequest,
     nowMs: number,
+    result?: Uint8Array,
   ): boolean {
     const messages = this.#messages;
     const { consumerId, operation } = request;
@@ -249,13 +288,13 @@ export class Outcomes {
       : deliveryCount === newest && holder?.sessionId === 0;
     if (!isOwner) return false;
     if (holder === undefined && !isFinal) return this.#settleWaiting(offset, request, nowMs);
-    this.settle(offset, holder ?? sharedHolder, newest, request, nowMs);
+    this.settle(offset, holder ?? sharedHolder, newest, request, nowMs, result);
     return true;
   }
 
   /**
    * Extends, nacks or releases an expired shared lease. Its delivery is not counted a second time.
-   * An extension fails if the limits of the message's key do not allow another lease now.
+   * An extension fails if the limits of the queue or the message's key do not allow another lease now.
    */
   #settleWaiting(offset: number, request: SettleRequest, nowMs: number): boolean {
     const messages = this.#messages;
@@ -263,6 +302,7 @@ export class Outcomes {
     const { operation, delayMs, reason, leaseMs = this.#partition.identity.settings.leaseMs } =
       request;
     if (operation === SettleOperation.extend) {
+      if (this.#partition.dispatcher.isAtConcurrencyLimit) return false;
       if (messages.keyed?.mayLeaseAgain(offset) === false) return false;
       messages.makeReady(offset, messages.deliveryCountOf(offset) - 1);
       messages.lease(offset, sharedHolder, nowMs, leaseMs);
@@ -270,6 +310,7 @@ export class Outcomes {
       return true;
     }
     const isNack = operation === SettleOperation.nack;
+    if (isNack) this.jobs?.failed(offset, reason);
     this.#record(
       isNack ? HistoryEventKind.nacked : HistoryEventKind.returned,
       offset,
@@ -330,6 +371,7 @@ export class Outcomes {
   /** Dead-letters a rejected message, or drops it in a dead-letter queue. */
   reject(offset: number, consumer: Consumer, nowMs: number, detail?: string, stack?: string): void {
     this.#record(HistoryEventKind.rejected, offset, consumer, detail);
+    this.jobs?.failed(offset, detail);
     if (this.#partition.isDeadLetterPartition) return this.end(offset, "dropped");
     const deliveryCount = this.#messages.deliveryCountOf(offset);
     if (this.#deadLetter(offset, deliveryCount, "rejected", detail, nowMs, stack)) return;
@@ -359,6 +401,7 @@ export class Outcomes {
       ...(purged === 0 ? {} : { purged }),
       ...(repeated === 0 ? {} : { repeated }),
       ...(suspects.size === 0 ? {} : { suspects: Float64Array.from(suspects).sort() }),
+      ...(this.cancellations && { canceled: this.cancellations.capture() }),
     };
   }
 
@@ -369,6 +412,7 @@ export class Outcomes {
       this.#setReleaseCount(unfailed[at]!, unfailed[at + 1]!);
     }
     for (const offset of suspects) this.#markPoisonCandidate(offset);
+    if (part.canceled !== undefined) this.cancellations = Cancellations.restore(part.canceled);
     this.dead = dead;
     this.expired = expired;
     this.dropped = dropped;
@@ -420,6 +464,7 @@ export class Outcomes {
     isLost: boolean,
     stack?: string,
   ): void {
+    this.jobs?.failed(offset, detail);
     const { id, settings } = this.#partition.identity;
     const deliveryCount = this.#messages.deliveryCountOf(offset);
     if (this.#ranges.isExpired(offset, nowMs)) return this.#expire(offset, deliveryCount, nowMs);
@@ -481,6 +526,7 @@ export class Outcomes {
     if (!parksDeadLetters) return false;
     this.#messages.delay(offset, PARKED_DUE_MS, deliveryCount);
     this.ensureParked().add(offset, cause);
+    this.jobs?.parked(offset, reason);
     return true;
   }
 
@@ -501,10 +547,18 @@ export class Outcomes {
       deliveryCount,
       atMs,
       ...cause,
+      ...this.jobs && { origin: this.jobs.noteOf(offset)?.origin ?? jobOrigin(partition, offset) },
     }, target);
     if (isTaken) this.end(offset, "dead", undefined, deliveryCount, cause.reason);
     return isTaken;
   }
+}
+
+/** How a job record names a terminal state. The `detail` of a dead letter is its `DeathReason`. */
+function endingOf(state: TerminalState, by: Consumer | undefined, detail?: string): JobEnding {
+  if (state === "acked") return by === undefined ? "forwarded" : "acked";
+  if (state === "dead") return detail as DeathReason;
+  return state === "expired" ? "discarded" : state;
 }
 
 /**

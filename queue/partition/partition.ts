@@ -13,9 +13,12 @@ import {
   type PublishDetails,
   SettleOperation,
   SettleStatus,
+  SHARED_CONSUMER_ID,
 } from "../format/commands.ts";
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
+import { CanceledStage, Cancellations } from "./cancellations.ts";
 import type { Copies } from "./copies.ts";
+import { Debouncer } from "./debounce.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { HistoryEventKind } from "./history_events.ts";
@@ -46,6 +49,10 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 import { NULL_TALLY, type Tally } from "./tally.ts";
 import { Deduplicator } from "../messages/deduplicator.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { JobTable } from "./job_table.ts";
+import type { ArrivingMembers } from "../batches/batch_members.ts";
+import { JobBatches } from "../batches/job_batches.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
 
 /** The mutable fields of a partition's identity. */
 export type QueueState = Pick<
@@ -137,9 +144,33 @@ export class Partition {
     return this.#retention.history;
   }
 
+  /** Set while there are recent cancellations. */
+  get cancellations(): Cancellations | undefined {
+    return this.#outcomes.cancellations;
+  }
+
+  /** Set while its queue keeps job records. */
+  get jobs(): JobTable | undefined {
+    return this.#outcomes.jobs;
+  }
+
   /** The fan-out state, if any. */
   get copies(): Copies | undefined {
     return this.#retention.copies;
+  }
+
+  /** Set while it has job batches, or members of any. */
+  get jobBatches(): JobBatches | undefined {
+    return this.#outcomes.jobBatches;
+  }
+
+  ensureJobBatches(): JobBatches {
+    return this.#outcomes.jobBatches ??= new JobBatches(this, this.#messages, this.#shard);
+  }
+
+  /** Discards the job batch state, which must be empty. */
+  dropJobBatches(): void {
+    this.#outcomes.jobBatches = undefined;
   }
 
   /** Set while partitions are being added to its queue. */
@@ -168,6 +199,15 @@ export class Partition {
     return this.#limits?.isFull ?? false;
   }
 
+  /**
+   * Whether a batch only replaces messages, so that it needs no capacity. A replacement may be
+   * larger than the original, so this never holds at the byte limit.
+   */
+  onlyReplaces(count: number, details: PublishDetails | undefined): boolean {
+    if (details === undefined || this.#limits?.isAtByteLimit) return false;
+    return new Debouncer(this.#tables, this.#shard.nowMs).replacesAll(count, details);
+  }
+
   /** Whether a batch fits within the size limits. */
   fits(count: number, bytes: number): boolean {
     return this.#limits?.fits(count, bytes) ?? true;
@@ -187,6 +227,9 @@ export class Partition {
       this.#messages.firstDeadlineMs,
       this.history?.firstDeadlineMs ?? Infinity,
       this.#dedup.firstDeadlineMs,
+      this.jobBatches?.firstDeadlineMs ?? Infinity,
+      this.jobs?.firstDeadlineMs ?? Infinity,
+      this.cancellations?.firstDeadlineMs ?? Infinity,
       this.dispatcher.rate.restsUntilMs,
     );
     return first === Infinity ? undefined : first;
@@ -206,6 +249,7 @@ export class Partition {
     nowMs: number,
     sessionId = 0,
     labels?: MessageLabels,
+    members?: ArrivingMembers,
   ): number {
     const { settings } = this.#identity;
     const messages = this.#messages;
@@ -214,23 +258,59 @@ export class Partition {
     this.repeats = undefined;
     const { usesKeys: keysMatter, isHolding } = messages;
     const isPlain = details === undefined || !(details.hasOptions || keysMatter);
+    let debouncer: Debouncer | undefined;
     if (!isPlain || isHolding || settings.delayMs > 0) {
       const { number: partition } = this.#identity;
       const batch = { partition, firstOffset, index: entryIndex, term, nowMs };
       const isDuplicate = (offset: number, unique: string, options: MessageDetails) =>
         this.#recordDuplicate(this.#ownDedup.duplicateOf(offset, unique, options, batch));
-      messages.applyDetails(firstOffset, details, settings, nowMs, this.#shard, isDuplicate);
+      const debounce = (offset: number, options: MessageDetails) => {
+        debouncer ??= new Debouncer({ ...this.#tables, uniques: this.#ownDedup }, nowMs);
+        return debouncer.add(offset, term, options);
+      };
+      const shard = this.#shard;
+      messages.applyDetails(firstOffset, details, settings, nowMs, shard, isDuplicate, debounce);
     } else messages.expireAfter(firstOffset, settings.ttlMs, nowMs);
     const { history, copies } = this.#retention;
     history?.recordRange(HistoryEventKind.published, firstOffset, count, sessionId);
+    if (members !== undefined) {
+      this.ensureJobBatches().members.join(firstOffset, members, this.repeats, nowMs);
+    }
+    debouncer?.endReplaced();
     if (copies !== undefined && labels !== undefined) {
       this.#outcomes.copy(copies, firstOffset, entryIndex, labels);
       this.freeEnded();
     }
     if (this.#limits?.isOverfull) this.#dropOldest();
-    // A deduplicated message may have had the lowest offset.
-    else if (this.repeats !== undefined) this.freeEnded();
+    // A deduplicated or replaced message may have had the lowest offset.
+    else if (this.repeats !== undefined || debouncer !== undefined) this.freeEnded();
     return firstOffset;
+  }
+
+  /**
+   * Appends the completion job of a batch, and returns its offset. The queue's TTL and fan-out do
+   * not apply to it.
+   */
+  publishHeld(bytes: number, entryIndex: number, options: MessageDetails): number {
+    const offset = this.#messages.publish(1, bytes, entryIndex);
+    this.tally.published++;
+    // A TTL of its own, which no change of the queue's TTL shortens.
+    const settings = { ...this.#identity.settings, ttlMs: 0, retroactiveTtl: true };
+    const at = () => ({ ...options, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
+    const { nowMs } = this.#shard;
+    const details = { hasOptions: true, at };
+    this.#messages.applyDetails(
+      offset,
+      details,
+      settings,
+      nowMs,
+      this.#shard,
+      () => false,
+      () => nowMs,
+    );
+    this.history?.recordRange(HistoryEventKind.published, offset, 1);
+    if (this.#limits?.isOverfull) this.#dropOldest();
+    return offset;
   }
 
   /** Reschedules messages with a delivery date after the wall clock was adjusted. */
@@ -271,14 +351,21 @@ export class Partition {
 
   /** Removes the leased messages. Later acks for them succeed. */
   #endLeased(): number {
-    const { leases } = this.#messages;
-    const offsets = [...leases.offsets()].sort((a, b) => a - b);
-    for (const offset of offsets) {
-      const holder = leases.holderAt(this.#messages.leaseOf(offset));
-      this.#outcomes.end(offset, "removed");
-      this.refresh(holder);
-    }
+    const offsets = [...this.#messages.leases.offsets()].sort((a, b) => a - b);
+    for (const offset of offsets) this.#revoke(offset, "removed");
     return offsets.length;
+  }
+
+  /** Ends a live message, and returns the credit of its lease holder, if it has one. */
+  #revoke(offset: number, state: "removed" | "canceled"): void {
+    const holder = this.#holderOf(offset);
+    this.#outcomes.end(offset, state);
+    if (holder !== undefined) this.refresh(holder);
+  }
+
+  #holderOf(offset: number): Consumer | undefined {
+    const lease = this.#messages.leaseOf(offset);
+    return lease === NO_SLOT ? undefined : this.#messages.leases.holderAt(lease);
   }
 
   attach(consumer: Consumer, nowMs: number): void {
@@ -334,17 +421,37 @@ export class Partition {
       const offset = offsets[at]!;
       const deliveryCount = deliveryCounts[at]!;
       if (consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)) {
-        const isOk = isSessionless
-          ? this.#outcomes.settleSessionless(offset, deliveryCount, request, nowMs)
-          : this.#outcomes.isSettled(offset);
+        const status = this.lostStatus(offset);
+        const isOk = status !== SettleStatus.canceled &&
+          (isSessionless
+            ? this.#outcomes.settleSessionless(
+              offset,
+              deliveryCount,
+              request,
+              nowMs,
+              request.results?.[at],
+            )
+            : this.#outcomes.isSettled(offset));
         if (isOk) continue;
         statuses ??= new Uint8Array(offsets.length);
-        statuses[at] = SettleStatus.leaseLost;
-      } else this.#outcomes.settle(offset, consumer, deliveryCount, request, nowMs);
+        statuses[at] = status;
+      } else {this.#outcomes.settle(
+          offset,
+          consumer,
+          deliveryCount,
+          request,
+          nowMs,
+          request.results?.[at],
+        );}
     }
     if (consumer !== undefined) this.refresh(consumer);
     if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
     return statuses ?? allOk(offsets.length);
+  }
+
+  /** The status of a settle whose sender does not hold the lease. */
+  lostStatus(offset: number): SettleStatus {
+    return this.cancellations?.get(offset) ? SettleStatus.canceled : SettleStatus.leaseLost;
   }
 
   /** Whether a consumer holds exactly this delivery. */
@@ -353,6 +460,30 @@ export class Partition {
     const lease = messages.leaseOf(offset);
     return lease !== NO_SLOT && messages.leases.holderAt(lease) === consumer &&
       messages.deliveryCountOf(offset) === deliveryCount;
+  }
+
+  /**
+   * Like {@linkcode isHeld}, by the ids of a settle command. A shared lease accepts any past
+   * delivery count.
+   */
+  isHeldBy(sessionId: number, consumerId: number, offset: number, deliveryCount: number): boolean {
+    const holder = this.#holderOf(offset);
+    if (holder?.sessionId !== sessionId) return false;
+    const newest = this.#messages.deliveryCountOf(offset);
+    if (sessionId !== 0) return holder.consumerId === consumerId && deliveryCount === newest;
+    if (consumerId !== SHARED_CONSUMER_ID) return deliveryCount === newest;
+    return holder === this.#messages.leases.sharedHolder && deliveryCount > 0 &&
+      deliveryCount <= newest;
+  }
+
+  /** Whether a message can no longer be delivered. */
+  isSettled(offset: number): boolean {
+    return this.#outcomes.isSettled(offset);
+  }
+
+  /** Links the last `count` messages, which return to the queue, to the jobs that they continue. */
+  linkJobs(count: number, labels: Pick<MessageLabels, "headersOf">): void {
+    this.jobs?.link(this.nextOffset - count, count, labels, (one) => this.#messages.hasEnded(one));
   }
 
   /**
@@ -382,8 +513,12 @@ export class Partition {
       for (const offset of expired) this.#outcomes.expireWaiting(offset, nowMs);
       count += Math.max(1, expired.length);
     }
+    count += this.jobBatches?.advanceTime(nowMs, countMax - count) ?? 0;
     count += this.#retention.advanceTime(countMax - count);
     count += this.#dedup.dropExpired(nowMs, countMax - count);
+    count += this.jobs?.dropExpired(countMax - count) ?? 0;
+    this.cancellations?.dropExpired(nowMs);
+    if (this.cancellations?.firstDeadlineMs === Infinity) this.#outcomes.cancellations = undefined;
     this.freeEnded();
     return count;
   }
@@ -391,6 +526,7 @@ export class Partition {
   /** Restarts the leases of all consumers. Sessionless leases keep their deadlines. */
   renewLeases(nowMs: number): void {
     this.#messages.leases.extendAll(nowMs);
+    this.cancellations?.renew(nowMs);
   }
 
   /** Removes a waiting message. Returns `false` if it is not waiting. */
@@ -399,6 +535,39 @@ export class Partition {
     this.#outcomes.end(offset, "removed");
     this.freeEnded();
     return true;
+  }
+
+  /**
+   * Cancels a message in any live state, and notifies its consumer. Returns the state that it had,
+   * or `undefined` if it is not live. The caller must touch the partition.
+   *
+   * @param token Identifies the request, so that its retry can get the same reply.
+   */
+  cancel(offset: number, token = 0): "waiting" | "running" | undefined {
+    if (!this.#messages.has(offset)) return undefined;
+    const holder = this.#holderOf(offset);
+    // A reserved poison candidate is leased, but its consumer has not received it.
+    const isRunning = holder !== undefined &&
+      !(holder.isCandidatePending && holder.poisonCandidate === offset);
+    if (isRunning && holder.sessionId !== 0) {
+      const { sessionId, consumerId, partitionId } = holder;
+      this.#shard.effects.canceled.push({ sessionId, consumerId, partitionId, offset });
+    }
+    this.#recordCancellation(offset, isRunning, token);
+    this.#revoke(offset, "canceled");
+    this.freeEnded();
+    return isRunning ? "running" : "waiting";
+  }
+
+  #recordCancellation(offset: number, isRunning: boolean, token: number): void {
+    const messages = this.#messages;
+    const wasDelivered = messages.deliveryCountOf(offset) > 0;
+    if (!wasDelivered && token === 0) return;
+    const { running, requeued, undelivered } = CanceledStage;
+    const stage = isRunning ? running : wasDelivered ? requeued : undelivered;
+    const leaseEndMs = isRunning ? messages.leases.deadlineAt(messages.leaseOf(offset)) : 0;
+    const fromMs = Math.max(this.#shard.nowMs, leaseEndMs);
+    (this.#outcomes.cancellations ??= new Cancellations()).add(offset, stage, token, fromMs);
   }
 
   /**
@@ -456,6 +625,7 @@ export class Partition {
   releaseBudgets(): void {
     this.#retention.releaseBudget();
     this.#dedup.releaseBudget();
+    this.jobs?.close();
   }
 
   /**
@@ -523,8 +693,10 @@ export class Partition {
     if (this.#consumers.ring.head !== undefined) return undefined;
     if (this.#messages.count > 0 || this.consumers.size > 0) return undefined;
     const { growingFrom, movingTo } = this.#identity;
-    if (this.#dedup.hasWindows) return undefined;
+    if (this.#dedup.hasWindows || this.cancellations !== undefined) return undefined;
+    if (this.jobs?.isEmpty === false) return undefined;
     if (growingFrom !== undefined || movingTo !== undefined) return undefined;
+    if (this.jobBatches !== undefined) return undefined;
     const parts = partsOfPartition(this.capture(this.#shard.nowMs));
     const part = parts.next().value as PartitionPart;
     return parts.next().done ? part : undefined;
@@ -545,15 +717,17 @@ export class Partition {
 
   /** Returns a restorer for the remaining parts of its snapshot. */
   restorer(sessions: RestoredSessions): PartitionRestorer {
-    return new PartitionRestorer({ ...this.#tables, uniques: this.#ownDedup }, sessions);
+    return new PartitionRestorer({ ...this.#tables, uniques: this.#ownDedup }, sessions, this);
   }
 
   checkInvariants(): void {
     const messages = this.#messages;
     messages.checkInvariants(this.consumers);
     this.#dedup.checkInvariants();
+    this.jobs?.checkInvariants(messages);
     this.#outcomes.checkInvariants((offset) => messages.has(offset));
     this.#retention.checkInvariants();
+    this.jobBatches?.checkInvariants();
     this.#growth?.checkInvariants();
     invariant(
       (this.#growth !== undefined) === (this.#identity.growingFrom !== undefined) &&
@@ -634,6 +808,7 @@ export class Partition {
     for (; count < countMax; count++) {
       const offset = messages.due(nowMs);
       if (offset === undefined) break;
+      this.jobBatches?.due(offset);
       this.#outcomes.requeue(offset, messages.deliveryCountOf(offset), nowMs);
     }
     return count;
@@ -650,6 +825,11 @@ export class Partition {
     this.#limits?.set(settings, growingFrom);
     this.dispatcher.setRate(settings, growingFrom, this.#identity.number, this.#shard.level);
     this.#retention.applySettings();
+    if (settings.resultTtlMs > 0) this.#outcomes.jobs ??= new JobTable(this, this.#shard);
+    else if (this.jobs !== undefined) {
+      this.jobs.close();
+      this.#outcomes.jobs = undefined;
+    }
   }
 
   /** Drops the oldest ready messages until the partition is within its limits. */

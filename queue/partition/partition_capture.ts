@@ -36,6 +36,8 @@ import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
 import type { Retention } from "./retention.ts";
 import { type Deduplicator, type DedupState, NO_DEDUP } from "../messages/deduplicator.ts";
+import { type JobsCapture, partsOfJobs } from "./job_table.ts";
+import type { JobBatchPart } from "../format/job_batch.ts";
 
 export interface PartitionTables {
   readonly identity: PartitionIdentity;
@@ -59,8 +61,10 @@ export interface PartitionState {
   readonly parked: readonly ParkedGroup[] | undefined;
   readonly uniques: DedupState;
   readonly history: HistoryState | undefined;
+  readonly jobs: JobsCapture | undefined;
   /** Pending fan-out copies. */
   readonly copies: readonly WaitingCopies[];
+  readonly jobBatches: readonly JobBatchPart[] | undefined;
 }
 
 const NO_COPIES: readonly WaitingCopies[] = [];
@@ -88,7 +92,9 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
     parked: outcomes.parked?.capture(),
     uniques: tables.uniques.capture(),
     history: retention.history?.capture(),
+    jobs: outcomes.jobs?.capture(),
     copies: retention.copies?.capture() ?? NO_COPIES,
+    jobBatches: outcomes.jobBatches?.capture(),
   };
 }
 
@@ -104,6 +110,8 @@ export function* partsOfPartition(state: PartitionState): Generator<SnapshotPart
   const isEmpty = state.messages === NO_MESSAGES && state.ranges === NO_ROWS &&
     state.uniques === NO_DEDUP && state.history === undefined && state.copies.length === 0;
   if (!isEmpty) yield* partsOfContents(state);
+  if (state.jobBatches !== undefined) yield* state.jobBatches;
+  if (state.jobs !== undefined) yield* partsOfJobs(state.jobs);
 }
 
 function* partsOfContents(state: PartitionState): Generator<SnapshotPart> {

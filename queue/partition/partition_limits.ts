@@ -53,6 +53,10 @@ export class PartitionLimits {
     return this.#messages.count >= max.fullAt || this.#held.bytes >= max.fullAtBytes;
   }
 
+  get isAtByteLimit(): boolean {
+    return this.#held.bytes >= (this.#max?.fullAtBytes ?? Infinity);
+  }
+
   /** Whether a batch can be added without exceeding a limit. */
   fits(count: number, bytes: number): boolean {
     const max = this.#max;

@@ -13,19 +13,26 @@ import type {
 } from "../format/machine_snapshot.ts";
 import type { PartitionTables } from "./partition_capture.ts";
 import type { Session } from "../sessions/session_table.ts";
+import type { JobBatches } from "../batches/job_batches.ts";
 
 /** The sessions of a shard, restored before its partitions. */
 export interface RestoredSessions {
   get(id: number): Pick<Session, "state" | "addConsumer"> | undefined;
 }
 
+interface Owner {
+  ensureJobBatches(): JobBatches;
+}
+
 export class PartitionRestorer {
   readonly #tables: PartitionTables;
   readonly #sessions: RestoredSessions;
+  readonly #partition: Owner;
   /** In snapshot order. */
   readonly #consumers: Consumer[] = [];
 
-  constructor(tables: PartitionTables, sessions: RestoredSessions) {
+  constructor(tables: PartitionTables, sessions: RestoredSessions, partition: Owner) {
+    this.#partition = partition;
     this.#tables = tables;
     this.#sessions = sessions;
   }
@@ -66,6 +73,10 @@ export class PartitionRestorer {
         return this.#tables.uniques.liveKeys.restore(part);
       case "remembered":
         return this.#tables.uniques.windows.restore(part);
+      case "jobNotes":
+      case "jobRecords":
+        // A backup may be restored into a queue that keeps no job records.
+        return this.#tables.outcomes.jobs?.restore(part);
       case "history":
         return this.#tables.retention.ensureHistory().restore(part);
       case "happenings":
@@ -74,6 +85,11 @@ export class PartitionRestorer {
         return this.#tables.retention.ensureHistory().restoreReplayable(part);
       case "replaying":
         return this.#tables.retention.ensureHistory().restoreReplaying(part);
+      case "jobBatches":
+      case "batchReports":
+      case "batchSources":
+      case "batchMembers":
+        return this.#partition.ensureJobBatches().restore(part);
       case "copies":
         return this.#tables.retention.ensureCopies().restore(part);
       default:

@@ -112,6 +112,8 @@ export class PartitionTable {
     this.#partitions.set(part.id, { ...part, settings: sharedSettings(part.settings) });
     // The reconcilers poll growing and moving partitions, and find only those that are awake.
     if (part.growingFrom !== undefined || part.movingTo !== undefined) this.wake(part.id);
+    // Its records of cancellations must expire.
+    else if (part.canceled !== undefined) this.wake(part.id);
   }
 
   /** Reduces a partition to its snapshot header, if it is idle. */

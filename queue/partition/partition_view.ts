@@ -35,9 +35,13 @@ import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import type { Deduplicator, DedupScope } from "../messages/deduplicator.ts";
+import type { Cancellations } from "./cancellations.ts";
 import { PARKED_DUE_MS, type ParkedMessages } from "./parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
+import type { FoundJob } from "../format/job_status.ts";
+import type { JobTable } from "./job_table.ts";
+import { findJob } from "./job_view.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
 const STEPS_MAX = 16_384;
@@ -54,9 +58,13 @@ interface VisiblePartition {
   readonly consumers: ReadonlySet<Consumer>;
   readonly history: History | undefined;
   readonly copies: Copies | undefined;
+  readonly jobs: JobTable | undefined;
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
-  readonly dispatcher: { readonly rate: { readonly freeAtMs: number } };
+  readonly dispatcher: {
+    readonly rate: { readonly freeAtMs: number };
+    readonly concurrencyShare: number;
+  };
   stats(): PartitionStats;
   capture(nowMs: number): PartitionState;
 }
@@ -65,7 +73,11 @@ interface VisiblePartition {
 export interface VisibleTables {
   readonly ranges: MessageRanges;
   readonly messages: Messages;
-  readonly outcomes: { readonly parked: ParkedMessages | undefined };
+  readonly outcomes: {
+    readonly parked: ParkedMessages | undefined;
+    releasesOf(offset: number): number;
+    readonly cancellations: Cancellations | undefined;
+  };
   readonly uniques: Deduplicator;
   readonly sessions: PartitionShard["sessions"];
 }
@@ -94,6 +106,27 @@ export class PartitionView {
 
   stats(): PartitionStats {
     return this.#partition.stats();
+  }
+
+  /** The status of a job: see {@linkcode findJob}. */
+  job(offset: number, home?: number): FoundJob {
+    return findJob(this.identity, this.#tables.messages, this.#partition.jobs, offset, home);
+  }
+
+  /** The number of a live message's deliveries that were released without a failure. */
+  releasesOf(offset: number): number {
+    return this.#tables.outcomes.releasesOf(offset);
+  }
+
+  /** Whether a message was canceled recently. */
+  isCanceled(offset: number): boolean {
+    return this.#tables.outcomes.cancellations?.get(offset) !== undefined;
+  }
+
+  /** Its leases, and its share of the queue's concurrency limit; `undefined` if there is none. */
+  get concurrency(): { readonly leased: number; readonly share: number } | undefined {
+    const share = this.#partition.dispatcher.concurrencyShare;
+    return share === Infinity ? undefined : { leased: this.#tables.messages.leases.size, share };
   }
 
   /** The number of dead letters that wait for outbox capacity. */

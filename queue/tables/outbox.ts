@@ -99,7 +99,7 @@ export class Outbox {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
-    const { deliveryCount, reason, detail, stack, atMs } = death;
+    const { deliveryCount, reason, detail, stack, origin, atMs } = death;
     this.#add({
       id: this.#nextId++,
       target,
@@ -113,6 +113,7 @@ export class Outbox {
         reason,
         ...(detail === undefined ? {} : { detail }),
         ...(stack === undefined ? {} : { stack }),
+        ...(origin === undefined ? {} : { origin }),
         atMs,
       },
     });
@@ -137,7 +138,7 @@ export class Outbox {
     target: TransferTarget,
     entryIndex: number,
     position: number,
-    as?: "return" | "redrive",
+    as?: "return" | "redrive" | "member",
   ): void {
     invariant(this.freeCapacity > 0, "The caller checks the outbox capacity first");
     const kind = as === undefined ? {} : { as };

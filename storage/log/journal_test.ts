@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { SimulatedDisk } from "../../tests/simulation/world/disk.ts";
+import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import { entriesFrom, newDisk, plain, randomFrom, type TestClock } from "../_testing.ts";
 import { afterSends } from "../../runtime/soon.ts";
 import { CorruptFileError } from "../files/errors.ts";

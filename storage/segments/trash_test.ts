@@ -3,7 +3,7 @@ import { newDisk, randomFrom, runMicrotasks, type TestClock } from "../_testing.
 import { StorageFailedError } from "../files/errors.ts";
 import { readFull } from "../../runtime/file_system.ts";
 import { Trash } from "./trash.ts";
-import type { SimulatedDisk } from "../../tests/simulation/world/disk.ts";
+import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
 
 /** Files of this size are truncated in steps of 100 bytes. */
 const FILE_BYTES = 400;

@@ -6,7 +6,7 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import type { SimulatedDisk } from "../../tests/simulation/world/disk.ts";
+import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import {
   entriesFrom,
   entryAt,

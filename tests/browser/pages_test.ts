@@ -138,7 +138,7 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
     await open("queues/mails/messages");
     await page.getByRole("button", { name: "Publish a message" }).click();
     await field(/^Body/).fill('{"to":"<b>you</b>"}');
-    await page.getByText("Key, delay, priority, headers").click();
+    await page.getByText("Key, delay, priority, debounce, headers").click();
     await field(/^Key/).fill("vip");
     await field(/^Headers/).fill("from: kitchen\nurgent: yes");
     await press(page, "Publish", /Published mails\/0\/40/);

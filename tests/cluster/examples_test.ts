@@ -29,7 +29,8 @@ const examples: Record<string, { readonly input?: string; readonly says: readonl
 
 Deno.test("there is a test for each example", () => {
   const names = [...Deno.readDirSync(`${repositoryRoot}examples`)].map(({ name }) => name);
-  assertEquals(names.sort(), Object.keys(examples).sort());
+  // The photo album has its own tests.
+  assertEquals(names.sort(), [...Object.keys(examples), "photo_album"].sort());
 });
 
 for (const [name, { input = "", says }] of Object.entries(examples)) {

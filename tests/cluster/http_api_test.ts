@@ -29,6 +29,9 @@ function strict(schema: unknown, all: Record<string, Json>): unknown {
   return { ...Object.fromEntries(parts), ...(isClosed ? { additionalProperties: false } : {}) };
 }
 
+/** Its ticket is set once the batch is created. */
+const seal = { ticket: "", count: 1 };
+
 /** The request and expected status for each operation, in execution order. */
 const tries: Record<string, readonly [what: string, status: number, asked?: HttpRequestOptions]> = {
   createQueue: ["POST /v1/queues", 201, {
@@ -40,6 +43,11 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
     body: "one",
   }],
   receiveMessages: ["POST /v1/queues/orders/messages:receive?max=5&wait=1s&lease=1m", 200],
+  getJob: ["GET /v1/queues/orders/messages/0/0/job", 200],
+  // An unknown lease. `jobs_test.ts` has the other cases.
+  reportProgress: ["POST /v1/queues/orders/messages:progress", 404, {
+    body: { leaseId: "1.0.1", progress: 50 },
+  }],
   settleMessages: ["POST /v1/queues/orders/messages:settle?nack=LEASE&delay=0", 200],
   peekMessages: ["GET /v1/queues/orders/messages?max=5&state=ready&preview=1", 200],
   getMessage: ["GET /v1/queues/orders/messages/0/0", 200],
@@ -47,6 +55,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   explainMessage: ["GET /v1/queues/orders/messages/0/0/explanation", 200],
   promoteMessage: ["POST /v1/queues/orders/messages/0/0:promote", 200],
   removeMessage: ["DELETE /v1/queues/orders/messages/0/0", 200],
+  cancelJob: ["POST /v1/queues/orders/messages/0/0:cancel", 200],
   makeRequest: ["POST /v1/queues/orders/requests?timeout=300ms", 504, { body: "one" }],
   listQueues: ["GET /v1/queues?tag=team=bar", 200],
   getQueue: ["GET /v1/queues/orders", 200],
@@ -74,6 +83,11 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   listRedrives: ["GET /v1/queues/orders/redrives", 200],
   cancelRedrive: ["POST /v1/queues/orders/redrives/REDRIVE:cancel", 200],
   purgeDeadLetters: ["POST /v1/queues/orders/dead-letters:purge", 200],
+  createBatch: ["POST /v1/queues/albums/batches", 201, { body: { body: "album 7" } }],
+  sealBatch: ["POST /v1/queues/albums/batches/0/0:seal", 200, { body: seal }],
+  getBatch: ["GET /v1/queues/albums/batches/0/0", 200],
+  cancelBatch: ["POST /v1/queues/albums/batches/0/0:cancel", 200],
+  listBatches: ["GET /v1/queues/albums/batches", 200],
   addSchedule: ["POST /v1/queues/orders/schedules", 201, {
     body: { id: "daily", cron: "0 6 * * *", timeZone: "Europe/Berlin", body: "sales" },
   }],
@@ -145,6 +159,7 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
     assertEquals(Errors(schema, value)[1], [], `${name}: ${JSON.stringify(value)}`);
     if (name === "addUser") headers["authorization"] = `Bearer ${value["token"]}`;
     if (name === "addToken") known.TOKEN = (value["tokens"] as { id: string }[])[1]!.id;
+    if (name === "createBatch") seal.ticket = value["ticket"] as string;
     if (name === "startRedrive") known.REDRIVE = value["id"] as string;
     if (name === "receiveMessages") {
       known.LEASE = (value["messages"] as { leaseId: string }[])[0]!.leaseId;

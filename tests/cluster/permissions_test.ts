@@ -11,12 +11,14 @@ import {
   connect,
   ErrorCode,
   FlowMQError,
+  type JobBatch,
   Queue,
   RequestTimeoutError,
   Schedules,
   Users,
 } from "../../mod.ts";
 import { type Verb, VERBS } from "../../queue/tables/access.ts";
+import { insertNumbers, openSqlite } from "../outbox/databases.ts";
 import { addFormerNode } from "./former_node.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { makeUsedQueue, USED_QUEUE } from "./used_queue.ts";
@@ -27,7 +29,10 @@ const ALL = [...VERBS];
 /**
  * A call on a queue, or on a user of the same name, and the non-admin permissions that allow it.
  */
-type Row = readonly [call: (queue: Queue, client: Client) => unknown, ...verbs: Verb[]];
+type Row = readonly [
+  call: (queue: Queue, client: Client, admin: Client) => unknown,
+  ...verbs: Verb[],
+];
 
 const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.ensureQueue": [({ name }, client) => client.ensureQueue(name, USED_QUEUE), ...ALL],
@@ -52,8 +57,45 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.message": [({ name }, client) => client.message(`${name}/0/0`), "consume"],
   "Client.messageHistory": [({ name }, client) => client.messageHistory(`${name}/0/0`), "consume"],
   "Client.promoteMessage": [({ name }, client) => client.promoteMessage(`${name}/0/0`), "manage"],
+  "Client.cancelJob": [({ name }, client) => client.cancelJob(`${name}/0/0`), "manage"],
+  "Client.job": [
+    ({ name }, client) => withoutRecords(client.job(`${name}/0/0`)),
+    "publish",
+    "consume",
+  ],
+  "Client.waitForJob": [
+    ({ name }, client) => withoutRecords(client.waitForJob(`${name}/0/0`)),
+    "publish",
+    "consume",
+  ],
   "Client.removeMessage": [({ name }, client) => client.removeMessage(`${name}/0/0`), "manage"],
   "Client.explain": [({ name }, client) => client.explain(name), ...ALL],
+  "Client.createBatch": [
+    ({ name }, client) => client.createBatch({ completion: { queue: name } }),
+    "publish",
+  ],
+  "Client.openBatch": [
+    onBatch(({ ticket }, client) => client.openBatch(ticket).seal({ count: 0 })),
+    "publish",
+  ],
+  "Client.batch": [onBatch(({ id }, client) => client.batch(id)), ...ALL],
+  "Client.batches": [({ name }, client) => client.batches(name), ...ALL],
+  "Client.waitForBatch": [
+    onBatch(async (batch, client) => {
+      await batch.seal();
+      await client.waitForBatch(batch.id);
+    }),
+    ...ALL,
+  ],
+  "Client.cancelBatch": [onBatch(({ id }, client) => client.cancelBatch(id)), "publish", "manage"],
+  "Client.relay": [async ({ name }, client) => {
+    using db = openSqlite();
+    await insertNumbers(db, name, [1, 1]);
+    const errors: unknown[] = [];
+    const onError = (error: unknown) => errors.push(error);
+    const relay = client.relay({ dialect: "sqlite", query: db.query, drain: true, onError });
+    if ((await relay).published === 0) throw errors[0];
+  }, "publish"],
 
   "Queue.publish": [(queue) => queue.publish("hello"), "publish"],
   "Queue.publishBatch": [(queue) => queue.publishBatch([{ body: "hello" }]), "publish"],
@@ -69,6 +111,16 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Queue.settle": [async (queue, client) => {
     const { partitions } = (await client.queues()).find(({ name }) => name === queue.name)!;
     await queue.settle([{ leaseId: `${partitions[0]!.id}.0.1`, operation: "ack" }]);
+  }, "consume"],
+  "Queue.job": [(queue) => withoutRecords(queue.job(`${queue.name}/0/0`)), "publish", "consume"],
+  "Queue.waitForJob": [
+    (queue) => withoutRecords(queue.waitForJob(`${queue.name}/0/0`)),
+    "publish",
+    "consume",
+  ],
+  "Queue.progress": [async (queue, client) => {
+    const { partitions } = (await client.queues()).find(({ name }) => name === queue.name)!;
+    await withoutRecords(queue.progress(`${partitions[0]!.id}.0.1`, 50));
   }, "consume"],
   "Queue.request": [async (queue) => {
     // No worker replies, so a timeout means that the request was permitted.
@@ -88,6 +140,8 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     await queue.work(() => stop.abort(), { signal: stop.signal });
     await queue.work(() => {}, { drain: true });
   }, "consume"],
+  // It only wraps the handler in a span, and sends no request.
+  "Queue.trace": [(queue) => queue.trace([], () => {}), ...ALL],
   "Queue.peek": [(queue) => queue.peek().next(), "consume"],
   "Queue.deadLetters": [(queue) => queue.deadLetters(), "consume"],
   // Publishing the dead letters needs another permission. Without it they stay, and the report
@@ -140,6 +194,19 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   }],
 };
 
+/** A call on a batch that the admin has created, with its completion job in the queue. */
+function onBatch(call: (batch: JobBatch, client: Client) => unknown): Row[0] {
+  return async ({ name }, client, admin) =>
+    call(await admin.createBatch({ completion: { queue: name } }), client);
+}
+
+/** The queues keep no job records, and only a permitted request learns that. */
+async function withoutRecords(call: Promise<unknown>): Promise<void> {
+  await call.catch((error) => {
+    if (error.code !== ErrorCode.noJobRecords) throw error;
+  });
+}
+
 /** Members that need no permission, because they send no request to the cluster. */
 const OTHERS = /\.(constructor|close|queue|prepare|schedules|liveReports)$/;
 
@@ -166,7 +233,7 @@ Deno.test("each call succeeds with its permission and fails without it", async (
       await makeUsedQueue(admin, queue.name);
       if (name.startsWith("Users.")) await admin.users.add(queue.name, ["monitor"]);
       try {
-        await call(queue, client);
+        await call(queue, client, admin);
         return true;
       } catch (error) {
         if (error instanceof FlowMQError && error.code === ErrorCode.permissionDenied) return false;

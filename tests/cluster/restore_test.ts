@@ -81,6 +81,42 @@ async function messagesOf(client: Client, queue: string): Promise<unknown[]> {
   return [settings, paused, ...messages.sort((a, b) => a.id < b.id ? -1 : 1)];
 }
 
+Deno.test("a restored job batch completes once, and a restored copy does not affect the original", async () => {
+  const { cluster, inside } = await startNode(2);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  const ackOne = async (queue: string, children = 0) => {
+    await using consumer = client.queue(queue).consume({ prefetch: 1 });
+    const publish = Array.from({ length: children }, () => ({ queue, body: "", joinBatch: true }));
+    await (await consumer.next()).value!.ack({ publish });
+  };
+  const finish = async (id: string) => {
+    const { state, total, succeeded } = await client.waitForBatch(id, { timeoutMs: 20_000 });
+    return [state, total, succeeded];
+  };
+  const inner = await client.createBatch({ completion: { queue: "jobs" } });
+  const outer = await client.createBatch({ completion: { queue: "done" } });
+  for (const batch of [inner, inner, outer]) await batch.add("jobs", "");
+  await Promise.all([inner.seal(), outer.seal()]);
+  await ackOne("jobs");
+  await until("it is counted", async () => (await client.batch(inner.id)).succeeded === 1);
+  const [forCopy, forAll] = [backupOf(inside), backupOf(inside)];
+
+  await restoreInto(client, forCopy, { queues: ["jobs"], as: "copy" });
+  for (const children of [1, 0, 0]) await ackOne("copy", children);
+  assertEquals(await finish("copy/0/0"), ["completed", 3, 3]);
+  for (const { id } of [inner, outer]) assertEquals((await client.batch(id)).pending, 1);
+
+  for (const queue of ["jobs", "done"]) await client.deleteQueue(queue);
+  await restoreInto(client, forAll);
+  await ackOne("jobs");
+  assertEquals(await finish(inner.id), ["completed", 2, 2]);
+  assertEquals((await client.batch(outer.id)).state, "sealed");
+  await ackOne("jobs");
+  await ackOne("jobs");
+  assertEquals(await finish(outer.id), ["completed", 1, 1]);
+});
+
 Deno.test("a backup restores all messages into a cluster with a different shard count", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;

@@ -48,6 +48,12 @@ Deno.test("one node defers finalization, and commands report that, until an admi
     });
   }) as Error;
   assertMatch(`${early.message} ${early.cause}`, /Finalize it with: .* upgrade finish/);
+  const debounced = { unique: "b", debounceMs: 5, timeoutMs: 500 };
+  await assertRejects(() => client.queue("jobs").publish("last", debounced), Error, "0.4.0");
+  const limited = await assertRejects(() =>
+    client.editQueue("jobs", { maxConcurrency: 5, timeoutMs: 200 })
+  ) as Error;
+  assertMatch(limited.message, /0\.4\.0/);
   const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
   const promotion = await call(`msg promote ${id}`);
   assertMatch(promotion.stderr.join(), /cannot promote \S+ until all nodes run FlowMQ 0\.4\.0/);

@@ -39,7 +39,7 @@ Deno.test("a worker with concurrency 1 leases one job at a time across partition
   const counts = await report;
   assertEquals([done.size, counts], [
     60,
-    { acked: 60, nacked: 0, rejected: 0, returned: 0, lost: 0 },
+    { acked: 60, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 },
   ]);
   assertEquals(leasedMax, 1);
   const { acked, dead, leased } = await queue.info();

@@ -35,7 +35,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     breaks: "replayed and redriven messages are not fanned out again",
     edits: [{
       file: "wire/commands/transfer_codec.ts",
-      find: "    ...(comesBack ? {} : { labels }),\n",
+      find: "    ...(comesBack ? { returning: labels } : { labels }),\n",
       replace: "    labels,\n",
     }],
     foundBy: "cluster",

@@ -168,8 +168,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     breaks: "a message's own delay overrides the queue's",
     edits: [{
       file: "queue/messages/messages.ts",
-      find: "const dueMs = atMs === undefined ? nowMs + delayMs :",
-      replace: "const dueMs = atMs === undefined ? nowMs + (settings.delayMs || delayMs) :",
+      find: "let dueMs = atMs === undefined ? nowMs + delayMs :",
+      replace: "let dueMs = atMs === undefined ? nowMs + (settings.delayMs || delayMs) :",
     }],
     foundBy: "cluster",
   },

@@ -8,6 +8,7 @@ import { ACCESS_MUTANTS } from "./access_mutants.ts";
 import { BROKER_MUTANTS } from "./broker_mutants.ts";
 import { FAN_OUT_MUTANTS } from "./fan_out_mutants.ts";
 import { GROWTH_MUTANTS } from "./growth_mutants.ts";
+import { JOB_MUTANTS } from "./job_mutants.ts";
 import { LIFECYCLE_MUTANTS } from "./lifecycle_mutants.ts";
 import { MOVING_MUTANTS } from "./moving_mutants.ts";
 import type { Mutant } from "./mutant.ts";
@@ -26,6 +27,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MOVING_MUTANTS,
   ...GROWTH_MUTANTS,
   ...FAN_OUT_MUTANTS,
+  ...JOB_MUTANTS,
   ...SHARDS_MUTANTS,
   ...BROKER_MUTANTS,
   ...ACCESS_MUTANTS,

@@ -4,7 +4,10 @@
  * @module
  */
 
-import { connect } from "../../mod.ts";
+import { connect, type Receipt } from "../../mod.ts";
+
+/** How long results are kept. None expires during a run. */
+const resultSeconds = 3_600;
 
 export interface Payload {
   readonly id: number;
@@ -18,20 +21,25 @@ export interface QueueOptions {
   readonly name: string;
   /** The number of jobs that the worker may hold at once. */
   readonly concurrency: number;
-  readonly handle: (payload: Payload) => void;
+  /** Whether the queue stores the return value of `handle`. pg-boss is not measured this way. */
+  readonly keepsResults: boolean;
+  readonly handle: (payload: Payload) => unknown;
 }
 
 /** A new queue with a running worker. The producer and the worker have separate connections. */
 export interface JobQueue {
   /** Resolves when the job is synced to disk. */
   publish(payload: Payload): Promise<unknown>;
+  /** Reads a result from the server, given the value that `publish()` resolved with. */
+  storedResult?(receipt: unknown): Promise<unknown>;
   close(): Promise<void>;
 }
 
-async function openFlowMq({ servers, name, concurrency, handle }: QueueOptions): Promise<JobQueue> {
+async function openFlowMq(options: QueueOptions): Promise<JobQueue> {
+  const { servers, name, concurrency, keepsResults, handle } = options;
   const producer = await connect([...servers]);
   const consumer = await connect([...servers]);
-  await producer.ensureQueue(name);
+  await producer.ensureQueue(name, keepsResults ? { resultTtlMs: resultSeconds * 1_000 } : {});
   const queue = producer.queue(name);
   const stop = new AbortController();
   const working = consumer.queue(name).work((job) => handle(job.json() as Payload), {
@@ -40,6 +48,7 @@ async function openFlowMq({ servers, name, concurrency, handle }: QueueOptions):
   });
   return {
     publish: (payload) => queue.publish(payload),
+    storedResult: async (receipt) => (await producer.job((receipt as Receipt).id)).result,
     async close() {
       stop.abort();
       await working;
@@ -59,16 +68,18 @@ function importInstalled<Module>(specifier: string): Promise<Module> {
 interface BullMq {
   Queue: new (name: string, options: object) => {
     add(name: string, data: Payload, options: object): Promise<unknown>;
+    getJob(id: string): Promise<{ returnvalue: unknown } | undefined>;
     close(): Promise<void>;
   };
   Worker: new (
     name: string,
-    processor: (job: { data: Payload }) => Promise<void>,
+    processor: (job: { data: Payload }) => Promise<unknown>,
     options: object,
   ) => { waitUntilReady(): Promise<unknown>; close(): Promise<void> };
 }
 
-async function openBullMq({ servers, name, concurrency, handle }: QueueOptions): Promise<JobQueue> {
+async function openBullMq(options: QueueOptions): Promise<JobQueue> {
+  const { servers, name, concurrency, keepsResults, handle } = options;
   const { Queue, Worker } = await importInstalled<BullMq>("bullmq");
   // The auto-pipelining of ioredis is off by default, and makes this load slower.
   const connection = hostAndPort(servers);
@@ -78,8 +89,10 @@ async function openBullMq({ servers, name, concurrency, handle }: QueueOptions):
     concurrency,
   });
   await worker.waitUntilReady();
+  const removeOnComplete = keepsResults ? { age: resultSeconds } : true;
   return {
-    publish: (payload) => queue.add("job", payload, { removeOnComplete: true }),
+    publish: (payload) => queue.add("job", payload, { removeOnComplete }),
+    storedResult: async (job) => (await queue.getJob((job as { id: string }).id))?.returnvalue,
     async close() {
       await Promise.all([worker.close(), queue.close()]);
     },
@@ -143,4 +156,10 @@ export const clientSettings: Readonly<Record<ClientName, string>> = {
   "flowmq": "concurrency: n",
   "bullmq": "concurrency: n, removeOnComplete: true",
   "pg-boss": "batchSize: n, notifyWorker() after each send and each full batch",
+};
+
+/** The settings with results kept. */
+export const resultSettings: Readonly<Partial<Record<ClientName, string>>> = {
+  flowmq: `concurrency: n, resultTtlMs: ${resultSeconds * 1_000}`,
+  bullmq: `concurrency: n, removeOnComplete: { age: ${resultSeconds} }`,
 };

@@ -3,13 +3,16 @@
  * argument is a {@linkcode Plan} as JSON. It prints a JSON array with one run for each load.
  *
  * With n jobs in flight, n producers each await one publish at a time, and the worker holds up to n
- * jobs. The handler does no work.
+ * jobs. The handler does no work. If results are kept, it returns one, and a sample is read back
+ * from the server after each run.
  *
  * @module
  */
 
 import process from "node:process";
-import { type ClientName, clients, type Payload } from "./clients.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { type ClientName, clients, type JobQueue, type Payload } from "./clients.ts";
 import type { Run } from "./results.ts";
 
 export interface Plan {
@@ -18,12 +21,40 @@ export interface Plan {
   readonly inFlight: readonly number[];
   /** How long each run publishes. */
   readonly seconds: number;
+  readonly keepsResults: boolean;
 }
 
 /** Pads a job to about 256 bytes of JSON. */
 const text = "x".repeat(210);
 /** A job that has not run this long after the last publish counts as lost. */
 const drainMsMax = 30_000;
+/** The result of every job whose id is a multiple of this is verified. */
+const sampleInterval = 97;
+
+/** About 100 bytes of JSON. */
+function resultOf(id: number): unknown {
+  return {
+    id,
+    status: "sent",
+    url: `https://example.com/receipts/${String(id).padStart(32, "0")}`,
+  };
+}
+
+/** Fails unless the server has the result of each job in the sample, which maps ids to receipts. */
+async function verifyResults(queue: JobQueue, sample: ReadonlyMap<number, unknown>): Promise<void> {
+  // The last acks may still be in flight.
+  const deadlineMs = performance.now() + drainMsMax;
+  for (const [id, receipt] of sample) {
+    while (true) {
+      const stored = await queue.storedResult!(receipt);
+      if (isDeepStrictEqual(stored, resultOf(id))) break;
+      if ((stored ?? null) !== null || performance.now() > deadlineMs) {
+        throw new Error(`Job ${id} has the wrong stored result: ${JSON.stringify(stored)}`);
+      }
+      await sleep(10);
+    }
+  }
+}
 
 /** Publishes to a new queue for each duration in turn, and measures until every job has run. */
 async function measure(
@@ -36,18 +67,27 @@ async function measure(
   let nextId = 0;
   let redeliveries = 0;
   let onDrained = (): void => {};
-  const handle = ({ id }: Payload): void => {
+  const { client, servers, keepsResults } = plan;
+  const sample = new Map<number, unknown>();
+  const handle = ({ id }: Payload): unknown => {
     if (!pending.delete(id)) redeliveries++;
     if (pending.size === 0) onDrained();
+    return keepsResults ? resultOf(id) : undefined;
   };
-  const { client, servers } = plan;
-  const queue = await clients[client]({ servers, name, concurrency: inFlight, handle });
+  const queue = await clients[client]({
+    servers,
+    name,
+    concurrency: inFlight,
+    keepsResults,
+    handle,
+  });
 
   async function publishUntil(deadlineMs: number): Promise<void> {
     while (performance.now() < deadlineMs) {
       const id = nextId++;
       pending.add(id);
-      await queue.publish({ id, to: "ada@example.com", text });
+      const receipt = await queue.publish({ id, to: "ada@example.com", text });
+      if (keepsResults && id % sampleInterval === 0) sample.set(id, receipt);
     }
   }
 
@@ -73,6 +113,8 @@ async function measure(
     await drained();
     const seconds = Math.round(performance.now() - startMs) / 1_000;
     runs.push({ jobs: nextId - firstId, seconds, redeliveries });
+    await verifyResults(queue, sample);
+    sample.clear();
   }
   await queue.close();
   return runs;

@@ -1,6 +1,7 @@
 /**
  * The job benchmark: jobs per second through the worker APIs of FlowMQ, BullMQ and pg-boss, with
- * every write synced to disk. It replaces `docs/jobs.json` and `docs/jobs.svg`.
+ * every write synced to disk. It replaces `docs/jobs.json` and `docs/jobs.svg`. With `--results`,
+ * it compares FlowMQ and BullMQ with job results kept, and replaces `docs/job_results.json`.
  *
  * Every round starts fresh servers for each system in turn, so that a machine whose speed drifts
  * affects all systems alike. See `load.ts` for the load, and `clients.ts` for the client settings.
@@ -28,15 +29,19 @@ Needs Linux, redis-server, PostgreSQL, and micromamba to install Node.js.
   --program FILE   The FlowMQ executable. Default: dist/flowmq, built if it is out of date.
   --tools DIR      Where Node.js and the npm packages are installed. Default: dist/peers.
   --prepare        Install them and exit. Later runs need no network.
+  --results        Compare only FlowMQ and BullMQ, with the result of every job kept. Writes
+                   docs/job_results.json, and does not need PostgreSQL.
   --rounds N       The number of rounds. Default: 3.
   --seconds N      How long each run publishes. Default: 3.
   --out FILE       Write the results to this file, and leave docs/ unchanged.`;
 
 const inFlight = [1, 10, 100];
+const keptResultsPath = `${repositoryRoot}docs/job_results.json`;
 
 interface Flags {
   readonly help: boolean;
   readonly prepare: boolean;
+  readonly keepsResults: boolean;
   readonly program: string | undefined;
   readonly tools: string;
   readonly rounds: number;
@@ -46,7 +51,7 @@ interface Flags {
 
 function readFlags(args: readonly string[]): Flags {
   const flags = parseArgs(args, {
-    boolean: ["help", "prepare"],
+    boolean: ["help", "prepare", "results"],
     string: ["program", "tools", "rounds", "seconds", "out"],
     default: { tools: `${repositoryRoot}dist/peers`, rounds: "3", seconds: "3" },
     unknown(name: string) {
@@ -64,7 +69,7 @@ function readFlags(args: readonly string[]): Flags {
     );
   }
   const { help, prepare, program, tools, out } = flags;
-  return { help, prepare, program, tools, rounds, seconds, out };
+  return { help, prepare, keepsResults: flags.results, program, tools, rounds, seconds, out };
 }
 
 async function chooseProgram(path: string | undefined): Promise<SelfCommand> {
@@ -77,11 +82,12 @@ async function chooseProgram(path: string | undefined): Promise<SelfCommand> {
 async function measure(
   system: System,
   shell: Shell,
-  seconds: number,
+  { seconds, keepsResults }: Flags,
   interrupted: Promise<never>,
 ): Promise<Run[]> {
   await using running = await system.start();
-  const plan: Plan = { client: system.client, servers: running.servers, inFlight, seconds };
+  const { servers } = running;
+  const plan: Plan = { client: system.client, servers, inFlight, seconds, keepsResults };
   await using load = shell.start(`exec node load.mjs '${JSON.stringify(plan)}'`);
   const { code, stdout, stderr } = await Promise.race([
     load.result(120 + 20 * seconds),
@@ -105,14 +111,15 @@ function printRow(label: string, cells: readonly number[]): void {
   console.log(label.padEnd(28) + cells.map((n) => n.toLocaleString("en").padStart(9)).join(""));
 }
 
-async function benchmark({ program, rounds, seconds }: Flags, shell: Shell): Promise<Results> {
-  const systems = await describeSystems(await chooseProgram(program), shell);
+async function benchmark(flags: Flags, shell: Shell): Promise<Results> {
+  const { program, rounds, seconds, keepsResults } = flags;
+  const systems = await describeSystems(await chooseProgram(program), shell, keepsResults);
   const interrupted = interruption();
   const runsByRound = new Map<System, Run[][]>(systems.map((system) => [system, []]));
   for (let round = 1; round <= rounds; round++) {
     printRow(`Round ${round}, jobs in flight:`, inFlight);
     for (const system of systems) {
-      const runs = await measure(system, shell, seconds, interrupted);
+      const runs = await measure(system, shell, flags, interrupted);
       runsByRound.get(system)!.push(runs);
       printRow(`  ${system.name}, ${system.setup}`, runs.map((run) => medianRate([run])));
     }
@@ -144,12 +151,15 @@ async function main(flags: Flags): Promise<void> {
   const shell = await prepareTools(flags.tools);
   if (flags.prepare) return;
   const results = await benchmark(flags, shell);
-  console.log("Median jobs per second:");
+  console.log(`Median jobs per second${flags.keepsResults ? ", with results kept" : ""}:`);
   for (const { name, setup, loads } of results.systems) {
     printRow(`  ${name}, ${setup}`, loads.map(({ jobsPerSecond }) => jobsPerSecond));
   }
-  await Deno.writeTextFile(flags.out ?? resultsPath, `${JSON.stringify(results, null, 2)}\n`);
-  if (flags.out === undefined) await Deno.writeTextFile(chartPath, renderChart(results));
+  const path = flags.out ?? (flags.keepsResults ? keptResultsPath : resultsPath);
+  await Deno.writeTextFile(path, `${JSON.stringify(results, null, 2)}\n`);
+  if (flags.out === undefined && !flags.keepsResults) {
+    await Deno.writeTextFile(chartPath, renderChart(results));
+  }
 }
 
 await main(toolFlags(readFlags));

@@ -6,7 +6,7 @@
 
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import type { Shell } from "../process/shell.ts";
-import { type ClientName, clientSettings } from "./clients.ts";
+import { type ClientName, clientSettings, resultSettings } from "./clients.ts";
 import type { SystemResult } from "./results.ts";
 import {
   postgresSettings,
@@ -24,18 +24,26 @@ export interface System extends Omit<SystemResult, "loads"> {
   start(): Promise<Servers>;
 }
 
-/** Lists the systems with their installed versions. Fails if a server is not installed. */
-export async function describeSystems(program: SelfCommand, shell: Shell): Promise<System[]> {
+/**
+ * Lists the systems with their installed versions. Fails if a server is not installed. Only FlowMQ
+ * and BullMQ are compared with results kept.
+ */
+export async function describeSystems(
+  program: SelfCommand,
+  shell: Shell,
+  keepsResults: boolean,
+): Promise<System[]> {
+  const settings = { ...clientSettings, ...(keepsResults && resultSettings) };
   const flowmq = [program.path, ...program.args].map((word) => `'${word}'`).join(" ");
   const flowmqVersion = (await shell.output(`${flowmq} --version`)).trim().replace(/^flowmq /, "");
   const versionOf = async (line: string): Promise<string> =>
     /\d+(\.\d+)+/.exec(await shell.output(line))![0];
-  return [
+  const systems: System[] = [
     ...[1, 3].map((nodes): System => ({
       name: "FlowMQ",
       setup: nodes === 1 ? "1 node" : `${nodes} nodes`,
       versions: { flowmq: flowmqVersion },
-      settings: { server: "defaults", client: clientSettings.flowmq },
+      settings: { server: "defaults", client: settings.flowmq },
       client: "flowmq",
       start: () => startFlowMq(program, nodes),
     })),
@@ -47,10 +55,14 @@ export async function describeSystems(program: SelfCommand, shell: Shell): Promi
         ioredis: packages.ioredis,
         redis: await versionOf("redis-server --version"),
       },
-      settings: { server: redisSettings, client: clientSettings.bullmq },
+      settings: { server: redisSettings, client: settings.bullmq },
       client: "bullmq",
       start: startRedis,
     },
+  ];
+  if (keepsResults) return systems;
+  return [
+    ...systems,
     {
       name: "pg-boss",
       setup: "1 PostgreSQL",
@@ -58,7 +70,7 @@ export async function describeSystems(program: SelfCommand, shell: Shell): Promi
         "pg-boss": packages["pg-boss"],
         "postgresql": await versionOf(`${withPostgresPath} postgres --version`),
       },
-      settings: { server: postgresSettings, client: clientSettings["pg-boss"] },
+      settings: { server: postgresSettings, client: settings["pg-boss"] },
       client: "pg-boss",
       start: startPostgres,
     },

@@ -12,6 +12,7 @@
  * @module
  */
 
+import { assertEquals } from "@std/assert";
 import { parseArgs } from "@std/cli/parse-args";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { processUsage } from "../../cli/local_cluster/local_processes.ts";
@@ -28,6 +29,9 @@ const PREFETCH = 1_000;
 /** How long the `delayed` case allows for publishing, so that all messages are delayed at once. */
 const PUBLISH_MS_PER_MESSAGE = 0.01;
 
+const RESULT_BYTES = 100;
+const RESULT_SAMPLES = 100;
+
 const JOBS_PER_WORKER = 10;
 
 const CONNECTS_IN_FLIGHT = 50;
@@ -40,6 +44,8 @@ const flags = parseArgs(Deno.args, {
 interface Case {
   readonly sizes: readonly number[];
   run(client: Client, size: number, servers: string[]): Promise<void>;
+  /** The same workload without the feature. The difference in peak memory is printed per item. */
+  baseline?: Case["run"];
 }
 
 const MESSAGES = [100_000, 1_000_000];
@@ -115,6 +121,23 @@ const CASES: Record<string, Case> = {
       while ((await client.queue(to).info()).ready < size) await sleep(100);
     },
   },
+  /** Every job is acked with a result, and no record expires. */
+  "results": {
+    sizes: MESSAGES,
+    async run(client, size) {
+      await client.createQueue(QUEUE, { resultTtlMs: 3_600_000 });
+      await publish(client, size, () => ({}));
+      await consume(client, QUEUE, size, resultOf);
+      for (let offset = size - 1; offset >= 0; offset -= Math.ceil(size / RESULT_SAMPLES)) {
+        assertEquals((await client.job(`${QUEUE}/0/${offset}`)).result, resultOf(offset));
+      }
+    },
+    async baseline(client, size) {
+      await client.createQueue(QUEUE);
+      await publish(client, size, () => ({}));
+      await consume(client, QUEUE, size);
+    },
+  },
   /** Each worker has its own connection, and runs one job at a time. */
   "workers": {
     sizes: [500, 5_000],
@@ -161,10 +184,19 @@ function publish(
   });
 }
 
-async function consume(client: Client, queue: string, count: number): Promise<void> {
+function resultOf(offset: number): string {
+  return String(offset).padStart(RESULT_BYTES, "x");
+}
+
+async function consume(
+  client: Client,
+  queue: string,
+  count: number,
+  answerOf?: (offset: number) => string,
+): Promise<void> {
   let left = count;
   for await (const delivery of client.queue(queue).consume({ prefetch: PREFETCH })) {
-    const acked = delivery.ack();
+    const acked = delivery.ack(answerOf && { answer: answerOf(delivery.offset) });
     if (--left > 0) continue;
     await acked;
     return;
@@ -172,7 +204,7 @@ async function consume(client: Client, queue: string, count: number): Promise<vo
 }
 
 /** The CPU seconds, wall seconds and peak megabytes of one run, summed over the nodes. */
-async function measure({ run }: Case, size: number, program: SelfCommand): Promise<number[]> {
+async function measure(run: Case["run"], size: number, program: SelfCommand): Promise<number[]> {
   const nodes = Number(flags.nodes);
   await using cluster = await LocalCluster.start({ nodes, ...allocateAddresses(nodes), program });
   await using client = await connect(cluster.servers);
@@ -197,6 +229,10 @@ function printRow(name: string, cells: readonly string[]): void {
   console.log(name.padEnd(14) + cells.map((cell) => cell.padStart(11)).join(""));
 }
 
+function printFigures(name: string, size: number, figures: readonly number[]): void {
+  printRow(name, [String(size), ...figures.map((figure, i) => figure.toFixed(i < 2 ? 2 : 0))]);
+}
+
 if (import.meta.main) {
   const names: string[] = flags.cases?.split(",") ?? Object.keys(CASES);
   const unknown = names.find((name) => !Object.hasOwn(CASES, name));
@@ -207,10 +243,16 @@ if (import.meta.main) {
   printRow("case", ["size", "CPU s", "wall s", "peak MB"]);
   for (const name of names) {
     const rows: number[][] = [];
-    for (const size of flags.sizes?.split(",").map(Number) ?? CASES[name]!.sizes) {
-      const figures = await measure(CASES[name]!, size, program);
-      printRow(name, [String(size), ...figures.map((figure, i) => figure.toFixed(i < 2 ? 2 : 0))]);
+    const { sizes, run, baseline } = CASES[name]!;
+    for (const size of flags.sizes?.split(",").map(Number) ?? sizes) {
+      const figures = await measure(run, size, program);
+      printFigures(name, size, figures);
       rows.push([size, ...figures]);
+      if (baseline === undefined) continue;
+      const without = await measure(baseline, size, program);
+      printFigures("  without", size, without);
+      const bytes = (figures[2]! - without[2]!) * 1e6 / size / Number(flags.nodes);
+      console.log(`  ${bytes.toFixed(0)} bytes of peak memory per item and node`);
     }
     if (rows.length < 2) continue;
     printRow("  growth", rows.at(-1)!.map((last, i) => `${(last / rows[0]![i]!).toFixed(1)}x`));

@@ -89,7 +89,14 @@ processTest(
     assertEquals(new Set(stored).symmetricDifference(new Set(done)).size, 0);
     assertEquals(done.length, stored.length, "a job was done twice");
     const [report] = linesWith("report", stdout).map((text) => JSON.parse(text) as WorkReport);
-    assertEquals(report, { acked: stored.length, nacked: 0, rejected: 0, returned: 0, lost: 0 });
+    assertEquals(report, {
+      acked: stored.length,
+      nacked: 0,
+      rejected: 0,
+      returned: 0,
+      lost: 0,
+      canceled: 0,
+    });
     assert(memory.at(-1)! < memory[0]! + 8 * 2 ** 20, `the heap grew: ${memory}`);
   },
 );

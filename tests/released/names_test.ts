@@ -168,7 +168,7 @@ Deno.test("a variable keeps the commands that it had in its first release, and g
       // 0.2.0 extended existing environment variables to more commands, such as FLOWMQ_THREADS to
       // serve, and deployments rely on that.
       const isKept = version === "0.2.0" || nodeSettings.has(pair);
-      if (key === "dryRun" || key === "undo") continue;
+      if (["dryRun", "undo", "post", "jobTimeout"].includes(key)) continue;
       if (!knownKeys.has(key) || isShared || isKept) expected.add(pair);
     }
     const wrong = pairs.filter(({ name, key, pair }) => {

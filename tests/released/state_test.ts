@@ -72,6 +72,17 @@ function withSettings(command: Command, fill: Fill): Command {
   } as Command;
 }
 
+/** A command without debounce options, which the leader rejects before the upgrade is complete. */
+function withoutDebounce(command: Command): Command {
+  if (!("details" in command) || command.details === undefined) return command;
+  const { details } = command;
+  const at = (position: number) => {
+    const { debounceMs: _, debounceMaxMs: __, ...known } = details.at(position);
+    return known;
+  };
+  return { ...command, details: { hasOptions: details.hasOptions, at } };
+}
+
 /** Snapshot parts as one version reads them. `fill` adds that version's default settings. */
 function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
   return Array.from(parts, (part) => {
@@ -94,6 +105,11 @@ function textOf(outcome: unknown): string {
   );
 }
 
+/** Selects the kinds of effects that the released version has. Effects are not state. */
+function pick(effects: object, kinds: readonly string[]): object {
+  return Object.fromEntries(kinds.map((kind) => [kind, Reflect.get(effects, kind)]));
+}
+
 /** One state machine of each version. */
 class Versions {
   #before = new released.ShardMachine(OPTIONS);
@@ -112,7 +128,7 @@ class Versions {
     }
     this.#nowMs += step.passMs;
     const command = commandOf(step, this.#model, this.#index);
-    if (command !== undefined && !isLater(command)) this.apply(command);
+    if (command !== undefined && !isLater(command)) this.apply(withoutDebounce(command));
   }
 
   apply(command: Command): void {
@@ -122,7 +138,7 @@ class Versions {
     const machines = [[this.#before, releasedSettings], [this.#today, queueSettings]] as const;
     const [before, today] = machines.map(([machine, fill]) => ({
       reply: machine.apply(meta, withSettings(command, fill)),
-      effects: machine.effects,
+      effects: pick(machine.effects, Object.keys(this.#before.effects)),
       nextDeadlineMs: machine.nextDeadlineMs(),
       stateHash: hashAll(readBy(releasedSettings, machine.capture().parts())),
     }));

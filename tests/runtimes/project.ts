@@ -12,12 +12,15 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { repositoryRoot } from "../paths.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
+import { tracingFiles, tracingPackages } from "./tracing.ts";
+import { testBrokerFiles } from "./test_broker_files.ts";
 
 /** The installed packages. Newer versions of some need a Node newer than 20. */
 const manifest = {
   private: true,
   dependencies: {
     "@flowmq/flowmq": "file:flowmq.tgz",
+    ...tracingPackages,
     "@rollup/plugin-node-resolve": "16.0.3",
     "@types/node": "20.19.43",
     "@vercel/ncc": "0.38.4",
@@ -68,7 +71,9 @@ test("greets", async () => expect(await use(connect)).toBe("greeted 20 times"));
 
 /** The files of the project. */
 const files: Readonly<Record<string, string>> = {
+  ...testBrokerFiles,
   "package.json": JSON.stringify(manifest),
+  ...tracingFiles,
   "program.mjs": `import { connect } from "@flowmq/flowmq";${use}use(connect).then(console.log);`,
   "program.cjs":
     `const { connect } = require("@flowmq/flowmq");${use}use(connect).then(console.log);`,
@@ -104,6 +109,8 @@ const files: Readonly<Record<string, string>> = {
     await worker.dispose();`,
   "typed.ts": `
     import { type Client, connect } from "@flowmq/flowmq";
+    import { startTestBroker } from "@flowmq/flowmq/testing";
+    export const tested: Promise<Client> = startTestBroker().then((broker) => broker.connect());
     export const client: Promise<Client> = connect("127.0.0.1:7400");
     export async function greet(): Promise<number> {
       return (await (await client).queue("greetings").publish("hello")).offset;

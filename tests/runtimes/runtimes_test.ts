@@ -6,6 +6,7 @@
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Project } from "./project.ts";
+import { checkTracingOnDeno, checkTracingOnNode } from "./tracing.ts";
 
 /** Shared by all tests. */
 let project: Project;
@@ -71,20 +72,61 @@ Deno.test("a long-lived signal retains nothing from finished operations", async 
   assertEquals([stdout, stderr], ["[]\n", ""]);
 });
 
+Deno.test("the OpenTelemetry SDK on Node records one trace per request", async () => {
+  await checkTracingOnNode((line) => project.run(line));
+});
+
+Deno.test("Deno's built-in OpenTelemetry exports one trace per request", async () => {
+  await checkTracingOnDeno((line) => project.run(line));
+});
+
+Deno.test("the OpenTelemetry API has the type of the telemetry option", async () => {
+  const { code, stdout } = await project.run(
+    "node_modules/typescript-7/bin/tsc --strict --noEmit --module nodenext traced_types.ts",
+  );
+  assertEquals([code, stdout], [0, ""]);
+});
+
 for (const environment of ["node", "jsdom"]) {
-  Deno.test(`the client works in tests by Jest, in its environment ${environment}`, async () => {
+  Deno.test(`the client and the test broker work in Jest, in its environment ${environment}`, async () => {
     const line = `jest --env ${environment} --testTimeout 60000 --testPathIgnorePatterns /vitest/`;
     const { code, stderr } = await project.run(line);
     assertEquals(code, 0, stderr);
-    assertStringIncludes(stderr, "1 passed");
+    assertStringIncludes(stderr, "2 passed");
   });
 
-  Deno.test(`the client works in tests by Vitest, in its environment ${environment}`, async () => {
+  Deno.test(`the client and the test broker work in Vitest, in its environment ${environment}`, async () => {
     const line = `vitest run --environment ${environment} --testTimeout 60000 vitest/`;
     const { code, stdout, stderr } = await project.run(line);
     assertEquals(code, 0, stdout + stderr);
   });
 }
+
+const testRunners: Readonly<Record<string, string>> = {
+  "Deno": `'${Deno.execPath()}' test --no-check broker/deno.mjs`,
+  "Node": "node --test broker/node.mjs",
+  "Bun": "node_modules/bun-*/bin/bun test ./broker/bun.mjs",
+};
+
+for (const [name, line] of Object.entries(testRunners)) {
+  Deno.test({
+    name: `the test broker works in the test runner of ${name}`,
+    ignore: ignored[name] ?? false,
+    async fn() {
+      const { code, stdout, stderr } = await project.run(line);
+      assertEquals(code, 0, stdout + stderr);
+    },
+  });
+}
+
+Deno.test("the client loads without the files of the test broker", async () => {
+  const { stdout, stderr } = await project.run(
+    "mkdir -p alone/node_modules && cp -r node_modules/@flowmq alone/node_modules && " +
+      "cp program.* alone && cd alone && rm node_modules/@flowmq/flowmq/testing* && " +
+      "! grep -q startTestBroker node_modules/@flowmq/flowmq/client.js && node program.mjs",
+  );
+  assertEquals([stdout, stderr], ["greeted 20 times\n", ""]);
+});
 
 /** Project configurations. TypeScript 5 includes Node's types by default, and 7 does not. */
 const settings = [

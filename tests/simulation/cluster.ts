@@ -26,7 +26,7 @@ import {
 import { isJournal } from "../../storage/log/journal_recovery.ts";
 import type { Logger } from "../../broker/common/logger.ts";
 import { hashToken } from "../../wire/mod.ts";
-import { type DiskCounts, SimulatedDisk } from "./world/disk.ts";
+import { type DiskCounts, SimulatedDisk } from "../../runtime/memory/disk.ts";
 import { type DiskLocation, isDurable, pickDurableByte } from "./world/disk_rot.ts";
 import { BoundsChecker } from "./checkers/bounds_checker.ts";
 import { Network } from "./world/network.ts";

@@ -13,7 +13,7 @@ import type { NodeRuntime } from "../../runtime/runtime.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
 import type { Nemesis } from "./faults.ts";
 import { backUp, rollBack } from "./scenarios/disks.ts";
-import { SimulatedDisk } from "./world/disk.ts";
+import { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import type { Random } from "./world/random.ts";
 import { Machine, type Process } from "./world/world.ts";
 

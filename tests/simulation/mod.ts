@@ -34,9 +34,10 @@
  * ## What is checked
  *
  * The checkers in `checkers/` run after every step. They cover the Raft invariants, every response
- * and delivery, what clients observe, reads, time, and bounded growth. The models in `model/`
- * specify how a queue must behave. They are simple and slow, and independent of the queue machine's
- * tables. At the end, no message may remain and all replicas must have the same state.
+ * and delivery, what clients observe, reads, job results, cancellations, job batches, time, and
+ * bounded growth. The models in `model/` specify how a queue must behave. They are simple and
+ * slow, and independent of the queue machine's tables. At the end, no message may remain and all
+ * replicas must have the same state.
  *
  * ## What is not checked
  *

@@ -48,6 +48,8 @@ const RECOVERY_MS = {
   publishing: 60_000,
   /** All messages are acked, including those leased by dead clients. */
   draining: 150_000,
+  /** Waiters and lease holders are notified. It is shorter than a long poll, which must be woken. */
+  notifying: 20_000,
   /** Clients are closed. */
   closing: 30_000,
   /** Leaders are spread evenly: two attempts with their backoff included. */
@@ -200,6 +202,13 @@ async function play(world: World, options: RunOptions): Promise<void> {
   await within(world, RECOVERY_MS.draining, "queues become empty", restarts, () => {
     return queueChecker.waiting() === 0;
   }, () => `${queueChecker.waiting()} messages wait: ${queueChecker.describeWaiting()}`);
+  const unnotified = () => [...workload.waits, ...queueChecker.batches.canceledWithLiveMembers()];
+  if (plan.jobs.areUsed) {
+    const what = "waits end, and canceled batches end their members";
+    await within(world, RECOVERY_MS.notifying, what, restarts, () => {
+      return unnotified().length === 0;
+    }, () => unnotified().join("; "));
+  }
   workload.close();
   await within(world, RECOVERY_MS.closing, "clients close", () => {}, () => workload.closed);
   broken.length = 0;

@@ -24,7 +24,7 @@ import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
 import { nonDefaultSettings, sharedSettings } from "../../queue/format/settings.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { LaterVersionError, MalformedFrameError } from "../format/errors.ts";
-import { CommandLabels } from "./message_labels.ts";
+import { BatchMemberLabels, CommandLabels } from "./message_labels.ts";
 import { deathReason, skippedDeadLetters } from "../messages/redrive_messages.ts";
 import { newBytes } from "../format/new_bytes.ts";
 import {
@@ -49,6 +49,7 @@ import {
   writeCommandHeader,
 } from "./command_header.ts";
 import {
+  hasBatchMembers,
   publishAreaBytes,
   publishBaseSequence,
   publishCount,
@@ -60,6 +61,7 @@ import {
 import { decodeFireSchedule } from "./schedule_codec.ts";
 import { decodeSettle, decodeSettleGroup, encodeSettle } from "./settle_codec.ts";
 import { decodeSettleAndPublish, decodeTransfer } from "./transfer_codec.ts";
+import { decodeCreateBatch } from "./job_batch_codec.ts";
 
 /** Commands that consist of fields only. Commands that carry messages have their own encoders. */
 export type EncodableCommand = Exclude<Command, PackedCommand> | SettleCommand;
@@ -118,7 +120,10 @@ function decodePublish(bytes: Uint8Array): PublishCommand {
     labels: new CommandLabels(bytes),
   } as const;
   const details = publishDetails(bytes);
-  return details === undefined ? command : { ...command, details };
+  if (details === undefined) return command;
+  return hasBatchMembers(bytes)
+    ? { ...command, details, batchMembers: new BatchMemberLabels(bytes) }
+    : { ...command, details };
 }
 
 type Decoder<C> = (bytes: Uint8Array) => C;
@@ -130,6 +135,7 @@ const packedDecoders: { readonly [K in PackedCommand["kind"]]: Decoder<CommandOf
   settleAndPublish: decodeSettleAndPublish,
   transfer: decodeTransfer,
   fireSchedule: decodeFireSchedule,
+  createBatch: decodeCreateBatch,
   arriveMessages: decodeArriveMessages,
   arriveState: decodeArriveState,
 };

@@ -12,6 +12,7 @@ import { encodePublishCommand, PublishArena, PublishBatch } from "./publish_batc
 import { encodeFireSchedule } from "./schedule_codec.ts";
 import { encodeSettleGroup } from "./settle_codec.ts";
 import { encodeSettleAndPublish, encodeTransfer } from "./transfer_codec.ts";
+import { encodeCreateBatch } from "./job_batch_codec.ts";
 
 const big = Number.MAX_SAFE_INTEGER;
 const token = { hash: "ab".repeat(32), label: "laptop", createdAtMs: 5, endsAtMs: 9 };
@@ -159,6 +160,16 @@ const commands: EncodableCommand[] = [
   { kind: "planSchedule", partitionId: 6, number: 12, fromMs: 5, aheadMs: -5, nextMs: 10 },
   { kind: "removeMessage", partitionId: 6, offset: 7 },
   { kind: "promoteMessage", partitionId: 6, offset: 7 },
+  {
+    kind: "reportProgress",
+    partitionId: 6,
+    sessionId: 5,
+    consumerId: 1,
+    offsets: [7],
+    deliveryCounts: [2],
+    values: ["50"],
+  },
+  { kind: "cancelJob", partitionId: 6, offset: 7, token: 8 },
   { kind: "replay", partitionId: 6, sinceMs: 1_800_000_000_000, untilIndex: 9 },
   { kind: "transferDone", ids: [1, 2 ** 40] },
   { kind: "answerRequest", id: 7, queue: "answers" },
@@ -222,6 +233,20 @@ const commands: EncodableCommand[] = [
       tokens: [{ ...token, secret: "fmq_s", accessKeyId: "FMQABABABABABABABABA" }],
     }],
   },
+  { kind: "sealBatch", partitionId: 6, offset: 7, token: "ab", count: 8 },
+  { kind: "cancelBatch", partitionId: 6, offset: 7 },
+  {
+    kind: "reportBatch",
+    partitionId: 6,
+    offset: 7,
+    token: "ab",
+    source: "1.2",
+    queue: "a",
+    partition: 3,
+    counts: [2, 1, 0, 0, 0, 0, 1, 0],
+  },
+  { kind: "finishMembers", partitionId: 6, ticket: "ab:a/0/7", cancels: true },
+  { kind: "batchAnnounced", partitionId: 6, offset: 7 },
   { kind: "startRedrive", partitionId: 6, id: "a1" },
   {
     kind: "startRedrive",
@@ -318,6 +343,11 @@ const packed: Uint8Array[] = [
     },
     1_800_000_001_000,
     1_800_000_002_000,
+  ),
+  encodeCreateBatch(
+    { partitionId: 6, token: "ab".repeat(16), onFailure: "cancel", expiresInMs: 9, priority: 3 },
+    new Uint8Array([1, 2]),
+    { a: "b" },
   ),
   encodeArriveMessages(
     { partitionId: 7, revision: 2 ** 40, after: 5, firstOffset: 6 },

@@ -10,6 +10,7 @@ import { DEATH_REASONS } from "../messages/redrive_messages.ts";
 import type { DeadLetterRecord, DeathReason } from "../../queue/format/transfer.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
+import { JOB_ID_HEADER, placeOfOrigin } from "../../queue/format/job_record.ts";
 export { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 export { DEATH_REASONS };
 
@@ -41,6 +42,8 @@ export const DeadLetterHeader = {
   unique: `${prefix}unique`,
   /** The id of the source partition. The cluster never reuses these ids. */
   partitionId: `${prefix}partition-id`,
+  /** If the source queue keeps job records: `PARTITION/OFFSET` of the job's first message. */
+  job: `${prefix}job`,
 } as const;
 
 /** Properties of the original message that a dead letter preserves. */
@@ -89,8 +92,9 @@ export function withDeadLetterHeaders(
 ): MessageHeaders {
   const { queue, partition, offset, deliveryCount, reason, detail, stack, atMs } = death;
   const { ttlMs, publishedAtMs, unique, partitionId } = original;
+  const job = death.origin === undefined ? undefined : placeOfOrigin(death.origin);
   return {
-    ...withoutDeadLetterHeaders(headers),
+    ...withoutDeadLetterHeaders(withoutJobId(headers)),
     [DeadLetterHeader.reason]: reason,
     [DeadLetterHeader.queue]: queue,
     [DeadLetterHeader.partition]: String(partition),
@@ -105,7 +109,61 @@ export function withDeadLetterHeaders(
       : { [DeadLetterHeader.publishedAt]: new Date(publishedAtMs).toISOString() }),
     ...(unique === undefined ? {} : { [DeadLetterHeader.unique]: unique }),
     ...(partitionId === undefined ? {} : { [DeadLetterHeader.partitionId]: String(partitionId) }),
+    ...(job === undefined ? {} : { [DeadLetterHeader.job]: `${job.partition}/${job.offset}` }),
   };
+}
+
+/**
+ * Removes the header that names a job. A publisher can set it to anything, so it must not survive
+ * into a message that is published or returns to the queue.
+ *
+ * @returns The same object if there is nothing to remove.
+ */
+export function withoutJobId(headers: MessageHeaders): MessageHeaders {
+  // Untyped callers can pass any value, which encoding rejects.
+  if (headers?.[JOB_ID_HEADER] === undefined) return headers;
+  const { [JOB_ID_HEADER]: _, ...others } = headers;
+  return others;
+}
+
+/**
+ * The headers of a dead letter that is redriven to `queue`. In its source queue, it continues its job.
+ *
+ * @param firstPartitionId The id of the queue's partition 0. Ids only increase, so a dead letter with
+ *   a lower one is from a deleted queue of the same name, whose job ids now refer to other jobs.
+ */
+export function redrivenHeaders(
+  headers: MessageHeaders,
+  queue: string,
+  firstPartitionId: number,
+): MessageHeaders {
+  const own = withoutDeadLetterHeaders(withoutJobId(headers));
+  const job = headers[DeadLetterHeader.job];
+  const continues = job !== undefined && headers[DeadLetterHeader.queue] === queue &&
+    Number(headers[DeadLetterHeader.partitionId]) >= firstPartitionId;
+  return continues ? { ...own, [JOB_ID_HEADER]: `${queue}/${job}` } : own;
+}
+
+/**
+ * Updates the headers that tie a message to its job, for a restore. A dead letter whose source
+ * partition is not restored with it loses its job.
+ *
+ * @param idOf The new id of a restored partition.
+ * @returns The same object if there is nothing to change.
+ */
+export function restoredJobHeaders(
+  headers: MessageHeaders,
+  nameOf: (queue: string) => string,
+  idOf: (partitionId: number) => number | undefined,
+): MessageHeaders {
+  const jobId = headers[JOB_ID_HEADER];
+  const newId = jobId?.replace(/^.+(?=\/\d+\/\d+$)/su, (queue) => nameOf(queue));
+  const renamed = newId === jobId ? headers : { ...headers, [JOB_ID_HEADER]: newId! };
+  if (headers[DeadLetterHeader.job] === undefined) return renamed;
+  const id = idOf(Number(headers[DeadLetterHeader.partitionId]));
+  if (id !== undefined) return { ...renamed, [DeadLetterHeader.partitionId]: String(id) };
+  const { [DeadLetterHeader.job]: _, ...others } = renamed;
+  return others;
 }
 
 /** Removes the dead-letter headers. */

@@ -1,6 +1,6 @@
 /**
  * Encodes the deduplication windows of a publish command: for a fixed time, or until first
- * delivery.
+ * delivery, optionally with debouncing.
  *
  * The windows follow the messages instead of being part of their records, because older consumers
  * read the records, and records are forwarded to other queues, where the window does not apply.
@@ -8,6 +8,9 @@
  * ```text
  * for each message with a window, in order:
  * u32 position | u64 uniqueForMs, or 0 for "until first delivery" | u8 bytes, digest: text
+ *
+ * for a debounced message:
+ * u32 position | u64 0 | u8 16 | u64 debounceMs | u64 debounceMaxMs, or 0 for none
  * ```
  *
  * @module
@@ -24,9 +27,11 @@ import {
   writeU64,
 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
-import { uniqueDigestBytesMax, uniqueForMsMax } from "../format/limits.ts";
+import { messageTimeMsMax, uniqueDigestBytesMax, uniqueForMsMax } from "../format/limits.ts";
+import type { MessageOptions } from "./message_options.ts";
 
 const headBytes = 13;
+const debounceBytes = 16;
 
 /** How long a message's deduplication key stays active. By default, until the message is gone. */
 export interface DedupWindowOptions {
@@ -38,19 +43,41 @@ export interface DedupWindowOptions {
    * With `uniqueForMs`: a message with the same key is a duplicate only if its digest also matches.
    */
   readonly uniqueDigest?: string;
+  /** Alternatively, the message replaces the waiting one with its key, and is delayed this long. */
+  readonly debounceMs?: number;
+  /** With `debounceMs`: the longest delay, measured from the first message that was replaced. */
+  readonly debounceMaxMs?: number;
 }
 
 /** Encodes the windows of a command, keyed by message position. */
 export function encodeDedupWindows(times: ReadonlyMap<number, DedupWindowOptions>): Uint8Array {
-  return concatBytes(Array.from(times, ([position, { uniqueForMs = 0, uniqueDigest = "" }]) => {
-    const digest = encodeUtf8(uniqueDigest);
-    const bytes = new Uint8Array(headBytes + digest.length);
+  return concatBytes(Array.from(times, ([position, time]) => {
+    const { uniqueForMs = 0, uniqueDigest = "", debounceMs, debounceMaxMs = 0 } = time;
+    const tail = debounceMs === undefined
+      ? encodeUtf8(uniqueDigest)
+      : encodeDebounce(debounceMs, debounceMaxMs);
+    const bytes = new Uint8Array(headBytes + tail.length);
     writeU32(bytes, 0, position);
     writeU64(bytes, 4, uniqueForMs);
-    bytes[12] = digest.length;
-    bytes.set(digest, headBytes);
+    bytes[12] = tail.length;
+    bytes.set(tail, headBytes);
     return bytes;
   }));
+}
+
+function encodeDebounce(debounceMs: number, debounceMaxMs: number): Uint8Array {
+  const bytes = new Uint8Array(debounceBytes);
+  writeU64(bytes, 0, debounceMs);
+  writeU64(bytes, 8, debounceMaxMs);
+  return bytes;
+}
+
+/** Reads the entry at `at` if it is that of a debounced message. */
+function readDebounce(bytes: Uint8Array, at: number): DedupWindowOptions | undefined {
+  if (bytes[at + 12] !== debounceBytes || readU64(bytes, at + 4) !== 0) return undefined;
+  const debounceMs = readU64(bytes, at + headBytes);
+  const debounceMaxMs = readU64(bytes, at + headBytes + 8);
+  return debounceMaxMs === 0 ? { debounceMs } : { debounceMs, debounceMaxMs };
 }
 
 /** Reads the already validated windows at `start`. */
@@ -60,6 +87,11 @@ export function readDedupWindows(
 ): Map<number, DedupWindowOptions> {
   const times = new Map<number, DedupWindowOptions>();
   for (let at = start; at < bytes.length; at += headBytes + bytes[at + 12]!) {
+    const debounce = readDebounce(bytes, at);
+    if (debounce !== undefined) {
+      times.set(readU32(bytes, at), debounce);
+      continue;
+    }
     const digest = bytes.subarray(at + headBytes, at + headBytes + bytes[at + 12]!);
     const uniqueDigest = digest.length === 0 ? {} : { uniqueDigest: decodeUtf8(digest) };
     const uniqueForMs = readU64(bytes, at + 4);
@@ -74,14 +106,16 @@ export function readDedupWindows(
 /**
  * Validates the windows at `start`.
  *
- * @param isUnique Whether the message at a position has a deduplication key.
+ * @param optionsAt The options of the message at a position; `undefined` if there is no such message.
+ * @returns Whether any message is debounced.
  * @throws {MalformedFrameError} if a window is truncated or out of range.
  */
 export function checkDedupWindows(
   bytes: Uint8Array,
   start: number,
-  isUnique: (position: number) => boolean,
-): void {
+  optionsAt: (position: number) => MessageOptions | undefined,
+): boolean {
+  let hasDebounce = false;
   let last = -1;
   for (let at = start; at < bytes.length || last === -1;) {
     const end = at + headBytes > bytes.length ? Infinity : at + headBytes + bytes[at + 12]!;
@@ -91,10 +125,14 @@ export function checkDedupWindows(
     const position = readU32(bytes, at);
     const forMs = readU64(bytes, at + 4);
     const digestBytesMax = forMs === 0 ? 0 : uniqueDigestBytesMax;
-    if (
-      position <= last || !isUnique(position) || forMs > uniqueForMsMax ||
-      bytes[at + 12]! > digestBytesMax || !isUtf8(bytes, at + headBytes, end)
-    ) {
+    const options = optionsAt(position);
+    const debounce = readDebounce(bytes, at);
+    hasDebounce ||= debounce !== undefined;
+    const isValid = debounce === undefined
+      ? forMs <= uniqueForMsMax && bytes[at + 12]! <= digestBytesMax &&
+        isUtf8(bytes, at + headBytes, end)
+      : isValidDebounce(debounce) && (options?.delayMs ?? options?.atMs) === undefined;
+    if (position <= last || options?.unique === undefined || !isValid) {
       throw new MalformedFrameError(
         `Cannot publish message ${position} of a batch: invalid deduplication window of ${forMs} ms`,
       );
@@ -102,4 +140,11 @@ export function checkDedupWindows(
     last = position;
     at = end;
   }
+  return hasDebounce;
+}
+
+function isValidDebounce(
+  { debounceMs = 0, debounceMaxMs = debounceMs }: DedupWindowOptions,
+): boolean {
+  return debounceMs >= 1 && debounceMs <= debounceMaxMs && debounceMaxMs <= messageTimeMsMax;
 }

@@ -7,7 +7,13 @@
 import type { MessageLabels } from "../../queue/format/feeds.ts";
 import { partitionOfKey } from "./partition_of_key.ts";
 import { messageEnd, messageStart } from "./publish_batch.ts";
-import { decodeMessage, type MessageHeaders, readMessageDetails } from "./message_record.ts";
+import {
+  decodeMessage,
+  findBody,
+  type MessageHeaders,
+  readMessageDetails,
+} from "./message_record.ts";
+import type { MemberLabels } from "../../queue/format/job_batch.ts";
 
 /**
  * A message's labels are its key and headers. The command must have the publish layout and be
@@ -33,5 +39,33 @@ export class CommandLabels implements MessageLabels {
   partitionOf(position: number, partitions: number): number | undefined {
     const key = this.keyOf(position);
     return key === undefined ? undefined : partitionOfKey(key, partitions);
+  }
+}
+
+/** The headers of batch members. Consecutive members usually have the same, which are decoded once. */
+export class BatchMemberLabels implements MemberLabels {
+  readonly #command: Uint8Array;
+  /** The last headers, and the range of their record without its body. */
+  #headers: MessageHeaders = {};
+  #start = 0;
+  #length = 0;
+
+  constructor(command: Uint8Array) {
+    this.#command = command;
+  }
+
+  headersOf(position: number): MessageHeaders {
+    const command = this.#command;
+    const start = messageStart(command, position);
+    const end = messageEnd(command, position);
+    const length = findBody(command, start, end) - start;
+    let isSame = length === this.#length;
+    for (let at = 0; isSame && at < length; at++) {
+      isSame = command[start + at] === command[this.#start + at];
+    }
+    if (isSame) return this.#headers;
+    this.#start = start;
+    this.#length = length;
+    return this.#headers = decodeMessage(command, start, end).headers;
   }
 }

@@ -74,7 +74,8 @@ export function checkHeaders(headers: MessageHeaders): MessageHeaders {
       isNormalized = false;
       if (value === undefined) continue;
       throw argumentTypeError(
-        `Cannot publish a message: header ${name} must be a string: current type is ${typeof value}`,
+        `Cannot publish a message: header ${name} must be a string: ` +
+          `current type is ${value === null ? "null" : typeof value}`,
       );
     }
     if (name === "__proto__") {

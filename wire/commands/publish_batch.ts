@@ -8,8 +8,8 @@
  * 16  u64 sessionId
  * 24  u64 baseSequence
  * 32  u32 count
- * 36  u32 features, set if any message has: 1 options, 2 a key, 4 a deduplication window;
- *     other bits 0
+ * 36  u32 features, set if any message has: 1 options, 2 a key, 4 a deduplication window, 16 debouncing;
+ *     128 marks the messages with a member header as members of job batches; other bits 0
  * 40  u32 × count   the end offset of each message, relative to the message area
  *     message area: the records, concatenated, see message_record.ts
  *     with feature 4: the deduplication windows, see dedup_window_codec.ts
@@ -66,7 +66,10 @@ const countOffset = commandHeaderBytes + 16;
 const featuresOffset = commandHeaderBytes + 20;
 
 /** Flags for what any message in the command contains. Readers skip the scan if a flag is clear. */
-const Feature = { options: 1, key: 2, uniqueTime: 4 } as const;
+const Feature = { options: 1, key: 2, uniqueTime: 4, debounce: 16 } as const;
+
+/** Set by the sender, not derived from the messages: see `job_batch_codec.ts`. */
+export const batchMembersFeature = 128;
 
 /** The `Feature` bits that a message with these record flags sets in its command. */
 function featuresOf(flags: number): number {
@@ -221,13 +224,29 @@ export class PublishBatch {
   #setDedupWindow(time: DedupWindowOptions | undefined): void {
     if (time === undefined) return;
     this.#features |= Feature.uniqueTime;
+    if (time.debounceMs !== undefined) this.#features |= Feature.debounce;
     this.#dedupWindows ??= new Map();
     this.#dedupWindows.set(this.count, time);
+  }
+
+  /** Whether the messages that have a member header join their job batches. */
+  get hasBatchMembers(): boolean {
+    return (this.#features & batchMembersFeature) !== 0;
+  }
+
+  /** Sets {@linkcode hasBatchMembers}. Other messages must not have a member header. */
+  markBatchMembers(): void {
+    this.#features |= batchMembersFeature;
   }
 
   /** Whether any message has a deduplication window. */
   get hasDedupWindows(): boolean {
     return this.#dedupWindows !== undefined;
+  }
+
+  /** Whether any message is debounced. */
+  get hasDebounce(): boolean {
+    return (this.#features & Feature.debounce) !== 0;
   }
 
   /** The deduplication window of a message, if any. */
@@ -385,6 +404,16 @@ export function hasDedupWindows(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & Feature.uniqueTime) !== 0;
 }
 
+/** Whether the command is flagged as having members of job batches. Older nodes reject it. */
+export function hasBatchMembers(command: Uint8Array): boolean {
+  return (readU32(command, featuresOffset) & batchMembersFeature) !== 0;
+}
+
+/** Whether any message is debounced. Nodes before 0.4.0 cannot read such a command. */
+export function hasDebounce(command: Uint8Array): boolean {
+  return (readU32(command, featuresOffset) & Feature.debounce) !== 0;
+}
+
 function dedupWindowsStart(command: Uint8Array): number {
   return messageEnd(command, publishCount(command) - 1);
 }
@@ -472,7 +501,7 @@ export function checkPublishCommand(
     throw new MalformedFrameError("Cannot publish sequence numbers over 2^53 - 1");
   }
   let tooLarge = -1;
-  let features = 0;
+  let features = readU32(command, featuresOffset) & batchMembersFeature;
   let start = areaStart;
   for (let i = 0; i < count; i++) {
     const end = areaStart + readU32(command, publishTableOffset + 4 * i);
@@ -496,10 +525,9 @@ export function checkPublishCommand(
   }
   if (hasDedupWindows(command)) {
     features |= Feature.uniqueTime;
-    checkDedupWindows(command, start, (position) => {
-      return position < count &&
-        readMessageDetails(command, messageStart(command, position)).unique !== undefined;
-    });
+    const optionsAt = (position: number) =>
+      position < count ? readMessageDetails(command, messageStart(command, position)) : undefined;
+    if (checkDedupWindows(command, start, optionsAt)) features |= Feature.debounce;
   } else if (start !== command.length) {
     throw new MalformedFrameError(
       `Cannot read a publish command with ${command.length - start} trailing bytes`,

@@ -288,6 +288,7 @@ Deno.test("encodeHeaders() rejects values that are not strings", () => {
     TypeError,
     "header a must be a string: current type is number",
   );
+  assertThrows(() => encodeHeaders(JSON.parse('{"a": null}')), TypeError, "type is null");
   assertThrows(() => encodeHeaders(JSON.parse('{"__proto__": "x"}')), TypeError, "__proto__");
 });
 

@@ -6,7 +6,8 @@
  * 16  u64 sessionId
  * 24  u32 consumerId
  * 28  u8  operation (0 ack, 1 nack, 2 extend, 3 reject, 4 return)
- * 29  u8 × 3 reserved, 0
+ * 29  u8  1 if the options of an ack are a result list (job_results.ts) instead of a map, else 0
+ * 30  u16 reserved, 0
  * 32  u32 count
  * 36  u32 optionBytes, 0 without options
  * 40  u64 × count   offsets
@@ -57,9 +58,11 @@ import {
   commandPartitionId,
   writeCommandHeader,
 } from "./command_header.ts";
+import { encodeResultList, readResultList } from "./job_results.ts";
 
 const consumerOffset = commandHeaderBytes + 8;
 const operationOffset = commandHeaderBytes + 12;
+const hasResultsOffset = commandHeaderBytes + 13;
 const countOffset = commandHeaderBytes + 16;
 const optionBytesOffset = commandHeaderBytes + 20;
 const settleListOffset = commandHeaderBytes + 24;
@@ -68,6 +71,9 @@ const settleListOffset = commandHeaderBytes + 24;
  * counts toward the reason's limit, so that older nodes accept the command and ignore the stack.
  */
 const optionBytesMax = reasonBytesMax + 64;
+
+/** The operation and the three bytes after it, as one number. */
+const ackWithResults = SettleOperation.ack | 1 << 8;
 
 /** Encodes a settle command with timestamp 0. */
 export function encodeSettle(command: SettleCommand): Uint8Array {
@@ -96,7 +102,10 @@ export function encodeSettleFrame(
   return frame;
 }
 
-function encodeSettleOptions({ delayMs, reason, stack, leaseMs }: SettleCommand): Uint8Array {
+function encodeSettleOptions(
+  { delayMs, reason, stack, leaseMs, results }: SettleCommand,
+): Uint8Array {
+  if (results !== undefined) return encodeResultList(results);
   if (delayMs === undefined && reason === undefined && leaseMs === undefined) return emptyBytes;
   return encodeCbor({
     ...(delayMs === undefined ? {} : { delayMs }),
@@ -120,6 +129,7 @@ function writeSettleCommand(
   writeU64(bytes, offset + commandHeaderBytes, command.sessionId);
   writeU32(bytes, offset + consumerOffset, command.consumerId);
   bytes[offset + operationOffset] = command.operation;
+  if (command.results !== undefined) bytes[offset + hasResultsOffset] = 1;
   writeU32(bytes, offset + countOffset, command.offsets.length);
   writeU32(bytes, offset + optionBytesOffset, options.length);
   bytes.set(options, writeSettleList(bytes, offset + settleListOffset, command));
@@ -138,6 +148,11 @@ export function checkSettleCommand(command: Uint8Array): void {
   if (optionBytes > 0) readSettleOptions(command, optionBytes);
 }
 
+/** Whether a settle command is an ack with results. */
+export function hasResults(command: Uint8Array): boolean {
+  return command[hasResultsOffset] === 1;
+}
+
 /** The length that the settle command at `start` declares. Missing bytes count as 0. */
 function declaredLength(bytes: Uint8Array, start: number): number {
   return settleListOffset + settleItemBytes * readU32(bytes, start + countOffset) +
@@ -151,10 +166,13 @@ function checkLayout(bytes: Uint8Array, start: number, end: number): void {
     throw new MalformedFrameError(`Cannot read a settle command of ${length} bytes`);
   }
   const count = readU32(bytes, start + countOffset);
+  const operation = readU32(bytes, start + operationOffset);
+  const optionBytes = readU32(bytes, start + optionBytesOffset);
   const isValid = bytes[start] === COMMANDS.settle.code &&
     bytes[start + 1] === commandLayoutVersion && readU16(bytes, start + 2) === 0 &&
-    readU32(bytes, start + operationOffset) <= SettleOperation.return &&
-    readU32(bytes, start + optionBytesOffset) <= optionBytesMax &&
+    (operation === ackWithResults
+      ? optionBytes > 0
+      : operation <= SettleOperation.return && optionBytes <= optionBytesMax) &&
     count > 0 && count <= settleCountMax && length === declaredLength(bytes, start);
   if (!isValid) {
     throw new MalformedFrameError(
@@ -183,8 +201,10 @@ const settleOptions = readerOf({
 function readSettleOptions(
   command: Uint8Array,
   optionBytes: number,
-): Pick<SettleCommand, "delayMs" | "reason" | "stack" | "leaseMs"> {
-  const map = decodeCborMap(command.subarray(command.length - optionBytes));
+): Pick<SettleCommand, "delayMs" | "reason" | "stack" | "leaseMs" | "results"> {
+  const bytes = command.subarray(command.length - optionBytes);
+  if (hasResults(command)) return { results: readResultList(bytes, readU32(command, countOffset)) };
+  const map = decodeCborMap(bytes);
   const options = settleOptions(map, "options");
   const { delayMs, reason, leaseMs } = options;
   const operation = command[operationOffset]!;

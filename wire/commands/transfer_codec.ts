@@ -13,10 +13,11 @@
  * 40  u32 consumerId
  * 44  u32 count of acked messages
  * 48  u32 targetBytes
- * 52  u32 reserved, 0
+ * 52  u32 resultBytes, 0 without results
  * 56  u64 × count   offsets, ascending
  *     u32 × count   delivery counts
  *     CBOR map {targets: [[queue, partition], …]}, one for each message, targetBytes long
+ *     a result list (job_results.ts), resultBytes long
  *     the messages, as a complete publish command (publish_batch.ts) whose partition, session and
  *     sequence are 0
  * ```
@@ -37,7 +38,15 @@
 import { COMMANDS } from "../../queue/format/command_table.ts";
 import type { SettleAndPublishCommand, TransferCommand } from "../../queue/format/commands.ts";
 import { isReplyQueue } from "../../queue/format/reply_queue.ts";
-import { readU16, readU32, readU64, writeU16, writeU32, writeU64 } from "../format/bytes.ts";
+import {
+  emptyBytes,
+  readU16,
+  readU32,
+  readU64,
+  writeU16,
+  writeU32,
+  writeU64,
+} from "../format/bytes.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import {
   commandHeaderBytes,
@@ -47,11 +56,13 @@ import {
 } from "./command_header.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { settleCountMax, type WireLimits } from "../format/limits.ts";
-import { CommandLabels } from "./message_labels.ts";
+import { BatchMemberLabels, CommandLabels } from "./message_labels.ts";
 import { pair, readerOf, text, uint } from "../format/readers.ts";
 import { readSettleList, settleItemBytes, writeSettleList } from "./settle_codec.ts";
 import {
+  batchMembersFeature,
   checkPublishCommand,
+  hasBatchMembers,
   hasDedupWindows,
   type MessageBounds,
   messageBounds,
@@ -61,12 +72,14 @@ import {
   publishDetails,
   publishTableOffset,
 } from "./publish_batch.ts";
+import { encodeResultList, readResultList } from "./job_results.ts";
 
 const sequenceOffset = commandHeaderBytes + 8;
 const answeredOffset = commandHeaderBytes + 16;
 const consumerOffset = commandHeaderBytes + 24;
 const ackCountOffset = commandHeaderBytes + 28;
 const targetBytesOffset = commandHeaderBytes + 32;
+const resultBytesOffset = commandHeaderBytes + 36;
 const ackListOffset = commandHeaderBytes + 40;
 
 const sourceShardOffset = 2;
@@ -97,7 +110,8 @@ export function encodeSettleAndPublish(
     { shard: 0, partitionId: 0, sessionId: 0, baseSequence: 0 },
   );
   const targetsStart = ackListOffset + settleItemBytes * offsets.length;
-  const bytes = new Uint8Array(targetsStart + targets.length + publish.length);
+  const results = head.results === undefined ? emptyBytes : encodeResultList(head.results);
+  const bytes = new Uint8Array(targetsStart + targets.length + results.length + publish.length);
   writeCommandHeader(bytes, 0, COMMANDS.settleAndPublish.code, head.partitionId);
   writeU64(bytes, commandHeaderBytes, head.sessionId);
   writeU64(bytes, sequenceOffset, head.sequence);
@@ -105,9 +119,11 @@ export function encodeSettleAndPublish(
   writeU32(bytes, consumerOffset, head.consumerId);
   writeU32(bytes, ackCountOffset, offsets.length);
   writeU32(bytes, targetBytesOffset, targets.length);
+  writeU32(bytes, resultBytesOffset, results.length);
   const at = writeSettleList(bytes, ackListOffset, head);
   bytes.set(targets, at);
-  bytes.set(publish, at + targets.length);
+  bytes.set(results, at + targets.length);
+  bytes.set(publish, at + targets.length + results.length);
   return bytes;
 }
 
@@ -143,7 +159,7 @@ export function checkSettleAndPublish(
 export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishCommand {
   const isValid = bytes.length >= ackListOffset &&
     bytes[0] === COMMANDS.settleAndPublish.code && bytes[1] === commandLayoutVersion &&
-    readU16(bytes, 2) === 0 && readU32(bytes, targetBytesOffset + 4) === 0 &&
+    readU16(bytes, 2) === 0 &&
     readU32(bytes, ackCountOffset) > 0 && readU32(bytes, ackCountOffset) <= settleCountMax &&
     messagesStart(bytes) + publishTableOffset <= bytes.length;
   if (!isValid) {
@@ -151,7 +167,7 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
       `Cannot read a settleAndPublish command of ${bytes.length} bytes, kind ${bytes[0]}`,
     );
   }
-  const map = decodeCborMap(bytes.subarray(targetsStart(bytes), messagesStart(bytes)));
+  const map = decodeCborMap(bytes.subarray(targetsStart(bytes), resultsStart(bytes)));
   const { targets } = readTargets(map, "targets");
   const command = {
     kind: "settleAndPublish",
@@ -162,7 +178,16 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
     sequence: readU64(bytes, sequenceOffset),
     answeredBelow: readU64(bytes, answeredOffset),
     targets: targets.map(([queue, partition]) => ({ queue, partition })),
+    ...publishesWithResults(bytes) && {
+      results: readResultList(
+        bytes.subarray(resultsStart(bytes), messagesStart(bytes)),
+        readU32(bytes, ackCountOffset),
+      ),
+    },
   } as const;
+  if ((readU32(bytes, messagesStart(bytes) + featuresOffset) & batchMembersFeature) !== 0) {
+    return { ...command, batchMembers: new BatchMemberLabels(publishedWith(bytes)) };
+  }
   const replyQueue = targets[0]?.[0] ?? "";
   const areReplies = isReplyQueue(replyQueue) &&
     targets.every(([queue, partition]) => queue === replyQueue && partition === 0);
@@ -171,6 +196,11 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
   if (publishDetails(messages) !== undefined) return command;
   const replies = { bytes: publishAreaBytes(messages), labels: new CommandLabels(messages) };
   return { ...command, replies };
+}
+
+/** Whether the acks of a `settleAndPublish` command have results. */
+export function publishesWithResults(command: Uint8Array): boolean {
+  return readU32(command, resultBytesOffset) > 0;
 }
 
 /** The publish command that is embedded in a `settleAndPublish` command. */
@@ -195,7 +225,7 @@ export function messageBoundsIn(
 
 /** A transfer without its messages. */
 export type TransferHead =
-  & Omit<TransferCommand, "kind" | "count" | "bytes" | "details" | "labels" | "keys">
+  & Omit<TransferCommand, "kind" | "count" | "bytes" | "details" | "labels" | "keys" | "returning">
   & {
     /**
      * Whether the messages are redriven or replayed, and so skip fan-out. Requires feature level
@@ -244,7 +274,8 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
     count: publishCount(bytes),
     bytes: publishAreaBytes(bytes),
     ...(details === undefined ? {} : { details, keys: labels }),
-    ...(comesBack ? {} : { labels }),
+    ...(hasBatchMembers(bytes) ? { batchMembers: new BatchMemberLabels(bytes) } : {}),
+    ...(comesBack ? { returning: labels } : { labels }),
   };
 }
 
@@ -253,5 +284,9 @@ function targetsStart(command: Uint8Array): number {
 }
 
 function messagesStart(command: Uint8Array): number {
+  return resultsStart(command) + readU32(command, resultBytesOffset);
+}
+
+function resultsStart(command: Uint8Array): number {
   return targetsStart(command) + readU32(command, targetBytesOffset);
 }

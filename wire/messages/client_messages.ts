@@ -48,6 +48,8 @@ import { scheduleReplies, scheduleRequests } from "./schedule_messages.ts";
 import { sessionPushes, sessionReplies, sessionRequests } from "./session_messages.ts";
 import { trendReplies, trendRequests } from "./trend_messages.ts";
 import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
+import { jobReplies, jobRequests } from "./job_messages.ts";
+import { jobBatchReplies, jobBatchRequests } from "./job_batch_messages.ts";
 
 const requests = {
   ...clusterRequests,
@@ -63,6 +65,8 @@ const requests = {
   ...trendRequests,
   ...restoreRequests,
   ...redriveRequests,
+  ...jobBatchRequests,
+  ...jobRequests,
 };
 
 const replies = {
@@ -79,6 +83,8 @@ const replies = {
   ...trendReplies,
   ...restoreReplies,
   ...redriveReplies,
+  ...jobBatchReplies,
+  ...jobReplies,
 };
 
 /** The declarations of all CBOR messages, for the generated reference. */
@@ -106,6 +112,9 @@ export function versionFor(kind: ClientRequest["kind"]): string {
 
 /** Frame type of a publish with deduplication windows. Older nodes reject it as unknown. */
 export const publishUniqueFor = 29;
+
+/** Frame type of a publish with debounced messages. Older nodes reject it as unknown. */
+export const publishDebounced = 107;
 
 /**
  * Frame type of a settle that releases messages without counting a failure. Older nodes reject it
@@ -203,7 +212,7 @@ export function encodeRequest(
  *   `invalidArgument` if it exceeds a limit.
  */
 export function decodeRequest(type: number, payload: Uint8Array): ClientRequest | undefined {
-  if (type === RequestType.publish || type === publishUniqueFor) {
+  if (type === RequestType.publish || type === publishUniqueFor || type === publishDebounced) {
     return { kind: "publish", command: payload };
   }
   if (type === RequestType.settle || type === settleByReturn) {

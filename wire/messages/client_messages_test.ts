@@ -10,6 +10,7 @@ import {
   encodePush,
   encodeReply,
   encodeRequest,
+  publishDebounced,
   publishUniqueFor,
   PushType,
   ReplyType,
@@ -49,6 +50,20 @@ const user = {
   ],
 } as const;
 
+const batch = {
+  offset: 7,
+  state: "sealed",
+  onFailure: "cancel",
+  total: 6,
+  pending: 1,
+  succeeded: 2,
+  failed: 0,
+  canceled: 0,
+  skipped: 3,
+  createdAtMs: 4,
+  expiresAtMs: 5,
+} as const;
+
 const redrive = {
   id: "a1",
   state: "running",
@@ -79,6 +94,20 @@ const requests: ClientRequest[] = [
   { kind: "removeNode", node: 3 },
   { kind: "drainNode", node: 3, isDrained: false },
   { kind: "listMembers" },
+  {
+    kind: "createBatch",
+    partitionId: 9,
+    token: "ab",
+    onFailure: "cancel",
+    expiresInMs: 1,
+    body: new Uint8Array([1]),
+    headers: { a: "b" },
+    priority: 2,
+  },
+  { kind: "sealBatch", partitionId: 9, offset: 7, token: "ab", count: 1 },
+  { kind: "cancelBatch", partitionId: 9, offset: 7 },
+  { kind: "findBatch", partitionId: 9, offset: 7 },
+  { kind: "listBatches", partitionId: 9, fromOffset: 7, unfinished: true },
   { kind: "startRedrive", partitionId: 9, id: "a1" },
   {
     kind: "startRedrive",
@@ -212,6 +241,16 @@ const requests: ClientRequest[] = [
   { kind: "findMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "removeMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "promoteMessage", partitionId: 3, offset: 2 ** 40 },
+  { kind: "findJob", partitionId: 3, offset: 2 ** 40, home: 1, waitMs: 500 },
+  {
+    kind: "reportProgress",
+    partitionId: 3,
+    consumerId: 0,
+    offsets: [7],
+    deliveryCounts: [2],
+    values: ["50"],
+  },
+  { kind: "cancelJob", partitionId: 3, offset: 2 ** 40, token: 2 ** 48 },
   { kind: "messageHistory", partitionId: 3, offset: 2 ** 40 },
   { kind: "replay", partitionId: 3, sinceMs: 2 ** 40, untilIndex: 2 ** 41 },
   { kind: "inspect", partitionIds: [4, 5] },
@@ -342,6 +381,16 @@ const replies: ServerReply[] = [
     index: 2,
   },
   { kind: "done", term: 1, index: 2 },
+  {
+    kind: "jobFound",
+    state: "completed",
+    offset: 7,
+    attempts: 2,
+    resultTtlMs: 9,
+    result: Uint8Array.of(1, 65),
+  },
+  { kind: "progressReported", statuses: Uint8Array.of(0, 1), term: 1, index: 2 },
+  { kind: "cancellation", outcome: "finished", isUncertain: true },
   { kind: "purged", count: 2 ** 40, term: 1, index: 2 },
   {
     kind: "published",
@@ -502,6 +551,8 @@ const replies: ServerReply[] = [
       historyBytes: 2 ** 39,
     }],
   },
+  { kind: "batchReply", batch },
+  { kind: "batchList", batches: [batch], nextOffset: 8 },
   { kind: "redriveReply", redrive },
   {
     kind: "redriveList",
@@ -640,6 +691,14 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
     { kind: "sessionEnded", sessionId: 2 ** 44, reason: "timedOut" },
     { kind: "consumerEnded", consumerId: 3, partitionId: 4, reason: "queueDeleted" },
     { kind: "queueGrown", consumerId: 3, partitionId: 4, partitionCount: 16 },
+    {
+      kind: "jobNotice",
+      consumerId: 3,
+      partitionId: 4,
+      settings: { maxDeliveries: 3, resultBytesMax: 9 },
+      releases: [[7, 1]],
+    },
+    { kind: "jobCanceled", consumerId: 3, partitionId: 4, offset: 2 ** 40 },
   ];
   for (const push of pushes) {
     const frame = decodeFrame(encodePush(push, 2));
@@ -650,7 +709,11 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
 });
 
 Deno.test("frame type numbers are unique", () => {
-  const types = [{ ...RequestType, publishUniqueFor, settleByReturn }, ReplyType, PushType]
+  const types = [
+    { ...RequestType, publishUniqueFor, publishDebounced, settleByReturn },
+    ReplyType,
+    PushType,
+  ]
     .flatMap((table) => Object.values<number>(table));
   assertEquals(new Set(types).size, types.length);
 });

@@ -177,6 +177,13 @@ export interface PartitionInspection {
   readonly consumers: readonly ConsumerReport[];
   /** Present if the queue keeps a history. */
   readonly history?: HistoryReport;
+  /** Present if the queue has a concurrency limit (`maxConcurrency`). */
+  readonly concurrency?: {
+    /** The number of leased messages. */
+    readonly leased: number;
+    /** The partition's share of the limit. 0 while a new partition waits for the older ones. */
+    readonly share: number;
+  };
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
     /** The number of dead letters. */
@@ -295,6 +302,10 @@ export const partitionInspection: Reader<PartitionInspection> = record({
     bytes: uint,
     replayable: uint,
     replaying: uint,
+  }),
+  "concurrency?": record<NonNullable<PartitionInspection["concurrency"]>>({
+    leased: uint,
+    share: uint,
   }),
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,

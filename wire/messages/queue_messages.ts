@@ -202,6 +202,18 @@ export const queueRequests = {
   emptyPartition: [43, { partitionId: u32 }, "purged", { needs: "leasedPurges" }],
   removeMessage: [53, { partitionId: u32, offset: uint }, "done"],
   promoteMessage: [57, { partitionId: u32, offset: uint }, "done", { needs: "promotions" }],
+  /** Ends a message in any live state, and notifies its lease holder. */
+  cancelJob: [
+    105,
+    {
+      partitionId: u32,
+      offset: uint,
+      /** A random number above 0. A retry with the same token gets the original reply. */
+      token: uint,
+    },
+    "cancellation",
+    { needs: "cancellations" },
+  ],
   /** Replays acked messages. */
   replay: [55, {
     partitionId: u32,
@@ -219,6 +231,12 @@ export const queueReplies = {
   /** With `changedAfter`: the response includes all changes up to log index `index`. */
   queueStatsReply: [160, { partitions: [partitionCounts], "index?": uint }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
+  cancellation: [174, {
+    /** `waiting` or `running` if this request canceled the job; else `alreadyCanceled` or `finished`. */
+    outcome: text,
+    /** With `finished`: the record of a recent cancellation may have been evicted. */
+    "isUncertain?": boolean,
+  }],
   /** `count` messages were purged. */
   purged: [162, { count: uint, term: uint, index: uint }],
   /** `count` messages are replayed. */

@@ -5,6 +5,7 @@
  */
 
 import { boolean, pair, type Reader, text, u32, uint } from "../format/readers.ts";
+import { jobSettings } from "./job_messages.ts";
 
 const heldDelivery: Reader<readonly [offset: number, deliveryCount: number]> = pair(uint, uint);
 
@@ -30,6 +31,8 @@ export const sessionRequests = {
      * partitions.
      */
     "partitionCount?": uint,
+    /** The settings that the client knows. If they are outdated, it gets a `jobNotice`. */
+    "jobSettings?": jobSettings,
     /** The deliveries from this partition that the client has received and not yet settled. */
     held: [heldDelivery],
   }, "done"],
@@ -47,6 +50,8 @@ export const sessionReplies = {
   /** The log entry that applied the request. */
   done: [140, { term: uint, index: uint }],
 } as const;
+
+const releaseCount: Reader<readonly [number, number]> = pair(uint, uint);
 
 export const sessionPushes = {
   /** A consumer attached with `drain` has received all available messages. */
@@ -71,4 +76,14 @@ export const sessionPushes = {
   }],
   /** The consumer's queue has gained partitions that its client may not know about. */
   queueGrown: [204, { consumerId: uint, partitionId: uint, partitionCount: uint }],
+  /** What a consumer needs to run jobs. Precedes the deliveries that it is about. */
+  jobNotice: [206, {
+    consumerId: uint,
+    partitionId: uint,
+    settings: jobSettings,
+    /** Offsets, each with its number of deliveries that were released without a failure. */
+    releases: [releaseCount],
+  }],
+  /** A message that was delivered to the consumer has been canceled. */
+  jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
 } as const;

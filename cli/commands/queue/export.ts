@@ -12,6 +12,7 @@ import { formatBytes, formatMany } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Queue } from "../../../mod.ts";
+import { JobBatchHeader } from "../../../queue/format/job_batch.ts";
 import { safeLine } from "../../terminal/safe_text.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
 
@@ -88,6 +89,7 @@ async function write(
   let messages = 0;
   let bytes = 0;
   let expired = 0;
+  let inBatches = 0;
   let lines = "";
   const flush = async () => {
     const chunk = encoder.encode(lines);
@@ -102,6 +104,7 @@ async function write(
       continue;
     }
     messages++;
+    if (Object.values(JobBatchHeader).some((name) => name in message.headers)) inBatches++;
     lines += safeLine(line) + "\n";
     if (lines.length < chunkLength) continue;
     await flush();
@@ -109,5 +112,12 @@ async function write(
   }
   await flush();
   if (expired > 0) stderr.line(`skipped ${formatMany(expired, "message")} whose TTL has expired`);
+  if (inBatches > 0) {
+    stderr.line(
+      `warning: the export has ${formatMany(inBatches, "job")} of batches. An import creates ` +
+        "ordinary jobs, and delays the completion job of a running batch until its expiry date. " +
+        "To keep batches, use flowmq backup",
+    );
+  }
   return { messages, bytes };
 }

@@ -24,7 +24,7 @@ const msgRm = clusterCommand({
   synonyms: ["msg remove", "msg delete", "msg del", "msg cancel", "message rm"],
   description: [
     "A removed message is never delivered, and counts as purged. A leased message cannot be " +
-    "removed: the exit code is 5. A message that is no longer in the queue is reported, but " +
+    "removed: the exit code is 5 (use flowmq job cancel). A message that is no longer in the queue is reported, but " +
     "is not an error. With --json, removal is removed, gone, or unknown if a response was " +
     "lost.",
     "Several ids are processed independently, and the exit code is that of the first error.",
@@ -77,7 +77,7 @@ const msgPromote = clusterCommand({
 });
 
 /** Applies `change` to each id and prints its result. An error for one message does not stop the others. */
-function forEachMessageId<Result extends string>(
+export function forEachMessageId<Result extends string>(
   verb: string,
   field: string,
   sentences: Readonly<Record<Result, (id: string) => string>>,

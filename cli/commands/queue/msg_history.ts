@@ -26,6 +26,8 @@ const EVENT_LABELS: Readonly<Record<MessageHappening["what"], string>> = {
   expired: "expired",
   dropped: "dropped",
   removed: "removed by id",
+  canceled: "canceled",
+  replaced: "replaced by a debounced message",
   purged: "purged",
   replayed: "replayed: copy in transit",
 };

@@ -32,9 +32,12 @@ import {
   timeFlag,
 } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
+import { checkJoinable } from "../../../http/common/batch_ticket.ts";
 import { withProperties } from "../../../http/common/published_message.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
+import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
+import { checkTicket } from "./batch.ts";
 
 const flags = {
   key: textFlag({
@@ -63,6 +66,21 @@ const flags = {
   }),
   uniqueUntil: choiceFlag(["delivery"], {
     help: "With --unique, release the deduplication key on first delivery instead of on ack.",
+  }),
+  debounce: durationFlag({
+    help:
+      "With --unique, replace the waiting message with that key, and delay delivery by this long.",
+    minimumMs: 1,
+    maximumMs: messageTimeMsMax,
+  }),
+  debounceMax: durationFlag({
+    help: "With --debounce, the maximum wait, measured from the first message of a burst.",
+    minimumMs: 1,
+    maximumMs: messageTimeMsMax,
+  }),
+  join: textFlag({
+    valueName: "TICKET",
+    help: "Add the messages to the job batch with this ticket, from flowmq batch create.",
   }),
   lines: switchFlag({ help: "Publish each line of stdin as a message. The default without BODY." }),
   whole: switchFlag({ help: "Publish all of stdin as one message, unmodified." }),
@@ -93,7 +111,12 @@ type Values = ClusterValues<typeof flags>;
 function publishOptions(values: Values, terminal: Terminal): PublishMessageOptions {
   const { key, header, delay, at, ttl, priority, unique, uniqueFor, uniqueUntil, noCreate } =
     values;
-  checkMutuallyExclusive({ "--delay": delay !== undefined, "--at": at !== undefined });
+  const { debounce, debounceMax } = values;
+  checkMutuallyExclusive({
+    "--delay": delay !== undefined,
+    "--at": at !== undefined,
+    "--debounce": debounce !== undefined,
+  });
   for (const name of ["sequence", "partition"] as const) {
     if (values[name] !== undefined && values.producer === undefined) {
       throw new UsageError(`--${name} needs --producer`);
@@ -105,7 +128,14 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   if (uniqueUntil !== undefined && unique === undefined && !values.fromJson) {
     throw new UsageError("--unique-until needs --unique");
   }
+  if (debounce !== undefined && unique === undefined && !values.fromJson) {
+    throw new UsageError("--debounce needs --unique");
+  }
+  if (debounceMax !== undefined && !(debounce !== undefined && debounce <= debounceMax)) {
+    throw new UsageError("--debounce-max needs a --debounce that is no longer than it");
+  }
   checkMutuallyExclusive({
+    "--debounce": debounce !== undefined,
     "--unique-for": uniqueFor !== undefined,
     "--unique-until": uniqueUntil !== undefined,
     "--producer": values.producer !== undefined,
@@ -113,7 +143,9 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   return {
     ...omitUndefined({ key, delayMs: delay, at, ttlMs: ttl, priority }),
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
+    ...omitUndefined({ debounceMs: debounce, debounceMaxMs: debounceMax }),
     ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
+    ...(values.join === undefined ? {} : { batchTicket: checkTicket(values.join) }),
     create: !noCreate,
   };
 }
@@ -175,6 +207,7 @@ export const pub = clusterCommand({
     "Windows text files are converted: a leading byte order mark (BOM) is removed, and UTF-16 " +
     "with a BOM becomes UTF-8. Other UTF-16 is rejected. With --whole, nothing is " +
     "converted.",
+    "If TRACEPARENT is set, messages without a traceparent header continue that trace.",
   ],
   positionals: [
     { name: "QUEUE", help: "The queue. It is created if it does not exist." },
@@ -202,6 +235,8 @@ export const pub = clusterCommand({
       "Deduplicate for a day, even after the message is acked.",
     "flowmq pub reindex now --unique reindex --unique-until delivery":
       "Skip the message if a duplicate is waiting, but not if one is being processed.",
+    "flowmq pub reindex doc-7 --unique doc-7 --debounce 5s --debounce-max 1m":
+      "Deliver only the last message of a burst, after 5 quiet seconds or at most a minute.",
     "flowmq pub orders --producer import-7 --sequence 0 < orders.txt":
       "Store each line exactly once, even if the command is rerun after a crash.",
     "flowmq pub numbers -- -5": "Publish a body that starts with a dash.",
@@ -214,9 +249,13 @@ export const pub = clusterCommand({
     }
     const source = messageSource(body, values, terminal);
     const options = publishOptions(values, terminal);
+    const trace = inheritedTrace(terminal);
     const timeWarning = values.at && suspiciousTimeWarning(values.at.getTime(), Date.now());
     if (timeWarning !== undefined) terminal.stderr.line(`--at ${timeWarning}`);
     return await withCluster(async (client) => {
+      if (values.join !== undefined) {
+        await checkJoinable(client, values.join, { signal: terminal.interrupted });
+      }
       const queue = client.queue(name!);
       // The producer needs no cleanup here: closing the client closes it.
       const producer = await openProducer(queue, values);
@@ -226,7 +265,7 @@ export const pub = clusterCommand({
         queue: name!,
         source,
         publish: (message) => {
-          const all = withProperties(message, options);
+          const all = withTrace(withProperties(message, options), trace);
           return next(message.body, all) ?? queue.publish(message.body, all);
         },
         printsReceipts: values.json,

@@ -269,3 +269,14 @@ Deno.test("flowmq pub --unique-for deduplicates even after the first message is 
   const refused = await flowmq(["pub", "q", "x", "--unique-for", "5m"]);
   assertEquals(refused.stderr[0], "flowmq: --unique-for needs --unique");
 });
+
+Deno.test("flowmq pub --debounce replaces the waiting message", async () => {
+  await withNode(async (call) => {
+    await call("pub q first --unique a --debounce 1h");
+    await call("pub q last --unique a --debounce 1ms --debounce-max 1ms");
+    assertEquals((await call("sub q --count 1")).stdout, "last\n");
+    assertEquals(JSON.parse((await call("queue info q --json")).stdout).repeated, 1);
+  });
+  const refused = await flowmq(["pub", "q", "x", "--debounce", "5s"]);
+  assertEquals(refused.stderr[0], "flowmq: --debounce needs --unique");
+});

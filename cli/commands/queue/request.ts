@@ -12,6 +12,7 @@ import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { headersFlag, omitUndefined, switchFlag, textFlag } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
+import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import { Stoppable } from "../../terminal/stoppable.ts";
 import { aborted } from "../../terminal/waiting.ts";
 
@@ -61,12 +62,12 @@ export const request = clusterCommand({
     const { stdout, interrupted } = terminal;
     const { lines, whole, header, key, priority, noCreate, raw, json } = flags;
     const source = messageSource(body, { lines, whole, fromJson: false }, terminal);
-    const options = {
+    const options = withTrace({
       ...omitUndefined({ key, priority }),
       ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
       create: !noCreate,
       signal: interrupted,
-    };
+    }, inheritedTrace(terminal));
     const print = async (answer: ReceivedMessage, request: number): Promise<void> => {
       if (json) return await stdout.write(jsonLine({ request, ...bodyOf(answer.body) }));
       await stdout.write(answer.body);

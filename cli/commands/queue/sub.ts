@@ -1,5 +1,5 @@
 /**
- * `flowmq sub`: consumes messages and writes them to stdout.
+ * `flowmq sub`: consumes messages and writes them to stdout, or passes them to a worker.
  *
  * @module
  */
@@ -7,6 +7,7 @@
 import { deliveryJson } from "../../../http/common/json_forms.ts";
 import type { Client, Delivery, Queue } from "../../../mod.ts";
 import { LeaseExpiredError } from "../../../client/common/errors.ts";
+import { JobCanceledError } from "../../../client/common/job_canceled.ts";
 import { graceMsDefault } from "../../../client/worker/work_options.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
 import { writeDuration } from "../../../text/times.ts";
@@ -21,7 +22,10 @@ import {
   queueArgument,
 } from "../../flags/common_arguments.ts";
 import { DeliveryPrinter } from "../../messages/delivery_printer.ts";
-import { type QueueWorkerOptions, runShellWorker } from "../../messages/queue_worker.ts";
+import { endpointFlags, endpointOf } from "../../workers/endpoint.ts";
+import { PostHandler, postTimeoutMsDefault } from "../../workers/post_handler.ts";
+import { type QueueWorkerOptions, runQueueWorker } from "../../workers/queue_worker.ts";
+import { shellHandler } from "../../workers/shell_handler.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
@@ -41,26 +45,42 @@ import { aborted, interruptGrace, sleep } from "../../terminal/waiting.ts";
 
 const newline = Uint8Array.of(10);
 const prefetchDefault = 256;
+/** A week. Timers overflow after 24 days. */
+const jobTimeoutMsMax = 7 * 86_400_000;
 
 const flags = {
   exec: textFlag({
     valueName: "COMMAND",
     help: "Run this shell command for each message instead of printing it.",
   }),
+  post: textFlag({
+    valueName: "URL",
+    help: "Send each message to this HTTP endpoint instead of printing it.",
+    insteadOf: "exec",
+  }),
+  ...endpointFlags,
   concurrency: integerFlag({
-    help: "With --exec, the maximum number of concurrent commands.",
+    help: "With --exec or --post, the maximum number of concurrent jobs.",
     defaultText: "1",
     minimum: 1,
     maximum: prefetchMax,
   }),
+  jobTimeout: durationFlag({
+    help: "With --exec or --post, abort a job after this time. That counts as a failed attempt.",
+    defaultText: `none, with --post ${writeDuration(postTimeoutMsDefault)}`,
+    minimumMs: 1,
+    maximumMs: jobTimeoutMsMax,
+  }),
   grace: durationFlag({
-    help: "With --exec, how long running commands may take after Ctrl-C or SIGTERM.",
+    help: "With --exec or --post, how long running jobs may take after Ctrl-C or SIGTERM.",
     defaultText: writeDuration(graceMsDefault),
     maximumMs: QUEUE_SETTINGS.leaseMs.max,
   }),
-  reply: switchFlag({ help: "With --exec, send the command's stdout as the reply to a request." }),
+  reply: switchFlag({
+    help: "With --exec or --post, send stdout or the response body as the reply to a request.",
+  }),
   noCreate: switchFlag({
-    help: "With --exec, fail if the queue does not exist instead of creating it.",
+    help: "With --exec or --post, fail if the queue does not exist instead of creating it.",
   }),
   count: integerFlag({ help: "Stop after this many messages.", minimum: 1 }),
   noWait: switchFlag({ help: "Stop when no message is ready." }),
@@ -180,39 +200,51 @@ function partitionsOf({ partitions = [] }: Values): { partitions?: readonly numb
   return partitions.length === 0 ? {} : { partitions };
 }
 
-const execOnlyFlags: readonly string[] = ["concurrency", "grace", "reply", "noCreate"];
+const workerOnlyFlags: readonly string[] = [
+  "concurrency",
+  "jobTimeout",
+  "grace",
+  "reply",
+  "noCreate",
+];
 
-/** The flags that can be combined with `--exec`. */
-const flagsWithExec: ReadonlySet<string> = new Set([
+/** The flags that can be combined with `--exec` or `--post`. */
+const flagsWithWorker: ReadonlySet<string> = new Set([
   "exec",
-  ...execOnlyFlags,
+  "post",
+  ...workerOnlyFlags,
   "count",
   "noWait",
   "failEmpty",
   "lease",
-  ...Object.keys(clientFlags),
+  ...Object.keys({ ...endpointFlags, ...clientFlags }),
 ]);
 
-/** Returns the worker options for `--exec`. Rejects flags that apply only to printing. */
+/** Returns the worker options for `--exec` or `--post`. Rejects flags of the other modes. */
 function workerOptions(
   values: Values,
   given: ReadonlyMap<string, ExplicitValue>,
 ): QueueWorkerOptions | undefined {
-  const { exec, concurrency, count, noWait, noCreate, lease, grace, reply, failEmpty } = values;
-  if (exec === undefined) {
-    const key = execOnlyFlags.find((key) => given.get(key)?.from === "flag");
-    if (key !== undefined) throw new UsageError(`${flagName(key)} needs --exec`);
+  const { exec, post, concurrency, count, noWait, noCreate, lease, grace, reply, failEmpty } =
+    values;
+  const rejectFlags = (keys: readonly string[], needed: string): void => {
+    const key = keys.find((key) => given.get(key)?.from === "flag");
+    if (key !== undefined) throw new UsageError(`${flagName(key)} needs ${needed}`);
+  };
+  if (post === undefined) rejectFlags(Object.keys(endpointFlags), "--post");
+  if (exec === undefined && post === undefined) {
+    rejectFlags(workerOnlyFlags, "--exec or --post");
     return undefined;
   }
-  if (exec.trim() === "") {
+  if (exec?.trim() === "") {
     throw new UsageError("--exec needs a shell command, but got an empty string");
   }
+  const mode = post === undefined ? "--exec" : "--post";
   for (const [key, { from }] of given) {
-    if (from !== "flag" || flagsWithExec.has(key)) continue;
-    throw new UsageError(`--exec and ${flagName(key)} are mutually exclusive`);
+    if (from !== "flag" || flagsWithWorker.has(key)) continue;
+    throw new UsageError(`${mode} and ${flagName(key)} are mutually exclusive`);
   }
   return {
-    command: exec,
     concurrency,
     maxJobs: count,
     drain: noWait,
@@ -268,6 +300,8 @@ function deliveryPrinter(
     write: (bytes) => stdout.write(bytes),
     settle,
     onSettleFailed(error) {
+      // A canceled message is not redelivered, so there is nothing to report.
+      if (error instanceof JobCanceledError) return;
       if (error instanceof LeaseExpiredError) unsettled.late++;
       else unsettled.failure ??= error;
     },
@@ -394,7 +428,7 @@ async function print(
 
 export const sub = clusterCommand({
   name: "sub",
-  summary: "Consume messages: print them, or run a command for each",
+  summary: "Consume messages: print them, run a command, or post them to a URL",
   synonyms: ["subscribe", "consume", "receive", "get", "pull", "read", "recv"],
   description: [
     "Prints each body and a newline until Ctrl-C. A message is acked as soon as it is " +
@@ -413,13 +447,18 @@ export const sub = clusterCommand({
     "With --exec, the shell runs a command for each message, with the body as its stdin. The queue is created if it " +
     "does not exist. Exit code 0 acks the message. Any other exit code is a failed attempt, with the end of stderr " +
     "as its reason: the message is retried, and dead-lettered after too many attempts. The command's environment has " +
-    "MESSAGE_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS " +
-    "(JSON); MESSAGE_HEADER_CONTENT_TYPE is the header content-type.",
+    "MESSAGE_ID, MESSAGE_JOB_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_LAST_ATTEMPT (true or " +
+    "false), MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS (JSON); MESSAGE_HEADER_CONTENT_TYPE is the header " +
+    "content-type. If the queue keeps results (--result-ttl), stdout is also the job's result.",
     "A message is acked only after its command's stdout is written. If that fails, for example on a full disk or a " +
     "closed pipe, the message is released and sub exits with 1.",
     "After Ctrl-C or SIGTERM, running commands have the time of --grace to finish. Then they get SIGTERM, their " +
     "messages are released whatever their exit code, and sub exits with 130. --count only limits how many commands " +
     "start: they run to completion.",
+    "With --post, each message is the body of an HTTP POST request, signed as Standard Webhooks specifies if a " +
+    "secret is set. A 2xx response acks the message, and its body is the job's result. 429, or any error with Retry-After, releases it with a delay. " +
+    "Other statuses, redirects, network errors and timeouts are failed attempts. Requests slow down while the " +
+    "endpoint is unreachable or overloaded. Shutdown works as with --exec.",
     "With --json, each line is an object with queue, partition, offset, key, headers, " +
     "options, body, deliveryCount and publishedAt. A body that is not UTF-8 is in bodyBase64 " +
     "instead. flowmq pub --from-json reads this format. On a terminal, control characters in " +
@@ -432,6 +471,8 @@ export const sub = clusterCommand({
     "flowmq sub mails --exec ./send_mail.sh --concurrency 5":
       "Run a worker. Failed messages are retried.",
     "flowmq sub prices --exec ./price.sh --reply": "Run a worker that replies to flowmq request.",
+    "flowmq sub jobs --post https://example.com/jobs --post-secret-file webhook.secret":
+      "Push messages to an HTTP endpoint, with signed requests.",
     "flowmq sub logs --json | jq .headers": "Print the headers of each message.",
     "flowmq sub jobs --count 1 --no-wait": "Consume one message, if any is ready.",
     "while job=$(flowmq sub jobs --count 1 --no-wait --fail-empty); do …; done":
@@ -445,19 +486,23 @@ export const sub = clusterCommand({
 
   answer({ flags: values, positionals: [name], given }, withCluster, terminal) {
     checkMutuallyExclusive({ "--raw": values.raw, "--json": values.json });
-    const exec = workerOptions(values, given);
+    const worker = workerOptions(values, given);
     const settle = settlerOf(values, terminal);
     // A consumer waits out an outage indefinitely, unless a timeout is set explicitly by flag or
     // variable.
     const outageTimeoutMs = given.has("timeout") ? values.timeout : Infinity;
-    if (exec !== undefined) {
-      return withCluster(
-        (client) => runShellWorker(client, name!, exec, outageTimeoutMs, terminal),
-        {
-          ownsShutdown: true,
-        },
+    if (worker === undefined) {
+      return withCluster((client) =>
+        print(client, name!, values, settle, outageTimeoutMs, terminal)
       );
     }
-    return withCluster((client) => print(client, name!, values, settle, outageTimeoutMs, terminal));
+    const { exec, post, jobTimeout } = values;
+    const endpoint = post === undefined ? undefined : endpointOf(post, values, given, terminal);
+    return withCluster(async (client) => {
+      using poster = endpoint &&
+        new PostHandler(client, endpoint, jobTimeout ?? postTimeoutMsDefault, terminal.stderr);
+      const handler = poster ?? shellHandler(exec!, jobTimeout, terminal);
+      return await runQueueWorker(client, name!, handler, worker, outageTimeoutMs, terminal);
+    }, { ownsShutdown: true });
   },
 });

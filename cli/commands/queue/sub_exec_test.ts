@@ -1,7 +1,9 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { connect } from "../../../mod.ts";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
+import { exists } from "../../terminal/paths.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { until } from "../../../tests/waiting.ts";
 
@@ -87,7 +89,7 @@ Deno.test("flowmq sub --exec rejects printing flags, and creates its queue unles
     await refused("--exec", "cat", "--raw"),
     "flowmq: --exec and --raw are mutually exclusive",
   );
-  assertEquals(await refused("--concurrency", "3"), "flowmq: --concurrency needs --exec");
+  assertEquals(await refused("--concurrency", "3"), "flowmq: --concurrency needs --exec or --post");
   assertMatch((await refused("--exec", " "))!, /--exec needs a shell command/);
   await withNode(async (call) => {
     assertEquals((await call("sub missing --exec cat --no-create")).code, ExitCode.notFound);
@@ -209,3 +211,65 @@ Deno.test("SIGTERM to a command is a failed attempt, unless sub is shutting down
     assertEquals(alone.stderr, ["flowmq: jobs/0/0 failed: killed by SIGTERM"]);
   });
 });
+
+Deno.test("--job-timeout stops a command's process group before the attempt fails", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      await call("pub jobs x");
+      // The child has closed its output, and outlives the shell.
+      const child = `trap 'sleep 0.2; touch ${directory}/stopped; exit' TERM; sleep 9 & wait`;
+      const command = `(${child}) >/dev/null 2>&1 & wait`;
+      const flags = ["--count", "1", "--job-timeout", "300ms"];
+      const { code, stderr } = await call(["sub", "jobs", "--exec", command, ...flags]);
+      assertEquals(code, ExitCode.ok);
+      assertEquals(stderr, ["flowmq: jobs/0/0 failed: The job timed out after 300 ms"]);
+      assert(exists(`${directory}/stopped`));
+    })
+  ));
+
+Deno.test("a command gets the trace context of its message", () =>
+  withNode(async (call) => {
+    await call("pub jobs x --header traceparent:parent --header tracestate:a=1");
+    const command = 'echo "$TRACEPARENT $TRACESTATE"';
+    const { stdout } = await call(["sub", "jobs", "--exec", command, "--count", "1"]);
+    assertEquals(stdout, "parent a=1\n");
+  }));
+
+Deno.test("canceling a job stops its command", () =>
+  withNode(async (call) => {
+    await call("pub jobs x");
+    const terminal = new MemoryTerminal();
+    const worker = call(
+      ["sub", "jobs", "--exec", "echo begun; exec sleep 600", "--count", "1"],
+      terminal,
+    );
+    await until("the command runs", () => terminal.stdout.all.includes("begun"));
+    await call("job cancel jobs/0/0");
+    const { code, stderr } = await worker;
+    assertEquals([code, stderr], [ExitCode.ok, ["flowmq: jobs/0/0 was canceled"]]);
+  }));
+
+Deno.test("stdout is printed, and becomes the result if the queue keeps results", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    const run = (command: string, count = 1) =>
+      call(["sub", "jobs", "--exec", command, "--count", `${count}`]);
+    await call("pub jobs", "unlimited\nretried\nlarge\n");
+    assertEquals((await run("head -c 2000000 /dev/zero")).stderr, []);
+
+    await call(
+      "queue edit jobs --result-ttl 1m --max-result-bytes 5 --max-deliveries 2 --backoff 0ms",
+    );
+    const retried = await run("echo $MESSAGE_LAST_ATTEMPT; $MESSAGE_LAST_ATTEMPT", 2);
+    assertEquals([retried.stdout, await client.waitForJob("jobs/0/1")], [
+      "false\ntrue\n",
+      "true\n",
+    ]);
+
+    assertEquals((await run("echo large")).stdout, "large\n");
+    const error = "the result has 6 bytes, and the queue's --max-result-bytes is 5";
+    await assertRejects(() => client.waitForJob("jobs/0/2"), Error, error);
+
+    const [, request] = await Promise.all([run("echo text"), call("request jobs x")]);
+    assertEquals(request.stdout, "\n");
+  }));

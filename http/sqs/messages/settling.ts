@@ -86,7 +86,9 @@ function settlerFor(queue: Queue): Settle {
     const at = settles.push(settle) - 1;
     settled ??= Promise.resolve().then(settleAll);
     try {
-      return (await settled)[at]!.status === "ok";
+      const { status } = (await settled)[at]!;
+      // In SQS, deleting a message that no longer exists succeeds.
+      return status === "ok" || status === "canceled" && settle.operation === "ack";
     } catch (error) {
       if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
       // A lease of another queue failed the whole call before anything was settled. Retry each

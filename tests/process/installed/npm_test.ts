@@ -73,6 +73,11 @@ newUserTest(
       "package/flowmq.js",
       "package/launcher.js",
       "package/package.json",
+      "package/testing-polyfills.cjs",
+      "package/testing.cjs",
+      "package/testing.d.cts",
+      "package/testing.d.ts",
+      "package/testing.js",
     ]);
     const { code, stderr } = await shell.run("npm install ./flowmq-flowmq-*.tgz", 300);
     assertEquals([code, stderr.match(/warn.*/)], [0, null]);

@@ -10,10 +10,12 @@ import {
   type ConsumerBatch,
   type Delivery,
   FlowMQError,
+  JobCanceledError,
 } from "../../../client/mod.ts";
 import { deadLetterQueueOf } from "../../../queue/mod.ts";
 import { nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
+import { answerOf, runJob } from "./job_handler.ts";
 import { type Application, drawPublishOptions } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
 import { nameInBody } from "../model/message_name.ts";
@@ -113,16 +115,23 @@ async function handle(
   const { random, workload, world } = application;
   const { settings, cluster } = workload;
   const { counters } = world;
+  const { areUsed: usesJobs } = settings.jobs;
   try {
+    // A job batch has up to three generations of members.
+    const addsMembers = delivery.batchId !== undefined && seen.id.split(">").length < 3 &&
+      random.chance(0.3);
     if (workload.diligent) {
-      await delivery.ack();
+      if (addsMembers) return await forward(application, queue, name, delivery, seen);
+      await delivery.ack(resultOf(application, delivery));
       return cluster.queueChecker.acked(queue, name, seen);
     }
-    await application.sleep(random.wait(settings.workMs));
+    if (usesJobs) await runJob(application, delivery, delivery.cancelSignal);
+    else await application.sleep(random.wait(settings.workMs));
     if (random.chance(settings.forgetChance)) return;
     if (random.chance(settings.nackChance)) {
       const options = random.chance(0.3) ? { delayMs: random.below(2_000) } : {};
-      const { failure } = await delivery.nack(options);
+      const reason = usesJobs && random.chance(0.7) ? `${name} failed` : undefined;
+      const { failure } = await delivery.nack({ ...options, reason });
       if (failure !== undefined) throw failure;
       return counters.add("client: nacks confirmed");
     }
@@ -139,10 +148,10 @@ async function handle(
       await delivery.extendLease();
       await application.sleep(random.wait(settings.workMs));
     }
-    if (!seen.id.includes(">") && random.chance(settings.forwardChance)) {
+    if (addsMembers || !seen.id.includes(">") && random.chance(settings.forwardChance)) {
       return await forward(application, queue, name, delivery, seen);
     }
-    await delivery.ack();
+    await delivery.ack(resultOf(application, delivery));
     cluster.queueChecker.acked(queue, name, seen);
     if (random.chance(0.01)) {
       await delivery.ack();
@@ -151,7 +160,13 @@ async function handle(
   } catch (error) {
     if (!(error instanceof FlowMQError)) throw error;
     counters.add(`client: settle: ${error.name} ${error.code}`);
+    if (error instanceof JobCanceledError) cluster.queueChecker.jobs.notified(delivery, "settle");
   }
+}
+
+/** The option with which an ack stores a result, if the queue keeps any. */
+function resultOf(application: Application, delivery: Delivery): { readonly answer?: unknown } {
+  return delivery.resultBytesMax > 0 ? { answer: answerOf(application, delivery) } : {};
 }
 
 /** Processes a batch: rejects a few messages and settles the rest together. */
@@ -205,10 +220,12 @@ async function forward(
     const id = queueChecker.newId(
       `${nameInBody(seen.id)}>${i}/${target}/${name}/${seen.deliveryCount}`,
     );
-    return { queue: target, body: `${id} `, create: false, id, ...drawPublishOptions(application) };
+    const joinBatch = delivery.batchId !== undefined && random.chance(0.8);
+    const options = drawPublishOptions(application);
+    return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options };
   });
   try {
-    await delivery.ack({ publish });
+    await delivery.ack({ publish, ...resultOf(application, delivery) });
   } catch (error) {
     if (error instanceof FlowMQError && !error.maybeApplied) {
       for (const { id } of publish) queueChecker.notForwarded(id);
@@ -216,5 +233,8 @@ async function forward(
     throw error;
   }
   queueChecker.acked(queue, name, seen);
-  for (const { id } of publish) queueChecker.forwarded(id);
+  for (const { id, joinBatch } of publish) {
+    queueChecker.forwarded(id);
+    if (joinBatch) queueChecker.joined(queue, seen, delivery.batchId!, id);
+  }
 }

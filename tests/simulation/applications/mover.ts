@@ -6,6 +6,7 @@
 
 import { type Client, FlowMQError, type MovedPartition } from "../../../client/mod.ts";
 import type { Application } from "./workload.ts";
+import { UNCONSUMED_QUEUE } from "./workload_settings.ts";
 
 /** Moves queues, sometimes without waiting for completion. Cancels some moves midway. */
 export async function moveQueues(application: Application, client: Client): Promise<void> {
@@ -15,6 +16,7 @@ export async function moveQueues(application: Application, client: Client): Prom
   // Some of these shards may not exist yet.
   const shardCount = Math.max(shards, shardsLater);
   const names = [...settings.queues.map(({ name }) => name), "extra-0", "extra-1"];
+  if (settings.jobs.batchers > 0) names.push(UNCONSUMED_QUEUE);
   while (!workload.diligent) {
     const where = random.chance(0.1)
       ? {}

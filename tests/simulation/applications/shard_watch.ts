@@ -10,6 +10,7 @@ import { isForeign } from "../../../queue/tables/foreign_ids.ts";
 import type { ByteStream, Dialer } from "../../../runtime/runtime.ts";
 import {
   frameHeaderBytes,
+  publishDebounced,
   publishUniqueFor,
   RequestType,
   settleByReturn,
@@ -74,7 +75,8 @@ export class ShardWatch {
 
   #sent(head: Uint8Array): void {
     const type = head[4];
-    const isPublish = type === RequestType.publish || type === publishUniqueFor;
+    const isPublish = type === RequestType.publish || type === publishUniqueFor ||
+      type === publishDebounced;
     const isSettle = type === RequestType.settle || type === settleByReturn;
     if (!isPublish && !isSettle) return;
     const consumer = isSettle ? readU32(head, CONSUMER_AT) : undefined;

@@ -25,6 +25,9 @@ import { consume } from "./consuming.ts";
 import type { PublishRecord } from "../checkers/queue_checker.ts";
 import { RequestChecker } from "../checkers/request_checker.ts";
 import type { Random } from "../world/random.ts";
+import { runBatches } from "./batcher.ts";
+import { runWorkers } from "./job_handler.ts";
+import { cancelJobs, watchJobs } from "./job_watcher.ts";
 import { moveQueues } from "./mover.ts";
 import { publishNumbered } from "./named_producers.ts";
 import { type OpenLease, receive } from "./receiving.ts";
@@ -35,6 +38,7 @@ import { manageUsers } from "./user_admin.ts";
 import {
   drawFanOutTargets,
   drawKeys,
+  drawResultTtl,
   SHARED_DEAD_QUEUE,
   type WorkloadSettings,
 } from "./workload_settings.ts";
@@ -83,6 +87,11 @@ export class Workload {
       add(`asker-${i}`, makeRequests);
       add(`answerer-${i}`, serveRequests);
     }
+    const { watchers, cancelers, batchers, workers } = settings.jobs;
+    for (let i = 0; i < watchers; i++) add(`watcher-${i}`, watchJobs);
+    for (let i = 0; i < cancelers; i++) add(`canceler-${i}`, cancelJobs);
+    for (let i = 0; i < batchers; i++) add(`batcher-${i}`, runBatches);
+    for (let i = 0; i < workers; i++) add(`worker-${i}`, runWorkers);
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);
@@ -128,6 +137,13 @@ export class Workload {
     return this.applications.every(({ publishing }) => publishing === 0);
   }
 
+  /** Describes what the applications are waiting for. */
+  get waits(): string[] {
+    return this.applications.flatMap(({ lifeName, waits }) =>
+      [...waits].map(({ what }) => `${lifeName}: ${what}`)
+    );
+  }
+
   /** Closes all applications gracefully. */
   close(): void {
     for (const application of this.applications) application.close();
@@ -161,6 +177,8 @@ export class Application {
   #servers: readonly string[] = [];
   /** Number of in-flight publishes. */
   publishing = 0;
+  /** Requests and signals that must end once the queues are empty. A crash abandons them. */
+  readonly waits = new Set<{ readonly what: string; abandon?(): void }>();
   closed = false;
 
   constructor(
@@ -222,6 +240,8 @@ export class Application {
       }
     }
     this.publishing = 0;
+    for (const wait of this.waits) wait.abandon?.();
+    this.waits.clear();
   }
 
   close(): void {
@@ -401,6 +421,8 @@ async function manageQueues(application: Application, client: Client): Promise<v
           const since = application.nowMs - random.magnitude(100, 60_000);
           const { count } = await queue.replay({ since });
           world.counters.add("client: messages replayed", count);
+        } else if (settings.jobs.changesTtl && random.chance(0.5)) {
+          queueChecker.edited(await client.editQueue(name, { resultTtlMs: drawResultTtl(random) }));
         } else {
           const change = random.pick<SomeQueueSettings>([
             { leaseMs: Math.round(random.magnitude(500, 30_000)) },
@@ -420,6 +442,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
               purgeDeduplication: true,
             },
             { ratePerSecond: random.pick([0, 0, 300]) },
+            { maxConcurrency: random.pick([0, 0, 30]) },
             { changeTags: { [random.pick(["a", "b"])]: random.pick(["1", "2", null]) } },
             { feeds: drawFanOutTargets(random, own.indexOf(name), own.length) },
           ]);
@@ -436,14 +459,16 @@ async function manageQueues(application: Application, client: Client): Promise<v
   }
 }
 
-/** Removes a confirmed message, usually a recent one. */
+/** Removes or cancels a confirmed message, usually a recent one. */
 async function removeOne({ random, workload, world }: Application, client: Client): Promise<void> {
   const { queueChecker } = workload.cluster;
   const confirmed = queueChecker.publishes.filter(({ place }) => place !== undefined);
   if (confirmed.length === 0) return;
   const back = Math.floor(random.magnitude(1, confirmed.length + 1));
   const { id, queue, place } = confirmed.at(-back)!;
-  const removal = await client.removeMessage({ queue, ...place! });
+  const message = { queue, ...place! };
+  const removal =
+    await (back % 2 === 0 ? client.removeMessage(message) : client.cancelJob(message));
   queueChecker.removed(queue, { ...place!, id });
   world.counters.add(`client: messages removed: ${removal}`);
 }
@@ -550,13 +575,19 @@ export function drawPublishOptions({ random, workload, machine }: Application): 
 }
 
 /**
- * Gives most deduplication keys a window: two seconds, longer than the run, or until delivery. The
- * others apply while their message is live.
+ * Gives most deduplication keys a window: two seconds, longer than the run, or until delivery. Some
+ * are debounced, and the others apply while their message is live.
  */
 function withTime(asked: MessageProperties, random: Random, feedsOnly: boolean): MessageProperties {
   if (asked.unique === undefined) return asked;
   // With `feedsOnly`, the client warns about a deduplication key without a window.
-  const uniqueForMs = random.pick([...feedsOnly ? [] : [0, 0, 1], 2_000, 86_400_000]);
+  const uniqueForMs = random.pick([...feedsOnly ? [] : [0, 0, 1, 1, 1], 2_000, 86_400_000]);
+  if (uniqueForMs === 1 && random.chance(0.7)) {
+    const { delayMs: _, at: __, ...undelayed } = asked;
+    const debounceMs = Math.min(random.pick([5, 300]), (asked.ttlMs ?? Infinity) - 1);
+    const debounceMaxMs = random.pick([undefined, 300, 2_000]);
+    if (debounceMs >= 1) return { ...undelayed, debounceMs, debounceMaxMs };
+  }
   if (uniqueForMs === 1) return { ...asked, uniqueUntil: "delivery" };
   return uniqueForMs === 0 ? asked : { ...asked, uniqueForMs };
 }

@@ -31,13 +31,18 @@ export type QueuePlan =
     | "historyMs"
     | "delayMs"
     | "ratePerSecond"
+    | "maxConcurrency"
     | "deadLetterQueue"
     | "feeds"
     | "feedsOnly"
-  >;
+  >
+  & Partial<Pick<QueueSettings, "resultTtlMs">>;
 
 /** A dead-letter queue that several queues share. */
 export const SHARED_DEAD_QUEUE = "morgue";
+
+/** A queue without consumers, so its batch members end only if they are canceled. */
+export const UNCONSUMED_QUEUE = "extra-unconsumed";
 
 /** How the applications of a run behave. */
 export interface WorkloadSettings {
@@ -98,6 +103,23 @@ export interface WorkloadSettings {
    * with changing permissions.
    */
   readonly guests: number;
+  readonly jobs: JobFeatures;
+}
+
+/** How a run uses job records, cancellation and job batches. */
+export interface JobFeatures {
+  /** Whether it uses any of them. */
+  readonly areUsed: boolean;
+  /** Number of applications that read and await jobs. With any, most queues keep records. */
+  readonly watchers: number;
+  readonly cancelers: number;
+  readonly batchers: number;
+  /** Number of applications that consume with `work()`. */
+  readonly workers: number;
+  /** Whether the management operations change `resultTtlMs`. */
+  readonly changesTtl: boolean;
+  /** Mean pause between two requests about jobs. */
+  readonly pauseMs: number;
 }
 
 /** Probability of each publish option. */
@@ -145,6 +167,7 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
     // The rate limit is high enough to drain the final backlog within a minute or two, even from
     // one partition.
     ratePerSecond: random.chance(0.2) ? Math.ceil(messages / 15) : 0,
+    maxConcurrency: random.chance(0.15) ? Math.max(8, Math.ceil(messages / 50)) : 0,
     deadLetterQueue: random.chance(0.15) ? SHARED_DEAD_QUEUE : "",
     feeds: drawFanOutTargets(random, i, count),
     feedsOnly: random.chance(0.3),
@@ -154,7 +177,7 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
   const requestTimeoutMs = Math.round(random.magnitude(2_000, 30_000));
   const sessionTimeoutMs = Math.round(random.magnitude(1_000, 30_000));
   const bodyBytesMax = Math.round(random.magnitude(20, random.chance(0.1) ? 200_000 : 2_000));
-  return {
+  const settings = {
     queues,
     publishers,
     consumers,
@@ -191,6 +214,39 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
     movePauseMs: random.magnitude(10, 2_000),
     receivers: random.pick([0, 0, 1, 3]),
   };
+  const jobs = drawJobFeatures(random, faultsMs);
+  if (!jobs.areUsed) return { ...settings, jobs };
+  return {
+    ...settings,
+    jobs,
+    queues: queues.map((queue) =>
+      jobs.watchers === 0 ? queue : { ...queue, resultTtlMs: drawResultTtl(random) }
+    ),
+    redrivers: random.pick([0, 1]),
+    // Behind a long backlog, few jobs would run before the faults end.
+    publishPauseMs: 4 * settings.publishPauseMs,
+    workMs: Math.min(settings.workMs, 50),
+    batchChance: Math.min(settings.batchChance, 0.3),
+  };
+}
+
+function drawJobFeatures(random: Random, faultsMs: number): JobFeatures {
+  const areUsed = random.chance(0.35);
+  const count = (...counts: number[]) => areUsed ? random.pick(counts) : 0;
+  return {
+    areUsed,
+    watchers: count(0, 1, 2),
+    cancelers: count(0, 0, 1, 2),
+    batchers: count(0, 1),
+    workers: count(0, 1),
+    changesTtl: count(0, 0, 1) === 1,
+    pauseMs: faultsMs / random.magnitude(50, 400),
+  };
+}
+
+/** Draws a `resultTtlMs`, usually longer than the run. */
+export function drawResultTtl(random: Random): number {
+  return random.pick([0, 1_000, 5_000, ...Array(5).fill(3_600_000)]);
 }
 
 function drawAsks(random: Random): PublishOptionChances {

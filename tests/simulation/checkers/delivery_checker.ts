@@ -224,6 +224,17 @@ export class DeliveryChecker {
     what: string,
     together?: readonly ModelMessage[],
   ): void {
+    if (partition.isAtConcurrencyLimit) {
+      const leased = `${partition.leased.size} are leased`;
+      this.#host.violated(
+        "a partition respects its concurrency limit",
+        entry,
+        `${what}: ${leased}`,
+      );
+    }
+    if (partition.settings.maxConcurrency > 0) {
+      this.#host.count("queue: deliveries under a concurrency limit");
+    }
     if (partition.isHeldBack(message)) {
       this.#host.violated("a key that may have moved waits for its older messages", entry, what);
     }

@@ -20,6 +20,8 @@ import {
 import type { Shard } from "../../../broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { Conservation } from "./conservation.ts";
+import { JobBatchChecker } from "./job_batch_checker.ts";
+import { JobChecker } from "./job_checker.ts";
 import { KeyOrderChecker } from "./key_order_checker.ts";
 import { isAlive, isAt, isUnsettled, type ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
@@ -66,6 +68,8 @@ export class QueueChecker {
   readonly #cluster = newClusterModel(this.#keyOrder);
   /** Checks the reads of clients. */
   readonly reads: ReadChecker;
+  readonly jobs: JobChecker;
+  readonly batches: JobBatchChecker;
   readonly #conservation: Conservation[];
   /** By shard: the id of the newest transfer seen in its outbox. */
   readonly #sent: number[] = [];
@@ -80,6 +84,16 @@ export class QueueChecker {
     );
     this.#conservation = this.shards.map(({ shard }) => new Conservation(shard, world));
     this.reads = new ReadChecker(world, this.#conservation);
+    this.jobs = new JobChecker(world, {
+      find: ({ queue, partition: number, offset }) => {
+        const partition = this.#partition(queue, number);
+        const message = partition?.messages[offset];
+        return message && { partition: partition!, message };
+      },
+      partitionsOf: (queue) => this.#partitions().filter((one) => one.queue === queue).toArray(),
+      returnsOf: (queue, name) => this.#cluster.returns.get(`${queue} ${name}`) ?? [],
+    });
+    this.batches = new JobBatchChecker(world, this.#cluster.jobBatches);
   }
 
   /** Called the first time any node applies an entry. */
@@ -97,6 +111,7 @@ export class QueueChecker {
       }
     }
     this.#conservation[id]!.record(entry.index, model.partitions);
+    this.jobs.applied();
     const mayChangeCatalog = id === 0 && (reply?.kind === "queue" || reply?.kind === "ok");
     this.reads.applied(id, entry.index, mayChangeCatalog ? machine.catalog?.list() : undefined);
   }
@@ -226,6 +241,13 @@ export class QueueChecker {
         `${consumer} acked ${seen.id} of ${queue} ${placeText(seen)}, and it is ${message?.state}`,
       );
     }
+    if (
+      message?.canceled !== undefined &&
+      this.#partition(queue, seen.partition)!.remembersCanceled(seen.offset)
+    ) {
+      const what = `${consumer} acked ${seen.id} of ${queue} ${placeText(seen)}`;
+      this.#world.violated("an ack and a cancellation never both succeed", what);
+    }
     this.#told(queue, seen, message?.goneIndex ?? 0);
     this.#world.counters.add("client: acks confirmed");
   }
@@ -260,6 +282,11 @@ export class QueueChecker {
       this.#world.violated("a message published with a confirmed ack is in transit", id);
     }
     this.#world.counters.add("client: acks that publish confirmed");
+  }
+
+  /** Records that a confirmed ack has published the message `id` with `joinBatch`. */
+  joined(queue: string, { partition, offset }: SeenDelivery, batchId: string, id: string): void {
+    this.batches.addedByAck(batchId, this.#message(queue, partition, offset)!, id);
   }
 
   /** Records an ack that definitely failed. Its messages must never be published. */
@@ -298,6 +325,7 @@ export class QueueChecker {
   /** Checks the end-of-run invariants. */
   checkEnd(): void {
     this.#checkOrder();
+    this.batches.checkEnd();
     for (const id of this.#notForwarded) {
       if (!this.#wasPosted(id)) continue;
       this.#world.violated("nothing is published with an ack that definitely failed", id);
@@ -345,12 +373,12 @@ export class QueueChecker {
   }
 
   #partition(queue: string, number: number): ModelPartition | undefined {
-    const isMeant = (one: ModelPartition) => one.queue === queue && one.number === number;
-    for (const { partitions } of this.shards) {
-      const found = partitions.values().find(isMeant);
-      if (found !== undefined) return found;
-    }
-    return this.#cluster.travelling.values().map(({ partition }) => partition).find(isMeant);
+    return this.#partitions().find((one) => one.queue === queue && one.number === number);
+  }
+
+  *#partitions(): Generator<ModelPartition> {
+    for (const { partitions } of this.shards) yield* partitions.values();
+    for (const { partition } of this.#cluster.travelling.values()) yield partition;
   }
 }
 

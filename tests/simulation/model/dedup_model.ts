@@ -30,6 +30,8 @@ export class DedupModel {
   readonly #partition: number;
   /** The newest message stored for each key. */
   readonly #newest = new Map<string, ModelMessage>();
+  /** When the burst of each debounced message began. */
+  readonly bursts = new Map<ModelMessage, number>();
   /** Keys with a window, which apply regardless of their message's state. */
   readonly #remembered = new Map<string, DedupWindowEntry>();
 
@@ -39,13 +41,27 @@ export class DedupModel {
   }
 
   /** Finds the message of which a new one is a duplicate. */
-  find({ unique, uniqueForMs }: NewMessage, nowMs: number): FirstWithDedupKey | undefined {
-    if (unique === undefined) return undefined;
+  find(
+    { unique, uniqueForMs, debounceMs }: NewMessage,
+    nowMs: number,
+  ): FirstWithDedupKey | undefined {
+    if (unique === undefined || debounceMs !== undefined) return undefined;
     if (uniqueForMs !== undefined) return this.#remembers(unique, nowMs);
     const earlier = this.#newest.get(unique);
     if (earlier === undefined || !counts(earlier, nowMs)) return undefined;
     const { offset, index, term } = earlier;
     return { partition: this.#partition, offset, index, term };
+  }
+
+  /** Finds the message that a new one replaces. */
+  replacedBy(message: NewMessage, nowMs: number): ModelMessage | undefined {
+    const { unique, debounceMs, debounceMaxMs = Infinity } = message;
+    const earlier = debounceMs === undefined ? undefined : this.#newest.get(unique!);
+    if (earlier === undefined || !awaitsDelivery(earlier, nowMs) || earlier.parked) {
+      return undefined;
+    }
+    const waitedMs = nowMs - (this.bursts.get(earlier) ?? nowMs);
+    return earlier.dueMs > nowMs || waitedMs < debounceMaxMs ? earlier : undefined;
   }
 
   /** Records a stored message. Returns the previous message with its key. */
@@ -74,6 +90,7 @@ export class DedupModel {
 
   /** Adjusts for a move to a shard whose log time is `laterMs` ahead. */
   arrive(laterMs: number): void {
+    for (const [message, atMs] of this.bursts) this.bursts.set(message, atMs + laterMs);
     for (const [text, first] of this.#remembered) {
       this.#remembered.set(text, { ...first, endsMs: first.endsMs + laterMs });
     }
@@ -95,6 +112,10 @@ export class DedupModel {
  * duplicate.
  */
 function counts(message: ModelMessage, nowMs: number): boolean {
-  if (message.uniqueUntil === undefined) return isAlive(message);
+  const endsAtDelivery = (message.uniqueUntil ?? message.debounceMs) !== undefined;
+  return endsAtDelivery ? awaitsDelivery(message, nowMs) : isAlive(message);
+}
+
+function awaitsDelivery(message: ModelMessage, nowMs: number): boolean {
   return isAlive(message) && message.deliveryCount === 0 && message.expiresAtMs > nowMs;
 }

@@ -15,7 +15,7 @@ export type MessageState =
   | "expired"
   | "dropped"
   | "purged"
-  /** Not stored, because it duplicates an earlier message with the same deduplication key. */
+  /** A duplicate of an earlier message with its deduplication key, or replaced by a later one. */
   | "repeated";
 
 /** A message as it is published. */
@@ -40,6 +40,9 @@ export interface NewMessage {
   readonly uniqueForMs?: number | undefined;
   /** Whether the key applies only until the first delivery. */
   readonly uniqueUntil?: "delivery" | undefined;
+  /** Set if it is debounced. */
+  readonly debounceMs?: number | undefined;
+  readonly debounceMaxMs?: number | undefined;
   /**
    * Its own size, and the average size of the messages in its batch. Byte limits count the average.
    */
@@ -66,6 +69,14 @@ export interface ModelMessage
   state: MessageState;
   /** The entry that moved it to a terminal state. */
   goneIndex: number;
+  /** Set if it was canceled: when, by which request, and the outcomes that the request may get. */
+  canceled?: {
+    readonly atMs: number;
+    readonly token: number;
+    readonly outcomes: readonly string[];
+    /** The delivery that a consumer had leased at that time, if any. */
+    readonly heldDelivery: number | undefined;
+  };
   deliveryCount: number;
   /** Number of deliveries that ended without a failure. */
   unfailed: number;

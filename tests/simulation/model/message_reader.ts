@@ -47,9 +47,9 @@ export function readMessages(
       isPinned: ttlMs > 0 && settings.retroactiveTtl,
     };
     const id = nameIn(rest);
-    const { uniqueForMs, uniqueUntil } = details?.at(i) ?? {};
+    const { uniqueForMs, uniqueUntil, debounceMs, debounceMaxMs } = details?.at(i) ?? {};
     const all = { id, key, index, term, priority, ...times, unique, uniqueForMs, uniqueUntil };
-    return { ...all, bytes: end - start, share };
+    return { ...all, debounceMs, debounceMaxMs, bytes: end - start, share };
   });
 }
 

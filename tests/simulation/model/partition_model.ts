@@ -7,10 +7,12 @@
  * @module
  */
 
+import { CANCELLATION_BOUNDS } from "../../../queue/format/cancellation.ts";
 import { isDeadLetterQueue, type QueueSettings, SHARED_CONSUMER_ID } from "../../../queue/mod.ts";
 import { backoffMs } from "../../../queue/messages/backoff.ts";
 import type { DeathReason } from "../../../queue/format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
+import { JobRecordModel } from "./job_record_model.ts";
 import { KeyChecker } from "../checkers/key_checker.ts";
 import { RateChecker } from "../checkers/rate_checker.ts";
 import {
@@ -60,6 +62,12 @@ export interface PartitionHost {
   revived(partition: ModelPartition, message: ModelMessage): void;
   /** Increments a counter. */
   count(what: string, by?: number): void;
+}
+
+/** A message and its partition. */
+export interface StoredMessage {
+  readonly partition: ModelPartition;
+  readonly message: ModelMessage;
 }
 
 export class ModelPartition {
@@ -132,6 +140,7 @@ export class ModelPartition {
   readonly #mortal = new Set<ModelMessage>();
   /** The deduplication keys of its messages. */
   readonly texts: DedupModel;
+  readonly jobs: JobRecordModel;
   #host: PartitionHost;
 
   constructor(
@@ -147,6 +156,7 @@ export class ModelPartition {
     this.#host = host;
     this.keys = new KeyChecker(settings);
     this.texts = new DedupModel(number);
+    this.jobs = new JobRecordModel(settings.resultTtlMs);
     this.#limitRate();
   }
 
@@ -171,9 +181,23 @@ export class ModelPartition {
       (this.live >= messages || this.#liveBytes >= bytes);
   }
 
+  /** Whether a batch needs no capacity, because it only replaces messages. */
+  onlyReplaces(batch: readonly NewMessage[]): boolean {
+    return this.#liveBytes < this.#most.bytes &&
+      batch.every((one) => this.texts.replacedBy(one, this.#host.nowMs) !== undefined);
+  }
+
   /** Whether the partition was just added, so that keyed messages must wait. */
   get isHolding(): boolean {
     return this.growingFrom !== undefined && this.number >= this.growingFrom;
+  }
+
+  /** Whether the partition has no capacity left in its share of the queue's concurrency limit. */
+  get isAtConcurrencyLimit(): boolean {
+    const { maxConcurrency, partitions } = this.settings;
+    if (maxConcurrency === 0) return false;
+    if (this.isHolding && this.texts.inheritedFrom.size < this.growingFrom!) return true;
+    return this.leased.size >= Math.ceil((maxConcurrency - this.number) / partitions);
   }
 
   /** Whether a message must wait because older messages with its key may be in other partitions. */
@@ -218,6 +242,7 @@ export class ModelPartition {
     }
     const before = this.settings;
     this.settings = settings;
+    this.jobs.update(settings.resultTtlMs, this.#host.nowMs);
     this.#limitRate();
     if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);
     if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
@@ -253,8 +278,17 @@ export class ModelPartition {
 
   /** Stores a message. For a duplicate, returns the location of the original instead. */
   store(message: NewMessage): FirstWithDedupKey | undefined {
-    const { uniqueForMs, dueMs } = message;
+    const { uniqueForMs, debounceMs, debounceMaxMs = Infinity } = message;
     const { nowMs } = this.#host;
+    const replaced = this.texts.replacedBy(message, nowMs);
+    const burstAtMs = (replaced && this.texts.bursts.get(replaced)) ?? nowMs;
+    const dueMs = debounceMs === undefined
+      ? message.dueMs
+      : Math.min(nowMs + debounceMs, burstAtMs + debounceMaxMs);
+    if (replaced !== undefined) {
+      this.#host.count(`queue: messages replaced by debouncing: ${replaced.state}`);
+      this.#become(replaced, "repeated");
+    }
     const first = this.texts.find(message, nowMs);
     const isRepeat = first !== undefined;
     const isDelayed = dueMs > nowMs;
@@ -275,6 +309,7 @@ export class ModelPartition {
       seen: new Map(),
     };
     this.messages.push(stored);
+    if (debounceMs !== undefined) this.texts.bursts.set(stored, burstAtMs);
     this.#bytesPublished += message.bytes;
     if (!isRepeat) this.keys.published(stored);
     this.#enter(stored);
@@ -348,6 +383,7 @@ export class ModelPartition {
       if (message.lease?.consumer.sessionId === 0) message.lease.deadlineMs += laterMs;
     }
     this.texts.arrive(laterMs);
+    this.jobs.arrive(laterMs);
     this.history.arrive(index, laterMs);
     this.keys.arrive(laterMs);
     this.#rate.arrive(laterMs);
@@ -417,7 +453,7 @@ export class ModelPartition {
       if (message.lease!.consumer !== consumer) continue;
       if (message.lease!.isReserved) this.#withdraw(message);
       else if (how === "closed") this.giveBack(message);
-      else this.lose(message, 0);
+      else this.lose(message, 0, "sessionTimedOut");
     }
   }
 
@@ -459,7 +495,8 @@ export class ModelPartition {
    * Handles a lease that ended without a settle. The holder may have crashed on another message, so
    * the message is dead-lettered only after it has failed alone, as a poison candidate.
    */
-  lose(message: ModelMessage, delayMs?: number): void {
+  lose(message: ModelMessage, delayMs?: number, error = "leaseExpired"): void {
+    this.jobs.failed(message, error);
     const { maxDeliveries } = this.settings;
     const isUnclear = this.#host.level >= 1 && maxDeliveries > 1 &&
       !isDeadLetterQueue(this.queue, this.settings);
@@ -508,6 +545,7 @@ export class ModelPartition {
       if (message.expiresAtMs > nowMs || message.state === "leased" || message.parked) continue;
       this.#expire(message, 0);
     }
+    this.jobs.passTime(nowMs);
     this.history.forget(nowMs, this.settings.historyMs);
     for (const offset of this.history.take()) {
       this.#host.count("queue: messages replayed");
@@ -541,6 +579,32 @@ export class ModelPartition {
     this.#become(message, "purged");
     this.#host.count("queue: messages removed");
     return true;
+  }
+
+  /** Cancels a message. Returns the outcomes that the reply may have. */
+  cancel(offset: number, token = 0): readonly string[] {
+    const message = this.messages[offset]!;
+    if (isAlive(message)) {
+      // The first outcome of a leased message applies to a poison candidate that is only reserved.
+      const outcomes = message.state === "leased" ? ["waiting", "running"] : ["waiting"];
+      this.#host.count(`queue: ${message.state} messages canceled`);
+      const { lease, deliveryCount } = message;
+      const heldDelivery = lease?.consumer.sessionId ? deliveryCount : undefined;
+      this.#become(message, "purged");
+      message.canceled = { atMs: this.#host.nowMs, token, outcomes, heldDelivery };
+      return outcomes;
+    }
+    const { canceled } = message;
+    // A batch cancels its members without a token, and leaves no record of undelivered ones.
+    if (canceled === undefined || canceled.token + message.deliveryCount === 0) return ["finished"];
+    const outcomes = canceled.token === token ? canceled.outcomes : ["alreadyCanceled"];
+    return this.remembersCanceled(offset) ? outcomes : [...outcomes, "finished"];
+  }
+
+  /** Whether a cancellation must still be on record. The margin allows for the time shift of a move. */
+  remembersCanceled(offset: number): boolean {
+    const atMs = this.messages[offset]?.canceled?.atMs ?? -Infinity;
+    return this.#host.nowMs - atMs < CANCELLATION_BOUNDS.retentionMs / 2;
   }
 
   /** A delayed message becomes ready, unless it would overtake an earlier one of its key. */
@@ -603,6 +667,7 @@ export class ModelPartition {
   }
 
   #die(message: ModelMessage, reason: DeathReason, deliveryCount: number): void {
+    this.jobs.annotate(message, { reason });
     if (this.#host.parks(this, message)) {
       this.#become(message, "delayed");
       Object.assign(message, {
@@ -629,6 +694,7 @@ export class ModelPartition {
     this.#enter(message);
     if (isAlive(message)) return;
     message.goneIndex = this.#host.index;
+    this.jobs.ended(message, this.#host.nowMs);
     this.#mortal.delete(message);
   }
 

@@ -15,6 +15,8 @@
  * | `session_model.ts`               | sessions and their timeouts           |
  * | `outbox_model.ts`                | messages in transit to other queues   |
  * | `producer_model.ts`              | named producers                       |
+ * | `job_record_model.ts`            | job records                           |
+ * | `job_batch_model.ts`             | job batches                           |
  * | `schedule_model.ts`              | schedules                             |
  * | `moving_model.ts`                | partitions that move to other shards  |
  * | `../checkers/delivery_checker.ts` | delivery order and credit             |
@@ -44,14 +46,15 @@ import { nameOfAlive, nameOfReplay } from "./message_name.ts";
 import { readMessages } from "./message_reader.ts";
 import { MovingModel, type PartitionInTransit } from "./moving_model.ts";
 import { OutboxModel } from "./outbox_model.ts";
-import { nameOfConsumer, type NewMessage } from "./message_model.ts";
-import { ModelPartition, type PartitionHost } from "./partition_model.ts";
+import { isAlive, nameOfConsumer, type NewMessage } from "./message_model.ts";
+import { ModelPartition, type PartitionHost, type StoredMessage } from "./partition_model.ts";
 import { ProducerModel } from "./producer_model.ts";
 import { ScheduleModel } from "./schedule_model.ts";
 import { SessionModel } from "./session_model.ts";
 import { DoneAcks, SettleModel } from "./settle_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 import type { World } from "../world/world.ts";
+import { JobBatchModel } from "./job_batch_model.ts";
 
 /** A batch that a client publishes, or the message of a schedule. */
 interface PublishedBatch {
@@ -75,6 +78,9 @@ export interface ClusterModel {
   /** Partitions in transit between shards. */
   readonly travelling: Map<number, PartitionInTransit>;
   readonly doneAcks: DoneAcks;
+  readonly jobBatches: JobBatchModel;
+  /** The messages that have returned to a queue, oldest first, by `QUEUE NAME`. */
+  readonly returns: Map<string, readonly StoredMessage[]>;
   /** The progress of redrives, by partition and id. */
   readonly redrives: Map<string, Pick<Redrive, "moved" | "nextOffset">>;
   /**
@@ -100,6 +106,8 @@ export function newClusterModel(keyOrder: KeyOrderChecker): ClusterModel {
     queueOf: new Map(),
     travelling: new Map(),
     doneAcks: new DoneAcks(),
+    jobBatches: new JobBatchModel(),
+    returns: new Map(),
     redrives: new Map(),
     repeats: new Map(),
     timedTexts: new Map(),
@@ -176,12 +184,16 @@ export class ShardModel implements PartitionHost, ShardHost {
       this.#sessions.beginTerm();
       for (const partition of this.partitions.values()) partition.renewLeases(() => true);
     }
-    for (const partition of this.partitions.values()) partition.passTime();
+    for (const partition of this.partitions.values()) {
+      partition.passTime();
+      this.#cluster.jobBatches.passTime(partition);
+    }
     const replaced = this.#replacedBy(command);
     for (const { sessionId } of effects.sessionsEnded) {
       if (!replaced.has(sessionId)) this.#sessions.timedOut(entry, sessionId);
     }
     this.#follow(entry, command, reply, transfers);
+    this.#cluster.jobBatches.posted(command, transfers);
     this.#deliveries.withdraw();
     for (const partition of this.partitions.values()) partition.sendParked();
     this.outbox.compare(entry, transfers, (target, entryIndex) => {
@@ -408,6 +420,18 @@ export class ShardModel implements PartitionHost, ShardHost {
         }
         this.#schedules.forgetPartition(command.partitionId);
         return this.#moves.deleted(command.partitionId);
+      case "createBatch":
+        return this.#createBatch(entry, command, reply);
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch": {
+        const partition = this.partition(entry, command.partitionId);
+        return this.#cluster.jobBatches.changed(this, entry, partition, command.offset, reply);
+      }
+      case "finishMembers": {
+        const partition = this.partition(entry, command.partitionId);
+        return this.#cluster.jobBatches.finishMembers(this, entry, partition, command);
+      }
       case "fireSchedule":
         this.#schedules.apply(entry, command, reply, this.#calendarMs);
         this.count("queue: schedules fired");
@@ -439,6 +463,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "moveQueue":
       case "cancelMove":
       case "partitionMoved":
+      case "batchAnnounced":
       case "addShards":
       case "foundShards":
       case "shardsAdded":
@@ -468,6 +493,17 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.broughtState(entry, command, reply);
       case "leavePartition":
         return this.#moves.left(command);
+      case "reportProgress":
+        return this.#settles.reportProgress(entry, command);
+      case "cancelJob": {
+        const found = this.partition(entry, command.partitionId).cancel(
+          command.offset,
+          command.token,
+        );
+        if (reply.kind === "cancellation" && found.includes(reply.outcome)) return;
+        const what = `${JSON.stringify(reply)} instead of ${found}`;
+        return this.violated("a cancellation reports what it found", entry, what);
+      }
       case "removeMessage":
         if (this.partition(entry, command.partitionId).remove(command.offset)) return;
         return this.violated("only waiting messages are removed", entry, JSON.stringify(command));
@@ -561,7 +597,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       const what = `${partitionCount} of ${partition.settings.partitions} were known`;
       this.violated("a publisher with a stale partition count must choose again", entry, what);
     }
-    if (command.kind === "publish" && partition.isFull) {
+    if (command.kind === "publish" && partition.isFull && !partition.onlyReplaces(messages)) {
       this.violated("a full queue accepts no messages", entry, `it has ${partition.live} messages`);
     }
     const twice = messages.find(({ id }) => this.#cluster.places.has(id));
@@ -579,6 +615,19 @@ export class ShardModel implements PartitionHost, ShardHost {
       }
     }
     this.count("queue: messages stored", messages.length);
+  }
+
+  /** Stores the completion job of a new batch, delayed until the batch expires. */
+  #createBatch(entry: Entry, command: Command & { kind: "createBatch" }, reply: Reply): void {
+    const { jobBatches } = this.#cluster;
+    if (reply.kind !== "jobBatch") this.violated("a batch is created", entry, reply.kind);
+    if (jobBatches.has(command.token)) return;
+    const partition = this.partition(entry, command.partitionId);
+    const [message] = readMessages(entry, partition.settings, this, 1);
+    const dueMs = this.nowMs + command.expiresInMs;
+    const held = { ...message!, dueMs, isDated: true, expiresAtMs: Infinity, isPinned: true };
+    this.#store(entry, partition, reply.batch.offset, [held], false);
+    jobBatches.create(command.token, partition, partition.messages.at(-1)!);
   }
 
   /** Checks that the response lists the duplicates, and that a retry lists the same ones. */
@@ -639,6 +688,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       const where = number === partition.number ? {} : { partition: number };
       repeats.push({ position, offset, index, term, ...where });
     }
+    this.#cluster.jobBatches.stored(this, entry, partition, firstOffset);
     if (areNew) partition.copyFrom(firstOffset);
     partition.dropOldest();
     return repeats;
@@ -730,7 +780,15 @@ export class ShardModel implements PartitionHost, ShardHost {
     if (partition.settings.feeds.length > 0 && areNew === comeBack) {
       this.violated("only new messages are copied", entry, `${names}`);
     }
+    // The ack of a dead letter may also publish new messages, which start new jobs.
+    const known = new Set(comeBack ? names.filter((name) => this.#cluster.places.has(name)) : []);
     this.#store(entry, partition, firstOffset, messages, areNew);
+    for (const message of partition.messages.slice(firstOffset)) {
+      if (!known.has(message.id) || !isAlive(message)) continue;
+      const { returns } = this.#cluster;
+      const name = `${queue} ${message.id}`;
+      returns.set(name, [...returns.get(name) ?? [], { partition, message }]);
+    }
     this.count("queue: messages transferred", command.count);
     this.count("queue: dead letters stored", dead);
   }

@@ -23,6 +23,7 @@ import type { ShardHost } from "./shard_host.ts";
 
 type SettleCommand = Command & { kind: "settle" };
 type SettleAndPublishCommand = Command & { kind: "settleAndPublish" };
+type ProgressCommand = Command & { kind: "reportProgress" };
 
 /**
  * Records the completed acks that also publish messages, to recognize their retries. All shards
@@ -69,6 +70,13 @@ export class SettleModel {
     const partition = this.#host.partition(entry, command.partitionId);
     command.offsets.forEach((offset, i) => {
       const message = partition.messages[offset];
+      const isCanceled = reply.statuses[i] === SettleStatus.canceled;
+      const wasDelivered = message !== undefined && message.deliveryCount > 0;
+      if (isCanceled ? !message?.canceled : wasDelivered && partition.remembersCanceled(offset)) {
+        const what = `offset ${offset} got status ${reply.statuses[i]}`;
+        this.#host.violated("a settle reports a cancellation", entry, what);
+      }
+      if (isCanceled) return this.#host.count("queue: settles of canceled messages");
       const isShared = command.sessionId === 0 && command.consumerId === SHARED_CONSUMER_ID;
       const held = isShared ? sharedOf(partition, command, i) : holdsOf(partition, command, i);
       const isDone = command.sessionId > 0 || endings.has(command.operation);
@@ -77,8 +85,17 @@ export class SettleModel {
       const ok = reply.statuses[i] === SettleStatus.ok;
       // Extending an expired lease may be refused while other messages with the same key are in
       // flight.
-      const mayBeRefused = command.operation === SettleOperation.extend &&
-        held?.lease === undefined && held !== undefined && partition.keys.areOthersUnderWay(held);
+      const leasesAgain = command.operation === SettleOperation.extend &&
+        held !== undefined && held.lease === undefined;
+      if (leasesAgain && partition.isAtConcurrencyLimit) {
+        if (!ok) return this.#host.count("queue: partitions too busy for an old lease");
+        this.#host.violated(
+          "a partition respects its concurrency limit",
+          entry,
+          `offset ${offset}`,
+        );
+      }
+      const mayBeRefused = leasesAgain && partition.keys.areOthersUnderWay(held);
       if (!ok && mayBeRefused) return this.#host.count("queue: keys too busy for an old lease");
       if (ok !== allowed) {
         const { state, deliveryCount, lease } = message ?? {};
@@ -93,6 +110,7 @@ export class SettleModel {
       }
       if (!ok) this.#host.count("queue: settles too late");
       if (held === undefined) return;
+      if (failures.has(command.operation)) partition.jobs.failed(held, command.reason);
       if (held.lease === undefined) this.#executeLate(partition, held, command);
       else this.#execute(partition, held, command);
     });
@@ -138,7 +156,7 @@ export class SettleModel {
     }
     if (!isOk) return this.#host.count("queue: acks that publish too late");
     posts.add(name);
-    for (const offset of command.offsets) partition.ack(partition.messages[offset]!);
+    for (const offset of command.offsets) ack(partition, partition.messages[offset]!, command);
     if (storeReplies()) return this.#host.count("queue: replies stored directly");
     const comesBack = isDeadLetterQueue(partition.queue, partition.settings);
     for (const [position, id] of namesPublishedWith(entry, targets.length).entries()) {
@@ -147,6 +165,15 @@ export class SettleModel {
       this.#outbox.post(entry.index, position, id, targets[position]!, comesBack);
     }
     this.#host.count("queue: acks that publish");
+  }
+
+  /** Stores the progress of the jobs whose leases the sender holds. */
+  reportProgress(entry: Entry, command: ProgressCommand): void {
+    const partition = this.#host.partition(entry, command.partitionId);
+    for (const [at, progress] of command.values.entries()) {
+      const held = holdsOf(partition, command, at);
+      if (held !== undefined) partition.jobs.annotate(held, { progress });
+    }
   }
 
   /** Applies a settle whose lease has expired while no other consumer has leased the message. */
@@ -163,7 +190,7 @@ export class SettleModel {
   #execute(partition: ModelPartition, held: ModelMessage, command: SettleCommand): void {
     switch (command.operation) {
       case SettleOperation.ack:
-        return partition.ack(held);
+        return ack(partition, held, command);
       case SettleOperation.nack:
         this.#host.count("queue: messages nacked");
         return partition.fail(held, command.delayMs);
@@ -186,6 +213,22 @@ export class SettleModel {
     }
   }
 }
+
+/** Acks a message for its lease holder. */
+function ack(
+  partition: ModelPartition,
+  held: ModelMessage,
+  { sessionId }: SettleCommand | SettleAndPublishCommand,
+): void {
+  if (sessionId > 0) partition.jobs.annotate(held, { ackedDelivery: held.deliveryCount });
+  partition.ack(held);
+}
+
+/** The operations whose reason becomes the job's error. */
+const failures: ReadonlySet<SettleOperation> = new Set([
+  SettleOperation.nack,
+  SettleOperation.reject,
+]);
 
 /** The operations that put a message in a terminal state. */
 const endings: ReadonlySet<SettleOperation> = new Set([
@@ -212,7 +255,10 @@ function sharedOf(
 /** The message that a settle command refers to, if the sender holds its lease. */
 function holdsOf(
   { messages }: ModelPartition,
-  { sessionId, consumerId, offsets, deliveryCounts }: SettleCommand | SettleAndPublishCommand,
+  { sessionId = 0, consumerId, offsets, deliveryCounts }:
+    | SettleCommand
+    | SettleAndPublishCommand
+    | ProgressCommand,
   at: number,
 ): ModelMessage | undefined {
   const message = messages[offsets[at]!];

@@ -18,7 +18,7 @@ import { readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
 import { isJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
 import { readLog } from "../../../storage/log/log_recovery.ts";
 import { logDirectoryOf } from "../../../storage/shard/shard_file.ts";
-import type { SimulatedDisk } from "./disk.ts";
+import type { SimulatedDisk } from "../../../runtime/memory/disk.ts";
 import type { Random } from "./random.ts";
 
 /** A byte of a file. */

@@ -16,7 +16,7 @@ import { readU32 } from "../../../wire/format/bytes.ts";
 import { decodeFrame, decodePeerState, encodePeerState, PeerFrameType } from "../../../wire/mod.ts";
 import type { Counters } from "./counters.ts";
 import type { Random } from "./random.ts";
-import { copyOf } from "./slab.ts";
+import { copyOf } from "../../../runtime/memory/slab.ts";
 
 /** Fault probabilities per frame. */
 export interface FrameFaults {

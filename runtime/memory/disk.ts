@@ -14,13 +14,8 @@
  * @module
  */
 
-import type {
-  DirectoryEntry,
-  FileHandle,
-  FileSystem,
-  OpenOptions,
-} from "../../../runtime/file_system.ts";
-import { joinPath, parentPath } from "../../../runtime/file_system.ts";
+import type { DirectoryEntry, FileHandle, FileSystem, OpenOptions } from "../file_system.ts";
+import { joinPath, parentPath } from "../file_system.ts";
 import {
   type Chance,
   DirectoryNode,

@@ -6,6 +6,8 @@ import { OutputLostError, runShellJob, type ShellMessage } from "./shell_job.ts"
 
 const message: ShellMessage = {
   id: "jobs/0/0",
+  jobId: "jobs/0/0",
+  isLastAttempt: false,
   queue: "jobs",
   key: "a\0b",
   headers: { long: "x".repeat(200_000) },

@@ -66,7 +66,9 @@ export class FileNode {
   reserve(size: number): void {
     if (size <= this.bytes.length) return;
     const length = Math.max(size, this.bytes.length * 2, fileBytesFirst);
-    this.bytes = new Uint8Array(this.bytes.buffer.transfer(length));
+    const bytes = new Uint8Array(length);
+    bytes.set(this.bytes);
+    this.bytes = bytes;
   }
 
   resize(size: number): void {

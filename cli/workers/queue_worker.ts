@@ -1,34 +1,28 @@
 /**
- * `flowmq sub --exec`: a worker whose handler runs a shell command.
+ * The worker of `flowmq sub --exec` and `flowmq sub --post`.
  *
  * @module
  */
 
-import {
-  type Client,
-  type Delivery,
-  RequestTimeoutError,
-  UnrecoverableError,
-  type WorkOptions,
-} from "../../mod.ts";
+import { type Client, type Delivery, RequestTimeoutError, type WorkOptions } from "../../mod.ts";
 import { coreOf } from "../../client/client.ts";
-import { bodyOf } from "../../http/common/json_forms.ts";
 import { writeDuration } from "../../text/times.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { formatCount, formatMany, formatMs } from "../terminal/format.ts";
+import { formatMany, formatMs } from "../terminal/format.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted, sleep } from "../terminal/waiting.ts";
-import { OutageMonitor } from "./outage_monitor.ts";
-import { OutputLostError, runShellJob, TerminatedError } from "./shell_job.ts";
+import { OutageMonitor } from "../messages/outage_monitor.ts";
+import { type JobHandler, ReleaseError } from "./job_handler.ts";
+import { JobOutput } from "./job_output.ts";
+import { OutputLostError, TerminatedError } from "./shell_job.ts";
 
-/** The flags of `sub --exec`. */
+/** The flags that `--exec` and `--post` share. */
 export interface QueueWorkerOptions
   extends Pick<WorkOptions, "concurrency" | "leaseMs" | "drain" | "maxJobs" | "create"> {
-  readonly command: string;
   readonly graceMs: number;
-  /** Whether the stdout of a command is the reply to a request. */
+  /** Whether the handler's output is the reply to a request. */
   readonly reply: boolean;
   readonly failEmpty: boolean;
 }
@@ -39,11 +33,12 @@ export interface QueueWorkerOptions
  */
 const signalLagMs = 250;
 
-/** Runs a command for each message of a queue, until the worker stops. */
-export async function runShellWorker(
+/** Runs a handler for each message of a queue, until the worker stops. */
+export async function runQueueWorker(
   client: Client,
   queue: string,
-  { command, reply, failEmpty, create, ...options }: QueueWorkerOptions,
+  handler: JobHandler,
+  { reply, failEmpty, create, ...options }: QueueWorkerOptions,
   outageTimeoutMs: number,
   terminal: Terminal,
 ): Promise<ExitCode> {
@@ -54,19 +49,20 @@ export async function runShellWorker(
   let started = 0;
   let running = 0;
   let terminated = 0;
+  /** Releases that the handler requested, as opposed to those caused by a shutdown. */
+  let released = 0;
   let isReplyHintDue = !reply;
   let writeFailure: { readonly cause: unknown } | undefined;
-  const write = (bytes: Uint8Array): Promise<void> =>
+  const print = (bytes: Uint8Array): Promise<void> =>
     terminal.stdout.write(bytes).catch((cause) => {
       writeFailure ??= { cause };
       stop.abort();
       throw cause;
     });
-  const shell = { stdout: { write }, stderr, variableNames: () => terminal.variableNames() };
   void aborted(interrupted).then(() => {
     if (running > 0) {
       stderr.line(
-        `flowmq: waiting up to ${grace} for running commands; a second Ctrl-C stops them`,
+        `flowmq: waiting up to ${grace} for running ${handler.unit}s; a second Ctrl-C stops them`,
       );
     }
     stop.abort(interrupted.reason);
@@ -78,16 +74,24 @@ export async function runShellWorker(
     running++;
     watch.recordTraffic();
     try {
-      if (reply && job.isRequest) return await runForReply(client, command, job, signal, terminal);
       if (isReplyHintDue && job.isRequest) {
         isReplyHintDue = false;
         stderr.line(
-          "flowmq: requests get an empty reply; add --reply to send the command's stdout",
+          `flowmq: requests get an empty reply; add --reply to send ${handler.outputName}`,
         );
       }
-      return await runShellJob(command, job, signal, shell);
+      const output = outputOf(client, job, reply);
+      return await handler.run({ job, signal, stopping: stop.signal, output, print });
     } catch (error) {
       if (signal.aborted) throw error;
+      if (error instanceof ReleaseError) {
+        const { message: reason, delayMs } = error;
+        if (delayMs > 0) {
+          stderr.line(`flowmq: ${job.id} released for ${writeDuration(delayMs)}: ${reason}`);
+        }
+        if ((await job.release({ reason, delayMs })).failure === undefined) released++;
+        return undefined;
+      }
       if (error instanceof TerminatedError) {
         await sleep(signalLagMs, interrupted);
         if (!interrupted.aborted) throw error;
@@ -95,11 +99,14 @@ export async function runShellWorker(
       } else if (!(error instanceof OutputLostError)) throw error;
       // The message is not at fault, so this must not count as a failed attempt.
       await job.release({ reason: error });
+      return undefined;
     } finally {
       running--;
+      if (job.isCanceled) stderr.line(`flowmq: ${job.id} was canceled`);
     }
   }, {
     ...options,
+    timeoutMs: handler.timeoutMs,
     // The queue was created above. If it is deleted later, the worker must fail instead of
     // recreating it, because scripts rely on that exit code.
     create: false,
@@ -127,12 +134,12 @@ export async function runShellWorker(
       writeFailure,
     );
   }
-  if (returned > 0) {
+  if (returned > released) {
     const why = terminated > 0
       ? "got SIGTERM during the shutdown: signal only sub to let commands finish (systemd: KillMode=mixed)"
       : `did not finish within ${grace}: --grace allows more time`;
     throw new CommandError(
-      `released ${formatMany(returned, "message")} whose command ${why}`,
+      `released ${formatMany(returned - released, "message")} whose ${handler.unit} ${why}`,
       ExitCode.interrupted,
     );
   }
@@ -154,37 +161,15 @@ async function createIfMissing(client: Client, queue: string, signal: AbortSigna
   }
 }
 
-/** Runs a command and returns its stdout: a string if it is valid UTF-8, otherwise bytes. */
-async function runForReply(
-  client: Client,
-  command: string,
-  job: Delivery,
-  signal: AbortSignal,
-  terminal: Terminal,
-): Promise<string | Uint8Array> {
-  const bytesMax = coreOf(client).cluster.messageBytesMax;
-  const chunks: Uint8Array<ArrayBuffer>[] = [];
-  let size = 0;
-  const write = (bytes: Uint8Array): Promise<void> => {
-    size += bytes.length;
-    if (size <= bytesMax) chunks.push(bytes.slice());
-    return Promise.resolve();
-  };
-  await runShellJob(command, job, signal, {
-    stdout: { write },
-    stderr: terminal.stderr,
-    variableNames: () => terminal.variableNames(),
-  });
-  if (size > bytesMax) {
-    throw new UnrecoverableError(
-      `the reply has ${formatCount(size)} bytes, and the limit for a message is ${
-        formatCount(bytesMax)
-      }`,
-    );
-  }
-  const bytes = await new Blob(chunks).bytes();
-  const json = bodyOf(bytes);
-  return "body" in json ? json.body : bytes;
+/** Returns the buffer for a job's reply or result, or `undefined` if it needs neither. */
+function outputOf(client: Client, job: Delivery, reply: boolean): JobOutput | undefined {
+  const { isRequest, resultBytesMax } = job;
+  // The result of a request is its reply, which is empty without --reply.
+  if (isRequest ? !reply : resultBytesMax === 0) return undefined;
+  const { messageBytesMax } = coreOf(client).cluster;
+  return isRequest && (resultBytesMax === 0 || messageBytesMax < resultBytesMax)
+    ? new JobOutput(true, messageBytesMax, "the limit for a message")
+    : new JobOutput(isRequest, resultBytesMax, "the queue's --max-result-bytes");
 }
 
 /**

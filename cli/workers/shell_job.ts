@@ -7,6 +7,7 @@
 
 import type { Delivery } from "../../mod.ts";
 import { reasonBytesMax } from "../../wire/format/limits.ts";
+import { traceVariables } from "../messages/trace_variables.ts";
 import { formatCount } from "../terminal/format.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
@@ -35,7 +36,15 @@ const variableLengthMax = 32_768;
 /** The message fields that are passed to the command. */
 export type ShellMessage = Pick<
   Delivery,
-  "id" | "queue" | "key" | "headers" | "deliveryCount" | "publishedAt" | "body"
+  | "id"
+  | "jobId"
+  | "isLastAttempt"
+  | "queue"
+  | "key"
+  | "headers"
+  | "deliveryCount"
+  | "publishedAt"
+  | "body"
 >;
 
 /** The command succeeded, but its stdout could not be written. */
@@ -105,7 +114,9 @@ export async function runShellJob(
     const status = await child.status;
     // After an abort, the shell may exit before its children. Wait until they exit or are killed,
     // so that none still runs when the message is redelivered.
-    if (killed !== undefined) await Promise.race([output, killed]);
+    if (killed !== undefined) {
+      await Promise.race([output.then(() => groupExit(child, ended.signal)), killed]);
+    }
     ended.abort();
     await Promise.all([
       stdout.flush(),
@@ -127,13 +138,20 @@ export async function runShellJob(
   }
 }
 
-/** Sends a signal to a command's process group. */
-function signalGroup(child: Deno.ChildProcess, signal: Deno.Signal): void {
+/** Waits until a command's process group is empty. Its members may have closed their output. */
+async function groupExit(child: Deno.ChildProcess, signal: AbortSignal): Promise<void> {
+  // SIGCONT is the probe, because it is harmless and lets a stopped process handle its SIGTERM.
+  while (!isWindows && !signal.aborted && signalGroup(child, "SIGCONT")) await sleep(20, signal);
+}
+
+/** Sends a signal to a command's process group. Returns false if the group is empty. */
+function signalGroup(child: Deno.ChildProcess, signal: Deno.Signal): boolean {
   try {
     if (isWindows) child.kill(signal);
     else Deno.kill(-child.pid, signal);
+    return true;
   } catch {
-    // The process has just exited.
+    return false;
   }
 }
 
@@ -158,11 +176,14 @@ function variablesOf(
         value,
       ]),
     ),
+    ...traceVariables(headers),
     MESSAGE_QUEUE: queue,
     MESSAGE_ID: id,
+    MESSAGE_JOB_ID: job.jobId,
     MESSAGE_KEY: key,
     MESSAGE_HEADERS: JSON.stringify(headers),
     MESSAGE_DELIVERY_COUNT: `${deliveryCount}`,
+    MESSAGE_LAST_ATTEMPT: `${job.isLastAttempt}`,
     MESSAGE_PUBLISHED_AT: publishedAt.toISOString(),
   });
   // A value that is too long or contains NUL cannot be passed, so the command gets an empty string.

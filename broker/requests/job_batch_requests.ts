@@ -1,0 +1,124 @@
+/**
+ * Serves job batch requests on the leader of the completion job's shard.
+ *
+ * @module
+ */
+
+import type { JobBatch } from "../../queue/batches/job_batch.ts";
+import { parseTicket } from "../../queue/format/job_batch.ts";
+import { batchNotFound } from "../../queue/machine/job_batch_commands.ts";
+import { hasFeature, type PartitionIdentity } from "../../queue/mod.ts";
+import {
+  COMMAND_BOUNDS,
+  encodeCreateBatch,
+  encodeHeaders,
+  measureMessage,
+  type RequestOf,
+} from "../../wire/mod.ts";
+import { type Applied, rejectDiskFull, rejectOutcome } from "../clients/responses.ts";
+import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+
+/** The most batches in one page of a list. */
+const PAGE_BATCHES_MAX = 1_000;
+
+export function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
+  const { link, frame, shard, host } = call;
+  if (rejectBeforeUpgrade(call)) return;
+  const { partitionId, token, priority, body, headers } = request;
+  if (parseTicket(`${token}:q/0/0`)?.token !== token || priority > COMMAND_BOUNDS.priorityMax) {
+    return call.reject(
+      "invalidArgument",
+      "A batch needs a 32-digit token, and a priority of 0 to 9",
+    );
+  }
+  const bytesMax = Math.min(
+    COMMAND_BOUNDS.batchCompletionBytesMax,
+    host.limits.messageBytesMax,
+    shard.machine.identity(partitionId)?.settings.messageBytesMax || Infinity,
+  );
+  const bytes = measureMessage(body, undefined, encodeHeaders(headers), bytesMax);
+  if (bytes > bytesMax) {
+    const message = `The completion job can have at most ${bytesMax} bytes: it has ${bytes}`;
+    return call.reject("messageTooLarge", message);
+  }
+  const lacking = host.diskCapacity.blockingNodes(shard.configuration);
+  if (lacking.length > 0) return rejectDiskFull(link, frame, lacking);
+  if (shard.full) return call.reject("overloaded", "Too many requests are pending");
+  shard.propose(encodeCreateBatch(request, body, headers), (outcome) => {
+    if (outcome.kind === "applied") respondWithBatch(call, outcome);
+    else rejectOutcome(link, frame, outcome);
+  });
+}
+
+export function changeBatch(
+  call: ShardCall,
+  request: RequestOf<"sealBatch" | "cancelBatch">,
+): void {
+  if (rejectBeforeUpgrade(call)) return;
+  const applied = (done: Applied) => respondWithBatch(call, done);
+  if (request.kind === "sealBatch") return call.propose(request, applied);
+  const { token, ...command } = request;
+  if (token === undefined) return call.propose(command, applied);
+  // A partition never reuses an offset, so the command finds the batch that was checked.
+  readBatch(call, request, () => call.propose(command, applied));
+}
+
+export function findBatch(call: ShardCall, request: RequestOf<"findBatch">): void {
+  readBatch(call, request, (batch) => call.respond({ kind: "batchReply", batch: batch.info() }));
+}
+
+function readBatch(
+  call: ShardCall,
+  { partitionId, offset, token }: RequestOf<"findBatch" | "cancelBatch">,
+  serve: (batch: JobBatch) => void,
+): void {
+  readPartition(call, partitionId, (identity) => {
+    const batch = call.shard.machine.jobBatches.batchesOf(partitionId).get(offset);
+    if (batch !== undefined && (token === undefined || token === batch.token)) serve(batch);
+    else call.rejectWithReply(batchNotFound(identity, offset));
+  });
+}
+
+export function listBatches(call: ShardCall, request: RequestOf<"listBatches">): void {
+  const { partitionId, fromOffset, unfinished } = request;
+  readPartition(call, partitionId, () => {
+    const found = call.shard.machine.jobBatches.batchesOf(partitionId).values()
+      .filter(({ offset, isFinished }) => offset >= fromOffset && !(unfinished && isFinished))
+      .take(PAGE_BATCHES_MAX + 1).toArray();
+    const next = found[PAGE_BATCHES_MAX];
+    call.respond({
+      kind: "batchList",
+      batches: found.slice(0, PAGE_BATCHES_MAX).map((batch) => batch.info()),
+      ...(next === undefined ? {} : { nextOffset: next.offset }),
+    });
+  });
+}
+
+function readPartition(
+  call: ShardCall,
+  partitionId: number,
+  serve: (identity: PartitionIdentity) => void,
+): void {
+  if (rejectBeforeUpgrade(call)) return;
+  call.read(() => {
+    const { machine } = call.shard;
+    // The partition may have begun to move while the read waited.
+    if (machine.locationOf(partitionId) !== undefined) {
+      return call.reject("overloaded", `Partition ${partitionId} is moving to another shard`);
+    }
+    const identity = machine.identity(partitionId);
+    if (identity !== undefined) return serve(identity);
+    call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`);
+  });
+}
+
+function rejectBeforeUpgrade({ link, frame, shard }: ShardCall): boolean {
+  if (hasFeature(shard.machine.level, "jobBatches")) return false;
+  rejectUnsupported(link, frame, shard, "jobBatches");
+  return true;
+}
+
+function respondWithBatch(call: ShardCall, { reply }: Applied): void {
+  if (reply.kind === "jobBatch") call.respond({ kind: "batchReply", batch: reply.batch });
+  else call.rejectWithReply(reply);
+}

@@ -1,0 +1,73 @@
+/**
+ * Serves the status of jobs, waits for them, and stores their progress.
+ *
+ * @module
+ */
+
+import { type FoundJob, hasFeature, isPendingJob } from "../../queue/mod.ts";
+import { COMMAND_BOUNDS, type RequestOf, utf8Length } from "../../wire/mod.ts";
+import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+
+export function findJob(call: ShardCall, request: RequestOf<"findJob">): void {
+  const { link, shard } = call;
+  const { partitionId, home, waitMs = 0 } = request;
+  const find = (): FoundJob | undefined =>
+    shard.machine.partition(partitionId)?.job(request.offset, home);
+  call.read(() => {
+    const job = find();
+    const mustWait = job !== undefined && isPendingJob(job.state) && job.resultTtlMs > 0;
+    if (!mustWait || waitMs === 0 || link.closed) return respond(call, partitionId, job);
+    const { jobWaiters } = shard.clients;
+    if (!jobWaiters.hasCapacity) {
+      return call.reject("overloaded", `Too many clients wait for jobs in shard ${shard.id}`);
+    }
+    const wake = (isLeader: boolean): void => {
+      if (!isLeader) return call.rejectNotLeader();
+      // The user may have lost the permission while waiting.
+      const denial = shard.authorizer.denial(link, request);
+      if (denial === undefined) respond(call, partitionId, find());
+      else call.reject(denial.name, denial.message);
+    };
+    jobWaiters.add({ link, partitionId, offset: job.offset, wake }, waitMs);
+  });
+}
+
+function respond(call: ShardCall, partitionId: number, job: FoundJob | undefined): void {
+  const { shard } = call;
+  if (job === undefined) {
+    return shard.machine.locationOf(partitionId) === undefined
+      ? call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`)
+      : call.reject("overloaded", `Partition ${partitionId} is moving to another shard`);
+  }
+  const { dueAtMs, finishedAtMs } = job;
+  call.respond({
+    kind: "jobFound",
+    ...job,
+    ...(dueAtMs === undefined ? {} : { dueAtMs: shard.dateOf(dueAtMs) }),
+    ...(finishedAtMs === undefined ? {} : { finishedAtMs: shard.dateOf(finishedAtMs) }),
+  });
+}
+
+export function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): void {
+  if (!hasFeature(call.shard.machine.level, "jobRecords")) {
+    return rejectUnsupported(call.link, call.frame, call.shard, "jobRecords");
+  }
+  if (!request.values.every(isProgress)) {
+    const message = `Progress must be JSON of up to ${COMMAND_BOUNDS.progressBytesMax} bytes`;
+    return call.reject("invalidArgument", message);
+  }
+  call.propose(request, ({ reply, term, index }) => {
+    if (reply.kind !== "settled") return call.rejectWithReply(reply);
+    call.respond({ kind: "progressReported", statuses: reply.statuses, term, index });
+  });
+}
+
+function isProgress(text: string): boolean {
+  if (utf8Length(text) > COMMAND_BOUNDS.progressBytesMax) return false;
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}

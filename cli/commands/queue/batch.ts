@@ -1,0 +1,204 @@
+/**
+ * `flowmq batch create`, `seal`, `get`, `ls`, `wait` and `cancel`.
+ *
+ * @module
+ */
+
+import { withTimestamps } from "../../../http/common/json_schema.ts";
+import { type BatchStatus, parseMessageId } from "../../../mod.ts";
+import { parseTicket } from "../../../queue/format/job_batch.ts";
+import { COMMAND_BOUNDS } from "../../../wire/format/limits.ts";
+import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
+import {
+  choiceFlag,
+  durationFlag,
+  headersFlag,
+  integerFlag,
+  switchFlag,
+} from "../../flags/flags.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
+import { formatTimestamp } from "../../messages/schedule_text.ts";
+import type { CommandOutput } from "../../terminal/command_output.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+import { UsageError } from "../../terminal/failures.ts";
+import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
+
+const COUNTS = ["total", "pending", "succeeded", "failed", "canceled", "skipped"] as const;
+
+const batchArgument = { name: "BATCH", help: "The batch id, such as albums/0/17, or its ticket." };
+
+/** Returns a valid ticket, or throws a usage error. */
+export function checkTicket(ticket: string): string {
+  if (parseTicket(ticket) !== undefined) return ticket;
+  throw new UsageError(
+    `Invalid batch ticket ${JSON.stringify(ticket)}: pass the output of flowmq batch create`,
+  );
+}
+
+/** Returns a valid id or ticket, or throws a usage error. */
+function checkBatch(batch: string): string {
+  if (parseTicket(batch) !== undefined || parseMessageId(batch) !== undefined) return batch;
+  throw new UsageError(
+    `Invalid batch id ${JSON.stringify(batch)}: expected QUEUE/PARTITION/OFFSET`,
+  );
+}
+
+function outputOf(batch: BatchStatus): CommandOutput {
+  const { id, state, reason, expiresAtMs, finishedAtMs } = batch;
+  const counts = COUNTS.map((name) => `${formatCount(batch[name])} ${name}`).join(", ");
+  const time = finishedAtMs === undefined
+    ? `expires ${formatTimestamp(expiresAtMs)}`
+    : `finished ${formatTimestamp(finishedAtMs)}`;
+  return {
+    json: withTimestamps(batch),
+    text: [`batch ${id} is ${state}${reason === undefined ? "" : `: ${reason}`}`, counts, time],
+  };
+}
+
+const batchCreate = clusterCommand({
+  name: "batch create",
+  summary: "Create a job batch, whose completion job runs when its members have finished",
+  synonyms: ["batch add", "batch new"],
+  description: [
+    "Prints the ticket of the batch. Add members with flowmq pub --join TICKET, and then run " +
+    "flowmq batch seal. The ticket is a secret: it ends with the batch id, which is not.",
+    "The completion job runs once, also if the batch fails, expires or is canceled. Its id is the " +
+    "batch id.",
+  ],
+  positionals: [
+    { name: "QUEUE", help: "The queue of the completion job. It is created if it does not exist." },
+    { name: "BODY", help: "The body of the completion job.", optional: true },
+  ],
+  flags: {
+    header: headersFlag({ short: "H", help: "A header of the completion job." }),
+    priority: priorityFlag,
+    onFailure: choiceFlag(["continue", "cancel"], {
+      help: "Whether a failed member is counted, or fails the batch and cancels the others.",
+      defaultText: "continue",
+    }),
+    expiresIn: durationFlag({
+      help: "Expire the batch if it has not finished after this long. Its members keep running.",
+      defaultText: "7d",
+      minimumMs: 1,
+      maximumMs: COMMAND_BOUNDS.batchExpiryMsMax,
+    }),
+  },
+  examples: {
+    "flowmq batch create albums album-7": "Create a batch, and print its ticket.",
+    "flowmq batch create albums album-7 --on-failure cancel --expires-in 1h":
+      "Stop at the first failure, and give up after an hour.",
+  },
+
+  async answer({ flags, positionals: [queue, body] }, withCluster, terminal) {
+    const { header, priority, onFailure, expiresIn: expiresInMs } = flags;
+    const completion = { queue: queue!, body, headers: collectHeaders(header, terminal), priority };
+    const { id, ticket } = await withCluster((client) =>
+      client.createBatch({ completion, onFailure, expiresInMs })
+    );
+    return { json: { id, ticket }, text: ticket, textNotes: [`created batch ${id}`] };
+  },
+});
+
+const batchSeal = clusterCommand({
+  name: "batch seal",
+  summary: "Declare that all members of a batch are published",
+  synonyms: ["batch close"],
+  description: [
+    "The batch completes when this many members, and all jobs that they add, have finished. With " +
+    "too low a count, it can complete early. With too high a count, it expires.",
+  ],
+  positionals: [{ name: "TICKET", help: "The output of flowmq batch create." }],
+  flags: {
+    count: integerFlag({
+      help: "Required: the number of members that were published, including duplicates.",
+      minimum: 0,
+    }),
+  },
+  examples: { "flowmq batch seal TICKET --count 500": "Complete after 500 members." },
+
+  async answer({ flags: { count }, positionals: [ticket] }, withCluster) {
+    checkTicket(ticket!);
+    if (count === undefined) throw new UsageError("--count is required: the number of members");
+    return outputOf(await withCluster((client) => client.openBatch(ticket!).seal({ count })));
+  },
+});
+
+const batchGet = clusterCommand({
+  name: "batch get",
+  summary: "Show the state and counts of a batch",
+  synonyms: ["batch info", "batch status"],
+  description: ["The state is open, sealed, completed, failed, canceled, expired or removed."],
+  positionals: [batchArgument],
+  examples: { "flowmq batch get albums/0/17": "Show the progress of a batch." },
+
+  async answer({ positionals: [batch] }, withCluster) {
+    const id = checkBatch(batch!);
+    return outputOf(await withCluster((client) => client.batch(id)));
+  },
+});
+
+const batchLs = clusterCommand({
+  name: "batch ls",
+  summary: "List the batches of a completion queue",
+  synonyms: ["batch list"],
+  description: ["A batch is listed until 7 days after its completion job has ended."],
+  positionals: [{ name: "QUEUE", help: "The queue of their completion jobs." }],
+  flags: { unfinished: switchFlag({ help: "List only open and sealed batches." }) },
+  examples: { "flowmq batch ls albums --unfinished": "List the running batches." },
+
+  async answer({ flags: { unfinished }, positionals: [queue] }, withCluster, { stdout }) {
+    const batches = await withCluster((client) => client.batches(queue!, { unfinished }));
+    const table = formatTable(
+      ["id", "state", ...right(...COUNTS), "created"],
+      batches.map((batch) => [
+        oneLine(batch.id, 300),
+        batch.state,
+        ...COUNTS.map((name) => formatCount(batch[name])),
+        formatTimestamp(batch.createdAtMs),
+      ]),
+      stdout.paint.dim,
+    );
+    const none = `queue ${queue} has no ${unfinished ? "unfinished " : ""}batches`;
+    return {
+      json: withTimestamps(batches),
+      text: batches.length === 0 ? [] : table,
+      textNotes: [batches.length === 0 ? none : undefined],
+    };
+  },
+});
+
+const batchWait = clusterCommand({
+  name: "batch wait",
+  summary: "Wait until a batch has finished",
+  description: [
+    "Exits with 0 if the batch completed without a failed or canceled member, and otherwise with " +
+    "1. It waits through outages, and does not wait for the completion job.",
+  ],
+  positionals: [batchArgument],
+  examples: { "flowmq batch wait albums/0/17": "Wait, and print the final counts." },
+
+  async answer({ positionals: [batch] }, withCluster, { interrupted: signal }) {
+    const id = checkBatch(batch!);
+    const status = await withCluster((client) => client.waitForBatch(id, { signal }));
+    const isSuccess = status.state === "completed" && status.failed + status.canceled === 0;
+    return { ...outputOf(status), exitCode: isSuccess ? ExitCode.ok : ExitCode.failed };
+  },
+});
+
+const batchCancel = clusterCommand({
+  name: "batch cancel",
+  summary: "Cancel a batch and its waiting and running members",
+  synonyms: ["batch stop", "batch abort"],
+  description: [
+    "The completion job runs. A batch that has already finished is reported, but is not an error.",
+  ],
+  positionals: [batchArgument],
+  examples: { "flowmq batch cancel albums/0/17": "Cancel a batch." },
+
+  async answer({ positionals: [batch] }, withCluster) {
+    const id = checkBatch(batch!);
+    return outputOf(await withCluster((client) => client.cancelBatch(id)));
+  },
+});
+
+export const batchCommands = [batchCreate, batchSeal, batchGet, batchLs, batchWait, batchCancel];

@@ -1,0 +1,60 @@
+import { assertEquals, assertMatch } from "@std/assert";
+import { withDirectory, withNode } from "../../_testing.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+
+Deno.test("flowmq batch creates, seals, awaits, lists and cancels batches", async () => {
+  await withNode(async (call) => {
+    const ticket = (await call("batch create albums album-7")).stdout.trim();
+    await call(`pub photos one --join ${ticket}`);
+    assertEquals((await call("pub photos one --join albums/0/0")).code, ExitCode.usage);
+    assertEquals((await call(`batch seal ${ticket}`)).code, ExitCode.usage);
+    assertMatch((await call(`batch seal ${ticket} --count 1`)).stdout, /albums\/0\/0 is sealed/);
+    await call("sub photos --count 1");
+    const done = await call(`batch wait ${ticket} --json`);
+    assertEquals([done.code, JSON.parse(done.stdout).succeeded], [ExitCode.ok, 1]);
+    assertEquals((await call("sub albums --count 1")).stdout, "album-7\n");
+    await call("batch create albums");
+    assertMatch((await call("batch cancel albums/0/1")).stdout, /is canceled/);
+    assertEquals((await call("batch wait albums/0/1")).code, ExitCode.failed);
+    assertMatch((await call("batch ls albums")).stdout, /0\/0 +completed[^]*0\/1 +canceled/);
+    assertEquals((await call("batch get albums/0/2")).code, ExitCode.notFound);
+  });
+});
+
+Deno.test("commands reject the ticket of another batch, and pub that of a finished one", async () => {
+  await withNode(async (call) => {
+    const ticket = (await call("batch create albums")).stdout.trim();
+    const wrong = `${"0".repeat(32)}:albums/0/0`;
+    for (const command of ["batch get", "batch cancel", "batch wait", "pub photos one --join"]) {
+      assertEquals((await call(`${command} ${wrong}`)).code, ExitCode.notFound, command);
+    }
+    assertEquals(
+      (await call(`pub photos one --join ${ticket.replace("albums", "x")}`)).code,
+      ExitCode.notFound,
+    );
+    assertMatch((await call(`batch get ${ticket}`)).stdout, /is open/);
+    assertMatch((await call(`batch cancel ${ticket}`)).stdout, /is canceled/);
+    assertEquals((await call(`pub photos one --join ${ticket}`)).code, ExitCode.refused);
+    assertEquals((await call("queue info photos")).code, ExitCode.notFound);
+  });
+});
+
+Deno.test("flowmq export warns about jobs of batches", async () => {
+  await withNode(async (call) => {
+    await call("batch create albums");
+    await call("pub albums ordinary");
+    assertMatch((await call("export albums")).stderr.join(), /has 1 job of batches/);
+  });
+});
+
+Deno.test("a copy of a member that is restored without its batch is an ordinary job", async () => {
+  await withDirectory((directory) =>
+    withNode(async (call) => {
+      const ticket = (await call("batch create albums")).stdout.trim();
+      await call(`pub photos one --join ${ticket}`);
+      await call(["backup", `${directory}/backup`]);
+      await call(["restore", `${directory}/backup`, "--queue", "photos", "--as", "copy"]);
+      assertEquals(JSON.parse((await call("export copy")).stdout), { body: "one" });
+    })
+  );
+});

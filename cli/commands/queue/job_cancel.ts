@@ -1,0 +1,40 @@
+/**
+ * `flowmq job cancel`.
+ *
+ * @module
+ */
+
+import type { Cancellation } from "../../../mod.ts";
+import { messageIdArgument } from "../../flags/common_arguments.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
+import { forEachMessageId } from "./msg_change.ts";
+
+const cancellationMessages: Readonly<Record<Cancellation, (id: string) => string>> = {
+  canceledWaiting: (id) => `canceled ${id}, which was waiting`,
+  canceledRunning: (id) => `canceled ${id}, which was running`,
+  alreadyCanceled: (id) => `${id} was already canceled`,
+  finished: (id) => `${id} was not canceled: it has already finished`,
+  unknown: (id) => `${id} has ended: a response was lost, so this command may have canceled it`,
+};
+
+export const jobCancel = clusterCommand({
+  name: "job cancel",
+  summary: "Cancel waiting or running jobs by id",
+  synonyms: ["job abort", "job kill", "job stop"],
+  description: [
+    "A canceled job is never retried or dead-lettered, and counts as purged. If it is running, " +
+    "the signal of its handler aborts. A job that has already finished is reported, but is not " +
+    "an error. With --json, cancellation is canceledWaiting, canceledRunning, alreadyCanceled, " +
+    "finished, or unknown if a response was lost.",
+    "Several ids are processed independently, and the exit code is that of the first error.",
+  ],
+  positionals: [{ ...messageIdArgument, repeats: true }],
+  examples: { "flowmq job cancel videos/0/17": "Cancel a job, even if it is running." },
+
+  answer: forEachMessageId(
+    "cancel",
+    "cancellation",
+    cancellationMessages,
+    (client, id) => client.cancelJob(id),
+  ),
+});

@@ -1,0 +1,118 @@
+/**
+ * `flowmq job get` and `flowmq job wait`.
+ *
+ * @module
+ */
+
+import { coreOf } from "../../../client/client.ts";
+import { failureOf, finishedJob, jobPlace, jobStatus } from "../../../client/jobs/job_status.ts";
+import { jobJson, losslessResult } from "../../../http/common/job_json.ts";
+import { type JobStatus, RequestTimeoutError } from "../../../mod.ts";
+import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
+import { durationFlag, switchFlag } from "../../flags/flags.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+import { CommandError } from "../../terminal/failures.ts";
+import { formatBytes, formatCount, formatTable } from "../../terminal/format.ts";
+
+const encoder = new TextEncoder();
+
+export const jobGet = clusterCommand({
+  name: "job get",
+  summary: "Show the state, progress and result of a job",
+  synonyms: ["job show", "job status", "job info"],
+  description: [
+    "Errors, progress and finished jobs are available if the queue has a --result-ttl. The id " +
+    "keeps working after the job is dead-lettered and redriven. If the job was never published, " +
+    "or its record has expired, the exit code is 4.",
+  ],
+  positionals: [messageIdArgument],
+  examples: { "flowmq job get videos/0/17": "Show the status of a job." },
+
+  async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout }) {
+    const id = checkMessageId(text!);
+    const job = await withCluster((client) =>
+      jobStatus(coreOf(client), jobPlace(id), {}, losslessResult)
+    );
+    if (json) stdout.line(JSON.stringify(jobJson(job)));
+    else {stdout.text(
+        formatTable(["job", id], detailRows(job), stdout.paint.bold).join("\n") + "\n",
+      );}
+    return ExitCode.ok;
+  },
+});
+
+export const jobWait = clusterCommand({
+  name: "job wait",
+  summary: "Wait until a job has finished, and print its result",
+  synonyms: ["job result", "job await"],
+  description: [
+    "The queue must have a --result-ttl. The command keeps waiting through failovers and " +
+    "outages. If the job failed or was canceled, the exit code is 1. With --json, it prints the " +
+    "final status in either case.",
+  ],
+  positionals: [messageIdArgument],
+  flags: {
+    maxWait: durationFlag({
+      help: "Give up after this long, with exit code 8. The job is not canceled.",
+      minimumMs: 1,
+      maximumMs: 86_400_000,
+    }),
+    raw: switchFlag({ help: "Print the result without a final newline." }),
+  },
+  examples: {
+    "flowmq job wait videos/0/17 --max-wait 10m": "Wait up to ten minutes for the result.",
+    "flowmq job wait thumbnails/0/3 --raw > small.png": "Save a binary result.",
+  },
+
+  async answer({ flags: { json, raw, maxWait }, positionals: [text] }, withCluster, terminal) {
+    const { stdout, interrupted: signal } = terminal;
+    const place = jobPlace(checkMessageId(text!));
+    const job = await withCluster(async (client) => {
+      try {
+        return await finishedJob(
+          coreOf(client),
+          place,
+          { signal, timeoutMs: maxWait },
+          losslessResult,
+        );
+      } catch (error) {
+        if (signal.aborted) return undefined;
+        // A timeout with a cause is an outage.
+        if (!(error instanceof RequestTimeoutError) || error.cause !== undefined) throw error;
+        throw new CommandError(error.message, ExitCode.nothingCame);
+      }
+    });
+    if (job === undefined) return ExitCode.interrupted;
+    if (json) stdout.line(JSON.stringify(jobJson(job)));
+    const failure = failureOf(job);
+    if (failure !== undefined) throw new CommandError(failure.message, ExitCode.failed);
+    if (json || job.result === undefined) return ExitCode.ok;
+    const { result } = job;
+    const body = result instanceof Uint8Array
+      ? result
+      : encoder.encode(typeof result === "string" ? result : JSON.stringify(result));
+    await stdout.write(body);
+    if (!raw && body.at(-1) !== 10) await stdout.write(Uint8Array.of(10));
+    return ExitCode.ok;
+  },
+});
+
+function detailRows(job: JobStatus): string[][] {
+  const { id, state, reason, messageId, attempts, error, progress, result } = job;
+  const dateOf = (ms: number | undefined) => ms && new Date(ms).toISOString();
+  const rows = {
+    state: reason === undefined ? state : `${state} (${reason})`,
+    "redriven as": messageId === id ? undefined : messageId,
+    "replaced by": job.replacedBy,
+    attempts: formatCount(attempts),
+    "last error": JSON.stringify(error),
+    progress: JSON.stringify(progress),
+    due: dateOf(job.dueAtMs),
+    finished: dateOf(job.finishedAtMs),
+    result: result instanceof Uint8Array
+      ? `${formatBytes(result.length)} of binary data`
+      : JSON.stringify(result),
+  };
+  return Object.entries(rows).flatMap(([name, value]) => value ? [[name, value]] : []);
+}

@@ -1,0 +1,297 @@
+/**
+ * Requests about job batches: create, seal, read, list, wait and cancel.
+ *
+ * @module
+ */
+
+import {
+  BATCH_TOKEN_LENGTH,
+  type BatchFailureRule,
+  formatTicket,
+  isFinished,
+  type JobBatchInfo,
+  parseTicket,
+} from "../../queue/format/job_batch.ts";
+import { showValue } from "../../runtime/realms.ts";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  checkHeaders,
+  COMMAND_BOUNDS,
+  encodeUtf8,
+  ErrorCode,
+  type MessageHeaders,
+  type PartitionInfo,
+} from "../../wire/mod.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { partitionOf } from "../cluster/partitions.ts";
+import { Deadline } from "../common/deadline.ts";
+import { hasCode, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
+import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";
+import { checkOptionNames } from "../common/option_names.ts";
+import { positiveMs, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { randomHex } from "../common/secure_random.ts";
+import { encodeProperties } from "../publish/message_properties.ts";
+import { encodeBody, type MessageBody } from "../typed/message_body.ts";
+
+/** The job that runs when a batch has finished. */
+export interface BatchCompletion {
+  /** Its queue, which is created if it does not exist. */
+  readonly queue: string;
+  /** Up to 64 KiB, with the headers. @default {""} */
+  readonly body?: MessageBody | undefined;
+  /** Its message headers. @default {{}} */
+  readonly headers?: MessageHeaders | undefined;
+  /** From 0 to 9. @default {0} */
+  readonly priority?: number | undefined;
+}
+
+/** Options for `createBatch()`. */
+export interface CreateBatchOptions extends WaitOptions {
+  /** The job that runs once when the batch has completed, failed, expired or was canceled. */
+  readonly completion: BatchCompletion;
+  /**
+   * With `"continue"`, a failed member is counted. With `"cancel"`, the first one fails the batch
+   * and cancels the other members.
+   * @default {"continue"}
+   */
+  readonly onFailure?: BatchFailureRule | undefined;
+  /**
+   * When the batch expires unless it has finished, up to one year. Its members keep running.
+   * @default {604_800_000}
+   */
+  readonly expiresInMs?: number | undefined;
+}
+
+/** Options for `batches()`. */
+export interface ListBatchesOptions extends WaitOptions {
+  /** Only batches that are `open` or `sealed`. @default {false} */
+  readonly unfinished?: boolean | undefined;
+  /** The maximum number of batches. The oldest are returned. @default {Infinity} */
+  readonly limit?: number | undefined;
+}
+
+/** The state and counts of a job batch. */
+export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
+  /** The id of the batch and of its completion job. */
+  readonly id: string;
+}
+
+const EXPIRY_MS = 7 * 24 * 60 * 60 * 1_000;
+
+/** The interval between two reads while waiting, which doubles up to the maximum. */
+const POLL_MS = { first: 10, max: 500 };
+
+/** Creates a batch, and returns its ticket. */
+export async function createBatch(core: ClientCore, options: CreateBatchOptions): Promise<string> {
+  const { tracing } = core;
+  if (tracing === undefined || typeof options?.completion?.queue !== "string") {
+    return await create(core, options);
+  }
+  return await tracing.create(options.completion.queue, options.completion, async (completion) => {
+    try {
+      return await create(core, { ...options, completion });
+    } catch (error) {
+      // The completion job may fit without its trace headers.
+      if (!hasCode(error, ErrorCode.messageTooLarge)) throw error;
+      return await create(core, options);
+    }
+  });
+}
+
+async function create(core: ClientCore, options: CreateBatchOptions): Promise<string> {
+  const { completion, onFailure = "continue", expiresInMs = EXPIRY_MS } = options ?? {};
+  if (typeof completion?.queue !== "string") {
+    throw argumentTypeError("Cannot create a batch without a completion job: set completion.queue");
+  }
+  const names = ["completion", "onFailure", "expiresInMs"] as const;
+  checkOptionNames<CreateBatchOptions>(
+    "create a batch",
+    options,
+    [...names, ...waitOptionNames],
+    names,
+  );
+  const { queue, body: given = "", headers = {}, priority = 0, ...others } = completion;
+  const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
+  if (unknown !== undefined) {
+    throw argumentTypeError(
+      `Cannot create a batch: its completion job takes a queue, body, headers and priority, not ${unknown}`,
+    );
+  }
+  if (onFailure !== "continue" && onFailure !== "cancel") {
+    throw argumentTypeError(
+      `onFailure must be "continue" or "cancel": current value is ${showValue(onFailure)}`,
+    );
+  }
+  const { batchExpiryMsMax, batchCompletionBytesMax } = COMMAND_BOUNDS;
+  if (positiveMs("expiresInMs", expiresInMs) > batchExpiryMsMax) {
+    throw argumentRangeError(
+      `expiresInMs must be at most ${batchExpiryMsMax}: current value is ${expiresInMs}`,
+    );
+  }
+  encodeProperties({ priority }, core.runtime.clock);
+  const encoded = encodeBody(given);
+  const body = typeof encoded === "string" ? encodeUtf8(encoded) : encoded;
+  if (body.length > batchCompletionBytesMax) {
+    throw new MessageTooLargeError(body.length, batchCompletionBytesMax);
+  }
+  const token = randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2);
+  const message = { body, headers: checkHeaders(headers), priority };
+  const rules = { token, onFailure, expiresInMs: Math.ceil(expiresInMs) };
+  const wait = waitOf(options);
+  return await withFreshQueue(core, queue, async () => {
+    const { partitions } = await core.queues.findOrCreate(queue, wait);
+    const { id, shard, number } =
+      partitions[Math.floor(core.runtime.random() * partitions.length)]!;
+    const request = { kind: "createBatch", partitionId: id, ...rules, ...message } as const;
+    const { batch } = await core.shards.request("create a batch", request, wait, shard);
+    return formatTicket({ token, queue, partition: number, offset: batch.offset });
+  });
+}
+
+/** Seals the batch of a valid ticket. */
+export function sealBatch(
+  core: ClientCore,
+  ticket: string,
+  count: number,
+  options: WaitOptions,
+): Promise<BatchStatus> {
+  const { token, ...place } = parseTicket(ticket)!;
+  return requestForBatch(core, place, "seal", { kind: "sealBatch", token, count }, options);
+}
+
+export async function findBatch(
+  core: ClientCore,
+  id: string,
+  options: WaitOptions,
+): Promise<BatchStatus> {
+  const { place, ...secret } = targetOf(id);
+  return await requestForBatch(core, place, "find", { kind: "findBatch", ...secret }, options);
+}
+
+export async function cancelBatch(
+  core: ClientCore,
+  id: string,
+  options: WaitOptions,
+): Promise<BatchStatus> {
+  const { place, ...secret } = targetOf(id);
+  return await requestForBatch(core, place, "cancel", { kind: "cancelBatch", ...secret }, options);
+}
+
+/** Polls a batch until it has finished. Outlasts an outage of the cluster. */
+export async function waitForBatch(
+  core: ClientCore,
+  id: string,
+  options: WaitOptions,
+): Promise<BatchStatus> {
+  checkOptionNames("wait for a batch", options, waitOptionNames);
+  const { timeoutMs } = options;
+  // Errors must not quote a ticket.
+  const what = `wait for batch ${formatMessageId(targetOf(id).place)} to finish`;
+  const deadline = timeoutMs === undefined ? undefined : new Deadline(
+    core.runtime.clock,
+    positiveMs("timeoutMs", timeoutMs),
+    new RequestTimeoutError(what, timeoutMs, { maybeApplied: false }),
+    options.signal,
+  );
+  const signal = deadline?.signal ?? options.signal;
+  try {
+    for (let pauseMs = POLL_MS.first;; pauseMs = Math.min(2 * pauseMs, POLL_MS.max)) {
+      try {
+        const status = await findBatch(core, id, { signal });
+        if (isFinished(status.state)) return status;
+      } catch (error) {
+        if (signal?.aborted || !(error instanceof RequestTimeoutError)) throw error;
+      }
+      await core.pause(pauseMs, signal);
+    }
+  } finally {
+    deadline?.end();
+  }
+}
+
+/** Lists the batches of a completion queue, oldest first. */
+export async function listBatches(
+  core: ClientCore,
+  queue: string,
+  options: ListBatchesOptions,
+): Promise<BatchStatus[]> {
+  checkOptionNames<ListBatchesOptions>("list batches", options, [
+    "unfinished",
+    "limit",
+    ...waitOptionNames,
+  ]);
+  const { unfinished = false, limit = Infinity } = options;
+  if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit > 0)) {
+    throw argumentRangeError(`Cannot list batches: limit must be a positive integer, got ${limit}`);
+  }
+  const wait = waitOf(options);
+  const list = async ({ id, shard, number }: PartitionInfo) => {
+    const found: BatchStatus[] = [];
+    for (let fromOffset: number | undefined = 0; fromOffset !== undefined;) {
+      const request = { kind: "listBatches", partitionId: id, fromOffset, unfinished } as const;
+      const page: { batches: readonly JobBatchInfo[]; nextOffset?: number } = await core.shards
+        .request("list batches", request, wait, shard);
+      found.push(...page.batches.map((batch) => statusOf(queue, number, batch)));
+      fromOffset = found.length < limit ? page.nextOffset : undefined;
+    }
+    return found;
+  };
+  const { partitions } = await core.queues.refresh(queue, wait);
+  const all = (await Promise.all(partitions.map(list))).flat();
+  return all.sort((a, b) => a.createdAtMs - b.createdAtMs).slice(0, limit);
+}
+
+/** Parses a batch id or a ticket. */
+function targetOf(id: string): { readonly place: MessagePlace; readonly token?: string } {
+  const ticket = typeof id === "string" ? parseTicket(id) : undefined;
+  if (ticket !== undefined) {
+    const { token, ...place } = ticket;
+    return { place, token };
+  }
+  const place = typeof id === "string" ? parseMessageId(id) : undefined;
+  if (place !== undefined) return { place };
+  throw argumentTypeError(`Invalid batch id ${showValue(id)}: expected QUEUE/PARTITION/OFFSET`);
+}
+
+function requestForBatch(
+  core: ClientCore,
+  place: MessagePlace,
+  verb: string,
+  fields:
+    | { readonly kind: "findBatch" | "cancelBatch"; readonly token?: string }
+    | { readonly kind: "sealBatch"; readonly token: string; readonly count: number },
+  options: WaitOptions,
+): Promise<BatchStatus> {
+  const { queue, partition, offset } = place;
+  return withFreshQueue(core, queue, async () => {
+    const { id, shard } = partitionOf(await core.queues.find(queue, options), partition, "find");
+    const request = { ...fields, partitionId: id, offset };
+    const what = `${verb} batch ${formatMessageId(place)}`;
+    const { batch } = await core.shards.request<typeof fields.kind>(what, request, options, shard);
+    return statusOf(queue, partition, batch);
+  });
+}
+
+/** Runs a request, and once more if the cached partitions of its queue were outdated. */
+async function withFreshQueue<T>(
+  core: ClientCore,
+  queue: string,
+  request: () => Promise<T>,
+): Promise<T> {
+  try {
+    return await request();
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
+    core.queues.evict(queue);
+    return await request();
+  }
+}
+
+function statusOf(
+  queue: string,
+  partition: number,
+  { offset, ...info }: JobBatchInfo,
+): BatchStatus {
+  return { id: formatMessageId({ queue, partition, offset }), ...info };
+}

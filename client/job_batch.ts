@@ -1,0 +1,157 @@
+/**
+ * The handle with which a program adds jobs to a batch, and seals it.
+ *
+ * @module
+ */
+
+import { batchIdOfTicket } from "../queue/format/job_batch.ts";
+import { showValue } from "../runtime/realms.ts";
+import { untilAborted } from "../runtime/waiting.ts";
+import { argumentRangeError, ErrorCode } from "../wire/mod.ts";
+import type { ClientCore } from "./cluster/core.ts";
+import { FlowMQError } from "./common/errors.ts";
+import { checkOptionNames } from "./common/option_names.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
+import { type BatchStatus, sealBatch } from "./batches/batch_requests.ts";
+import { membershipOf } from "./publish/batch_membership.ts";
+import type { Receipt } from "./publish/completions.ts";
+import type { PublishMessageOptions } from "./publish/publisher.ts";
+import type { Queue } from "./queue.ts";
+import type { MessageBody } from "./typed/message_body.ts";
+
+/** Options for `JobBatch.seal()`. */
+export interface SealOptions extends WaitOptions {
+  /**
+   * The number of members that all processes have published, without those added by acks. Required
+   * for a handle from `openBatch()`.
+   * @default {the number of successful calls of add()}
+   */
+  readonly count?: number | undefined;
+}
+
+/** A job batch that accepts members. Create one with `Client.createBatch()`. */
+export class JobBatch {
+  /** The id of the batch, and of its completion job. */
+  readonly id: string;
+  readonly #ticket: string;
+  readonly #core: ClientCore;
+  readonly #queueOf: (name: string) => Queue<unknown, MessageBody>;
+  readonly #isCreator: boolean;
+  #added = 0;
+  #pending = 0;
+  #isSealing = false;
+  #whenIdle: (() => void)[] = [];
+  /** The first error of an `add()` that may have stored its job. */
+  #doubt: { readonly error: unknown } | undefined;
+  /** The first error of an `add()` while `seal()` waited for it. */
+  #lateFailure: { readonly error: unknown } | undefined;
+
+  /**
+   * Use `Client.createBatch()` or `Client.openBatch()`.
+   *
+   * @ignore
+   */
+  constructor(
+    core: ClientCore,
+    queueOf: (name: string) => Queue<unknown, MessageBody>,
+    ticket: string,
+    isCreator: boolean,
+  ) {
+    this.id = batchIdOfTicket(membershipOf(ticket ?? "")!.ticket);
+    this.#ticket = ticket;
+    this.#core = core;
+    this.#queueOf = queueOf;
+    this.#isCreator = isCreator;
+  }
+
+  /** A secret with which another process can add members and seal the batch. */
+  get ticket(): string {
+    return this.#ticket;
+  }
+
+  /**
+   * Publishes a job as a member. Calls need not wait for each other.
+   *
+   * @param queue A queue name, or a handle, whose schema validates the body.
+   * @param body The body, as for `Queue.publish()`.
+   * @param options The message properties, timeout and abort signal.
+   * @returns The receipt of the job.
+   * @throws {FlowMQError} with code `batchSealed` after `seal()`, and the errors of
+   *   `Queue.publish()`.
+   */
+  add<Body = MessageBody>(
+    queue: string | Pick<Queue<unknown, Body>, "publish">,
+    body: NoInfer<Body>,
+    options: Omit<PublishMessageOptions, "batchTicket"> = {},
+  ): Promise<Receipt> {
+    if (this.#isSealing) {
+      const message = `Cannot add to batch ${this.id} after seal(). A member can add jobs with ` +
+        "ack({ publish: [{ queue, body, joinBatch: true }] })";
+      return Promise.reject(new FlowMQError(message, { code: ErrorCode.batchSealed }));
+    }
+    const properties = { ...options, batchTicket: this.#ticket };
+    const published = typeof queue === "string"
+      ? this.#queueOf(queue).publish(body as MessageBody, properties)
+      : queue.publish(body, properties);
+    this.#pending++;
+    return published.then(this.#stored, (error) => {
+      const isInDoubt = error instanceof FlowMQError ? error.maybeApplied : options.signal?.aborted;
+      if (isInDoubt) this.#doubt ??= { error };
+      if (this.#isSealing) this.#lateFailure ??= { error };
+      this.#settled();
+      throw error;
+    });
+  }
+
+  /**
+   * Waits for the pending calls of `add()`, and then declares that no more members will be
+   * published. The batch completes when they have all finished. Idempotent.
+   *
+   * @param options The number of members, timeout and abort signal.
+   * @returns The status. The batch may have finished already.
+   * @throws {FlowMQError} with code `batchInDoubt` when an `add()` may or may not have stored its
+   *   job: cancel the batch, or let it expire. If a pending `add()` fails otherwise, its error is
+   *   thrown and the batch stays open.
+   */
+  async seal(options: SealOptions = {}): Promise<BatchStatus> {
+    checkOptionNames<SealOptions>("seal a batch", options, ["count", ...waitOptionNames], [
+      "count",
+    ]);
+    const { count, signal } = options;
+    if (count === undefined ? !this.#isCreator : !Number.isSafeInteger(count) || count < 0) {
+      throw argumentRangeError(
+        `Cannot seal batch ${this.id}: count must be the number of members that all processes ` +
+          `have published: current value is ${showValue(count)}`,
+      );
+    }
+    this.#isSealing = true;
+    if (this.#pending > 0) {
+      this.#lateFailure = undefined;
+      const idle = new Promise<void>((resolve) => this.#whenIdle.push(resolve));
+      await (signal === undefined ? idle : untilAborted(idle, signal));
+      const failure = this.#lateFailure as { readonly error: unknown } | undefined;
+      if (failure !== undefined && this.#doubt === undefined) {
+        this.#isSealing = false;
+        throw failure.error;
+      }
+    }
+    if (count === undefined && this.#doubt !== undefined) {
+      throw new FlowMQError(
+        `Cannot seal batch ${this.id}: an add() failed and may have stored its job, so the number ` +
+          "of members is unknown. Cancel the batch, or let it expire",
+        { code: ErrorCode.batchInDoubt, cause: this.#doubt.error },
+      );
+    }
+    return await sealBatch(this.#core, this.#ticket, count ?? this.#added, waitOf(options));
+  }
+
+  readonly #stored = (receipt: Receipt): Receipt => {
+    this.#added++;
+    this.#settled();
+    return receipt;
+  };
+
+  #settled(): void {
+    if (--this.#pending === 0) { for (const resolve of this.#whenIdle.splice(0)) resolve(); }
+  }
+}

@@ -1,0 +1,99 @@
+/**
+ * Cancels a job by its id.
+ *
+ * @module
+ */
+
+import { CANCELLATION_BOUNDS } from "../../queue/format/cancellation.ts";
+import { isPendingJob } from "../../queue/format/job_status.ts";
+import { ErrorCode } from "../../wire/mod.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { FlowMQError, hasCode } from "../common/errors.ts";
+import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
+import type { WaitOptions } from "../common/options.ts";
+import { locateJob } from "../jobs/job_status.ts";
+import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
+
+/**
+ * The result of canceling a job.
+ *
+ * - `canceledWaiting`: this call canceled it while it was ready, delayed or waiting for a retry.
+ * - `canceledRunning`: this call canceled it while it was leased. Its handler may still be running.
+ * - `alreadyCanceled`: another call canceled it, recently or according to its job record.
+ * - `finished`: it had already left the queue, for example because it was acked or dead-lettered.
+ * - `unknown`: it has left the queue, but a response was lost, and the cluster no longer has a
+ *   record of whether this call canceled it.
+ */
+export type Cancellation =
+  | "canceledWaiting"
+  | "canceledRunning"
+  | "alreadyCanceled"
+  | "finished"
+  | "unknown";
+
+/** Cancels a job, following it through redrives if it has a record; see `Client.cancelJob()`. */
+export async function cancelJob(
+  core: ClientCore,
+  place: MessagePlace,
+  options: WaitOptions,
+  precondition?: MessagePrecondition,
+): Promise<Cancellation> {
+  for (let message = place;;) {
+    const cancellation = await cancelMessage(core, message, options, precondition);
+    if (cancellation !== "finished" && cancellation !== "unknown") return cancellation;
+    const { settings } = await core.queues.find(place.queue, options);
+    if (!settings.resultTtlMs) return cancellation;
+    const { found: { state, offset }, partition: { number: partition } } = await locateJob(
+      core,
+      place,
+      options,
+    ).catch((error) => {
+      if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+      throw new FlowMQError(
+        `Cannot cancel job ${
+          formatMessageId(place)
+        }: its message has left the queue, and checking ` +
+          "whether the job was redriven needs the publish or consume permission on the queue",
+        { code: ErrorCode.permissionDenied, cause: error },
+      );
+    });
+    if (state === "unrecorded") return cancellation;
+    const isTried = partition === message.partition && offset === message.offset;
+    if (state === "canceled") {
+      return isTried && cancellation === "unknown" ? "unknown" : "alreadyCanceled";
+    }
+    if (isTried || !isPendingJob(state)) return "finished";
+    message = { queue: place.queue, partition, offset };
+  }
+}
+
+async function cancelMessage(
+  core: ClientCore,
+  place: MessagePlace,
+  options: WaitOptions,
+  precondition?: MessagePrecondition,
+): Promise<Cancellation> {
+  const { what, shard, ...message } = await locateMessage(
+    core,
+    place,
+    "cancel",
+    options,
+    precondition,
+  );
+  // The token lets the cluster recognize a retry of this request. 0 would mean none.
+  const token = 1 + Math.floor(core.runtime.random() * 2 ** 48);
+  const sentMs = core.nowMs;
+  let isRetry = false;
+  const { outcome, isUncertain } = await core.shards.request(
+    what,
+    { kind: "cancelJob", ...message, token },
+    options,
+    shard,
+    { retriedInDoubt: () => isRetry = true },
+  );
+  if (outcome === "waiting") return "canceledWaiting";
+  if (outcome === "running") return "canceledRunning";
+  if (outcome === "alreadyCanceled") return outcome;
+  const mayBeForgotten = isUncertain || core.nowMs - sentMs >= CANCELLATION_BOUNDS.retentionMs;
+  return isRetry && mayBeForgotten ? "unknown" : "finished";
+}

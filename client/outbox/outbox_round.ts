@@ -1,0 +1,160 @@
+/**
+ * Publishes the rows that a relay has read for one queue, and sorts them by outcome.
+ *
+ * Each partition gets one `publishBatch()`, which is atomic, so a row cannot overtake an earlier one
+ * of its key. A batch across partitions could be stored in part without reporting which part, and
+ * those rows would stay in the table beyond their deduplication window.
+ *
+ * @module
+ */
+
+import { argumentTypeError, ErrorCode, partitionOfKey } from "../../wire/mod.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { hasCode, MessageTooLargeError } from "../common/errors.ts";
+import { checkMessage } from "../publish/checked_message.ts";
+import type { OutgoingMessage } from "../publish/message_properties.ts";
+import type { Publisher } from "../publish/publisher.ts";
+import { checkedColumn, type ColumnText } from "./column_text.ts";
+import { type OutboxHead, type OutboxRow, rowBytesMax, type RowError } from "./outbox_table.ts";
+import type { CheckedRelayOptions } from "./relay_options.ts";
+
+/** What a round needs from its relay. */
+export interface RoundHost {
+  readonly core: ClientCore;
+  readonly options: CheckedRelayOptions;
+  /** Aborted when the relay stops waiting for the cluster and the database. */
+  readonly abandoned: AbortSignal;
+  publisher(queue: string): Publisher;
+}
+
+interface ValidRow {
+  readonly row: OutboxRow;
+  readonly message: OutgoingMessage;
+}
+
+/** Create it before reading the rows, because it tracks their age. */
+export class OutboxRound {
+  /** The rows that the cluster has confirmed. */
+  readonly published: OutboxRow[] = [];
+  /** The rows that can never be published as they are. */
+  readonly invalid: RowError[] = [];
+  /** The oldest row that must be retried. It is the queue's next head. */
+  blocked: RowError | undefined;
+  readonly #host: RoundHost;
+  readonly #queue: string;
+  readonly #storedQueue: ColumnText;
+  readonly #startMs: { readonly wall: number; readonly monotonic: number };
+  /** The first row of each partition that must be retried. */
+  readonly #errors = new Map<OutboxRow, unknown>();
+
+  constructor(host: RoundHost, { queue, storedQueue }: OutboxHead) {
+    this.#host = host;
+    this.#queue = queue;
+    this.#storedQueue = storedQueue;
+    this.#startMs = { wall: host.core.runtime.clock.now(), monotonic: host.core.nowMs };
+  }
+
+  async publish(rows: readonly OutboxRow[]): Promise<void> {
+    const valid = rows.flatMap((row) => this.#validate(row));
+    if (valid.length === 0) return;
+    try {
+      const partitions = await this.#byPartition(valid);
+      await Promise.all(partitions.map((part) => this.#send(part)));
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.queueNameInvalid)) this.#errors.set(valid[0]!.row, error);
+      else for (const { row } of valid) this.invalid.push({ token: row.token, error });
+    }
+    const first = rows.find((row) => this.#errors.has(row));
+    if (first === undefined) return;
+    this.blocked = { token: first.token, error: this.#errors.get(first) };
+    // The cached partition count may be outdated.
+    this.#host.core.queues.evict(this.#queue);
+  }
+
+  #validate(row: OutboxRow): ValidRow[] {
+    const { core, options } = this.#host;
+    try {
+      if (row.bytes > rowBytesMax) {
+        throw new MessageTooLargeError(row.bytes, core.cluster.messageBytesMax);
+      }
+      checkedColumn("queue", this.#storedQueue);
+      const message = messageOfRow(row, options.uniqueForMs);
+      checkMessage(core, message.body, message);
+      return [{ row, message }];
+    } catch (error) {
+      this.invalid.push({ token: row.token, error });
+      return [];
+    }
+  }
+
+  async #byPartition(rows: readonly ValidRow[]): Promise<ValidRow[][]> {
+    const { core: { queues }, options: { create, timeoutMs }, abandoned: signal } = this.#host;
+    const { partitions } = create
+      ? await queues.findOrCreate(this.#queue, { timeoutMs, signal })
+      : await queues.find(this.#queue, { timeoutMs, signal });
+    const parts = partitions.map((): ValidRow[] => []);
+    for (const one of rows) {
+      parts[partitionOfKey(one.message.key ?? one.row.token, parts.length)]!.push(one);
+    }
+    return parts.filter((part) => part.length > 0);
+  }
+
+  /** Publishes rows of one partition, and returns whether later rows may follow. */
+  async #send(rows: readonly ValidRow[]): Promise<boolean> {
+    const { options: { create, timeoutMs }, abandoned: signal } = this.#host;
+    if (this.#isStale) return false;
+    try {
+      const messages = rows.map(({ message }) => message);
+      await this.#host.publisher(this.#queue).relayBatch(messages, { create, timeoutMs, signal });
+      for (const { row } of rows) this.published.push(row);
+      return true;
+    } catch (error) {
+      // The cluster rejects single messages with these codes, and stores the rest. Bisection finds
+      // them, and deduplication discards the repeats.
+      if (rows.length > 1 && hasCode(error, ErrorCode.messageTooLarge, ErrorCode.limitReached)) {
+        const half = rows.length >> 1;
+        return await this.#send(rows.slice(0, half)) && await this.#send(rows.slice(half));
+      }
+      const { row } = rows[0]!;
+      const isInvalid = hasCode(error, ErrorCode.messageTooLarge);
+      if (isInvalid) this.invalid.push({ token: row.token, error });
+      else this.#errors.set(row, error);
+      return isInvalid;
+    }
+  }
+
+  /**
+   * Whether the process was frozen since the read. Another relay may have published the rows so long
+   * ago that their windows have ended. The monotonic clock can stop while a machine is suspended.
+   */
+  get #isStale(): boolean {
+    const { core, options: { leaseMs, timeoutMs } } = this.#host;
+    const { wall, monotonic } = this.#startMs;
+    return Math.max(core.runtime.clock.now() - wall, core.nowMs - monotonic) > leaseMs + timeoutMs;
+  }
+}
+
+function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
+  return {
+    body: row.body ?? row.body_bytes ?? "",
+    key: row.key === null ? undefined : checkedColumn("key", row.key),
+    headers: row.headers === null ? undefined : parseHeaders(checkedColumn("headers", row.headers)),
+    priority: row.priority ?? undefined,
+    delayMs: row.delay_ms ?? undefined,
+    at: row.deliver_at ?? undefined,
+    ttlMs: row.ttl_ms ?? undefined,
+    unique: row.token,
+    uniqueForMs,
+  };
+}
+
+function parseHeaders(json: string): OutgoingMessage["headers"] {
+  try {
+    return JSON.parse(json) ?? undefined;
+  } catch (error) {
+    throw argumentTypeError(
+      `Cannot publish a row: headers must be a JSON object of strings: ${messageOf(error)}`,
+    );
+  }
+}

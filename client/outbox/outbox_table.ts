@@ -1,0 +1,273 @@
+/**
+ * The SQL statements of the outbox relay. docs/DATABASE_OUTBOX.md defines the table.
+ *
+ * Each statement stands alone and can be repeated, because a pool may run it on any connection, and
+ * may lose its result. Each returns rows, which some SQLite drivers require. Rows are identified by
+ * their random `token`, never by `id`, which databases reuse. Parameters and results use only
+ * strings, doubles and bytes, which all drivers convert alike.
+ *
+ * @module
+ */
+
+import { argumentTypeError, frameBytesMax } from "../../wire/mod.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import { type ColumnText, decodeColumn } from "./column_text.ts";
+import type { OutboxQuery, RelayOptions } from "./relay_options.ts";
+
+/** The oldest pending row of a queue. Its `retry_at` applies to the whole queue. */
+export interface OutboxHead {
+  readonly token: string;
+  readonly queue: string;
+  /** The name as it was read. It differs from `queue` if it is not valid UTF-8. */
+  readonly storedQueue: ColumnText;
+  /** The number of failed attempts to publish it. */
+  readonly attempts: number;
+}
+
+/** A pending row. Its content is `null` if `bytes` exceeds {@linkcode rowBytesMax}. */
+export interface OutboxRow {
+  readonly token: string;
+  /** The size of body, key and headers. */
+  readonly bytes: number;
+  readonly body: ColumnText | null;
+  readonly body_bytes: Uint8Array | null;
+  readonly key: ColumnText | null;
+  /** JSON. */
+  readonly headers: ColumnText | null;
+  readonly priority: number | null;
+  readonly delay_ms: number | null;
+  /** Milliseconds since the epoch. */
+  readonly deliver_at: number | null;
+  readonly ttl_ms: number | null;
+}
+
+/** A row that was not published, and the reason. */
+export interface RowError {
+  readonly token: string;
+  readonly error: unknown;
+}
+
+/** No cluster accepts a larger message, so the content of a larger row is not even read. */
+export const rowBytesMax = frameBytesMax;
+
+const ERROR_LENGTH_MAX = 1_000;
+
+/** The SQL that differs between databases. Arguments are SQL expressions. */
+interface Dialect {
+  placeholder(position: number): string;
+  readonly now: string;
+  after(ms: string): string;
+  epochMs(time: string): string;
+  /** A text value, in a form that no driver alters. */
+  text(value: string): string;
+  /** Whether a subquery returns the row's `token`, in a form that uses the index. */
+  isAmong(subquery: string): string;
+  /** A subquery that returns the tokens in a JSON array. */
+  tokens(json: string): string;
+  /** The members of a JSON object, as a table with the columns `key` and `value`. */
+  members(json: string): string;
+  readonly tokenType: string;
+  readonly skipLocked: string;
+}
+
+const sqliteNow = "CAST(unixepoch('subsec') * 1000 AS INTEGER)";
+
+// JSON parameters are cast to text first. Otherwise the `postgres` driver encodes them again.
+const dialects: Record<RelayOptions["dialect"], Dialect> = {
+  postgres: {
+    placeholder: (position) => `$${position}`,
+    now: "now()",
+    after: (ms) => `now() + ${ms}::float8 * interval '1 millisecond'`,
+    epochMs: (time) => `extract(epoch FROM ${time}) * 1000`,
+    text: (value) => value,
+    isAmong: (subquery) => `token = ANY (ARRAY(${subquery}))`,
+    tokens: (json) => `SELECT json_array_elements_text(${json}::text::json)::uuid`,
+    members: (json) => `json_each_text(${json}::text::json)`,
+    tokenType: "uuid",
+    skipLocked: "FOR UPDATE SKIP LOCKED",
+  },
+  sqlite: {
+    placeholder: () => "?",
+    now: sqliteNow,
+    after: (ms) => `${sqliteNow} + CAST(${ms} AS INTEGER)`,
+    epochMs: (time) => time,
+    // Some drivers truncate text at NUL, or read an empty BLOB as NULL. The cast yields UTF-8 only if
+    // that is the database's encoding.
+    text: (value) =>
+      `CASE WHEN CAST('a' AS BLOB) = x'61' AND octet_length(${value}) > 0
+        THEN CAST(${value} AS BLOB) ELSE ${value} END`,
+    isAmong: (subquery) => `token IN (${subquery})`,
+    tokens: (json) => `SELECT value FROM json_each(${json})`,
+    members: (json) => `json_each(${json})`,
+    tokenType: "TEXT",
+    skipLocked: "",
+  },
+};
+
+/** Adds a parameter, and returns its placeholder. Call it in the order of the statement's text. */
+type Bind = (value: string | number) => string;
+
+export class OutboxTable {
+  readonly #query: OutboxQuery;
+  readonly #dialect: Dialect;
+  readonly #name: string;
+
+  /** `name` must have passed `checkRelayOptions`. */
+  constructor(query: OutboxQuery, dialect: RelayOptions["dialect"], name: string) {
+    this.#query = query;
+    this.#dialect = dialects[dialect];
+    this.#name = name.split(".").map((part) => `"${part}"`).join(".");
+  }
+
+  /**
+   * Lists the heads that are neither claimed nor waiting for a retry, oldest first. It takes one
+   * index lookup per queue, so the backlog of a blocked queue does not slow down the others.
+   */
+  async heads(countMax: number): Promise<OutboxHead[]> {
+    const pending = `FROM ${this.#name} AS o WHERE o.failed_at IS NULL`;
+    const heads = await this.#run<Omit<OutboxHead, "queue">>((bind) =>
+      `WITH RECURSIVE flowmq_queues (name) AS (
+        SELECT (SELECT o.queue ${pending} ORDER BY o.queue LIMIT 1)
+        UNION ALL
+        SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
+        FROM flowmq_queues AS q WHERE q.name IS NOT NULL
+      )
+      SELECT CAST(token AS text) AS token, ${this.#dialect.text("queue")} AS "storedQueue", attempts
+      FROM ${this.#name} WHERE ${
+        this.#dialect.isAmong(
+          `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
+          FROM flowmq_queues AS q`,
+        )
+      } AND ${this.#isDue}
+      ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)`
+    );
+    return heads.map((head) => ({ ...head, queue: decodeColumn(head.storedQueue) }));
+  }
+
+  /** Claims the queues of these heads, and returns the heads that no other relay claimed first. */
+  async claim(heads: readonly OutboxHead[], leaseMs: number): Promise<OutboxHead[]> {
+    const { after, isAmong, skipLocked } = this.#dialect;
+    const claimed = await this.#run<{ token: string }>((bind) =>
+      `UPDATE ${this.#name} SET retry_at = ${after(bind(leaseMs))} WHERE ${
+        isAmong(
+          `SELECT token FROM ${this.#name}
+          WHERE ${this.#isOneOf(heads, bind)} AND ${this.#isDue} ${skipLocked}`,
+        )
+      } RETURNING CAST(token AS text) AS token`
+    );
+    return heads.filter((head) => claimed.some(({ token }) => token === head.token));
+  }
+
+  /** Returns the heads that are still available, as they are after a claim that had no effect. */
+  unclaimed(heads: readonly OutboxHead[]): Promise<OutboxHead[]> {
+    return this.#pending(heads, this.#isDue);
+  }
+
+  /** Reads the oldest pending rows of a queue, up to the row that reaches `bytesMax`. */
+  read(head: OutboxHead, countMax: number, bytesMax: number): Promise<OutboxRow[]> {
+    const { epochMs, isAmong, text } = this.#dialect;
+    const size = ["body", "body_bytes", '"key"', "CAST(headers AS text)"]
+      .map((column) => `CAST(coalesce(octet_length(${column}), 0) AS bigint)`).join(" + ");
+    const ifSmall = (value: string) => `CASE WHEN ${size} <= ${rowBytesMax} THEN ${value} END`;
+    const double = (value: string) => `CAST(${value} AS double precision)`;
+    return this.#run((bind) =>
+      `WITH flowmq_oldest AS (
+        SELECT id, token, ${size} AS bytes FROM ${this.#name}
+        WHERE failed_at IS NULL
+          AND queue = (SELECT queue FROM ${this.#name} WHERE ${this.#isOneOf([head], bind)})
+        ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)
+      ), flowmq_sizes AS (
+        SELECT token, sum(bytes) OVER (ORDER BY id) - bytes AS bytes_before FROM flowmq_oldest
+      )
+      SELECT CAST(token AS text) AS token, ${double(size)} AS bytes,
+        ${ifSmall(text("body"))} AS body, ${ifSmall("body_bytes")} AS body_bytes,
+        ${ifSmall(text('"key"'))} AS "key", ${ifSmall(text("CAST(headers AS text)"))} AS headers,
+        ${double("priority")} AS priority, ${double("delay_ms")} AS delay_ms,
+        ${double(epochMs("deliver_at"))} AS deliver_at, ${double("ttl_ms")} AS ttl_ms
+      FROM ${this.#name} WHERE ${
+        isAmong(
+          `SELECT token FROM flowmq_sizes WHERE bytes_before < CAST(${bind(bytesMax)} AS integer)`,
+        )
+      } ORDER BY id`
+    );
+  }
+
+  /** Returns the rows that are still pending, because a policy or a trigger has kept them. */
+  async delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
+    const deleted = await this.#run((bind) =>
+      `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)} RETURNING 1`
+    );
+    // Usually another relay, or an attempt whose result was lost, has deleted the rest.
+    return deleted.length === rows.length ? [] : await this.#pending(rows);
+  }
+
+  /** Records the errors of rows, which no relay reads again. Throws if a row stays pending. */
+  async fail(rows: readonly RowError[]): Promise<void> {
+    const { now, members, tokenType } = this.#dialect;
+    const errors = Object.fromEntries(rows.map(({ token, error }) => [token, errorText(error)]));
+    const updated = await this.#run<{ failed_at: unknown }>((bind) =>
+      `UPDATE ${this.#name} SET failed_at = ${now}, retry_at = NULL, error = e.value
+      FROM ${members(bind(JSON.stringify(errors)))} AS e
+      WHERE token = CAST(e.key AS ${tokenType}) RETURNING failed_at`
+    );
+    if (updated.filter((row) => row.failed_at !== null).length === rows.length) return;
+    const [kept] = await this.#pending(rows);
+    if (kept === undefined) return;
+    throw new Error(
+      `Cannot mark row ${kept.token} as failed, so its queue is stopped: ${noEffect("UPDATE")}. ` +
+        `The row's error is: ${errorText(kept.error)}`,
+    );
+  }
+
+  /** Records the error of a head, and pauses its queue. */
+  async postpone(row: RowError, delayMs: number): Promise<void> {
+    await this.#run((bind) =>
+      `UPDATE ${this.#name} SET attempts = attempts + 1, error = ${bind(errorText(row.error))},
+        retry_at = ${this.#dialect.after(bind(delayMs))}
+      WHERE ${this.#isOneOf([row], bind)} RETURNING 1`
+    );
+  }
+
+  async #pending<Row extends { readonly token: string }>(
+    rows: readonly Row[],
+    condition = "true",
+  ): Promise<Row[]> {
+    const found = await this.#run<{ token: string }>((bind) =>
+      `SELECT CAST(token AS text) AS token FROM ${this.#name}
+      WHERE ${this.#isOneOf(rows, bind)} AND failed_at IS NULL AND ${condition}`
+    );
+    const tokens = new Set(found.map(({ token }) => token));
+    return rows.filter(({ token }) => tokens.has(token));
+  }
+
+  get #isDue(): string {
+    return `(retry_at IS NULL OR retry_at <= ${this.#dialect.now})`;
+  }
+
+  #isOneOf(rows: readonly { readonly token: string }[], bind: Bind): string {
+    const { isAmong, tokens } = this.#dialect;
+    return isAmong(tokens(bind(JSON.stringify(rows.map(({ token }) => token)))));
+  }
+
+  async #run<Row>(statement: (bind: Bind) => string): Promise<Row[]> {
+    const parameters: (string | number)[] = [];
+    const sql = statement((value) => this.#dialect.placeholder(parameters.push(value)));
+    const result = await this.#query(sql, parameters);
+    const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
+    if (Array.isArray(rows) && !Array.isArray(rows[0])) return rows;
+    throw argumentTypeError(
+      "Cannot use the result of the relay's query function: it must return the rows as objects, " +
+        "in an array or as { rows }",
+    );
+  }
+}
+
+/** The end of an error message about a statement that succeeded without changing its row. */
+export function noEffect(statement: "UPDATE" | "DELETE"): string {
+  return `${statement} had no effect. Check the table's row-level security policies and triggers`;
+}
+
+/** An error may quote the row, but PostgreSQL rejects NUL and lone surrogates. */
+function errorText(error: unknown): string {
+  return messageOf(error).slice(0, ERROR_LENGTH_MAX).toWellFormed().replaceAll("\0", "\uFFFD");
+}

@@ -1,0 +1,348 @@
+/**
+ * The outbox relay: moves rows from a table in the application's database to their queues.
+ * docs/design/database-outbox.md explains why each row is published once, and in order.
+ *
+ * ```text
+ *  list the head row of each queue ─▶ claim ─▶ a round per queue: read ─▶ publish ─▶ delete
+ * ```
+ *
+ * Rounds run concurrently, so a full queue does not delay the others. Statements run one at a time,
+ * so the relay takes one connection from the application's pool.
+ *
+ * @module
+ */
+
+import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import { Backoff, NO_LONGER_NEEDED, sleep, untilAborted } from "../../runtime/waiting.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
+import { Deadline } from "../common/deadline.ts";
+import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
+import { withResolvers } from "../common/node_20.ts";
+import type { Publisher } from "../publish/publisher.ts";
+import { OutboxRound, type RoundHost } from "./outbox_round.ts";
+import { noEffect, type OutboxHead, type OutboxRow, OutboxTable } from "./outbox_table.ts";
+import {
+  type CheckedRelayOptions,
+  checkRelayOptions,
+  type OutboxFailure,
+  type Relay,
+  type RelayOptions,
+  type RelayReport,
+} from "./relay_options.ts";
+import type { RelayWatchingRuntime, WatchedRelay } from "./watched_relay.ts";
+
+/** The most concurrent rounds that read a whole batch. */
+const BATCHES_MAX = 8;
+
+/** The most concurrent rounds, including those that retry a blocked queue with a single row. */
+const ROUNDS_MAX = 128;
+
+/** The most heads whose failed claims are remembered. */
+const UNCLAIMED_MAX = 1_024;
+
+/** A round reads no further row once it has this many bytes. */
+const ROUND_BYTES = 2 * 1024 * 1024;
+
+/** A driver can wait forever on a dead connection. */
+const STATEMENT_TIMEOUT_MS = 30_000;
+
+const BACKOFF = { msMin: 50, msMax: 5_000, factor: 2 } as const;
+
+/** A timer can fire slightly before the database's clock reaches a row's `retry_at`. */
+const RETRY_MARGIN_MS = 10;
+
+/** Starts a relay; see `Client.relay()`. */
+export function startRelay(
+  core: ClientCore,
+  publisher: (queue: string) => Publisher,
+  options: RelayOptions,
+): Relay {
+  const checked = checkRelayOptions(options);
+  if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
+  const relay = new OutboxRelay(core, publisher, checked);
+  return Object.assign(core.keepAlive.during(() => relay.run()), { wake: relay.wake });
+}
+
+class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
+  readonly isDormant = true;
+  statementCount = 0;
+  #pendingStatements = 0;
+  readonly #table: OutboxTable;
+  readonly #counts = { published: 0, failed: 0 };
+  /** The running rounds, by queue. */
+  readonly #rounds = new Map<string, Promise<void>>();
+  #batchCount = 0;
+  /** With `drain`: the queues that were blocked. Their retries could keep each other going. */
+  readonly #skipped = new Set<string>();
+  /** Heads that were listed, and wait for a free round. */
+  #heads: OutboxHead[] = [];
+  /** By token: when a head was first found available after a claim. */
+  readonly #unclaimedAtMs = new Map<string, number>();
+  /** With `drain`: the error of a statement that kept failing. */
+  #failure: { readonly error: unknown } | undefined;
+  /** Set if the table may have changed since the heads were last listed. */
+  #mustList = true;
+  #endPause: (() => void) | undefined;
+  #lastStatement: Promise<unknown> = Promise.resolve();
+  #warnedAtMs = -Infinity;
+  readonly #stopping = new AbortController();
+  readonly #abandoned = new AbortController();
+  readonly #done = withResolvers<void>();
+
+  constructor(
+    readonly core: ClientCore,
+    readonly publisher: (queue: string) => Publisher,
+    readonly options: CheckedRelayOptions,
+  ) {
+    this.#table = new OutboxTable(options.query, options.dialect, options.table);
+  }
+
+  get abandoned(): AbortSignal {
+    return this.#abandoned.signal;
+  }
+
+  get isQuerying(): boolean {
+    return this.#pendingStatements > 0;
+  }
+
+  readonly wake = (): void => {
+    this.#mustList = true;
+    this.#endPause?.();
+  };
+
+  async run(): Promise<RelayReport> {
+    const { signal } = this.options;
+    if (signal?.aborted) return this.#counts;
+    const onAbort = () => void this.shutDown(Infinity);
+    addAbortCallback(signal, onAbort);
+    this.core.parts.add(this);
+    (this.core.runtime as RelayWatchingRuntime).watchRelay?.(this, this.#done.promise);
+    try {
+      await this.#poll();
+    } finally {
+      void this.shutDown(Infinity);
+      await Promise.all(this.#rounds.values());
+      this.abandon();
+      removeAbortCallback(signal, onAbort);
+      this.core.parts.delete(this);
+      this.#done.resolve();
+    }
+    if (this.#failure !== undefined) throw this.#failure.error;
+    return this.#counts;
+  }
+
+  isBusy(): boolean {
+    return true;
+  }
+
+  sweep(): void {}
+
+  shutDown(timeoutMs: number): Promise<void> {
+    this.#stopping.abort(NO_LONGER_NEEDED);
+    this.wake();
+    // Long enough for a publish to time out, and for its error to be recorded.
+    const graceMs = Math.min(timeoutMs, 2 * this.options.timeoutMs);
+    sleep(this.core.runtime.clock, graceMs, this.abandoned).then(() => this.abandon(), () => {});
+    return this.#done.promise;
+  }
+
+  finish(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  abandon(): void {
+    this.#stopping.abort(NO_LONGER_NEEDED);
+    this.#abandoned.abort(new Error("The relay stopped before it had finished its claimed rows"));
+    this.wake();
+  }
+
+  async #poll(): Promise<void> {
+    const { clock, random } = this.core.runtime;
+    const backoff = new Backoff(BACKOFF, random);
+    const { signal: stopping } = this.#stopping;
+    while (!stopping.aborted) {
+      const free = Math.min(BATCHES_MAX - this.#batchCount, ROUNDS_MAX - this.#rounds.size);
+      if (free > 0 && (this.#mustList || this.#heads.length > 0)) {
+        try {
+          await this.#startRounds(free);
+          backoff.reset();
+        } catch (error) {
+          if (this.options.drain && !stopping.aborted) throw error;
+          this.#report(error);
+          this.#mustList = true;
+          await sleep(clock, backoff.next(), stopping).catch(() => {});
+        }
+      } else if (this.options.drain && this.#rounds.size === 0) {
+        return;
+      } else {
+        const timer = clock.setTimeout(this.wake, this.options.pollMs);
+        await new Promise<void>((resolve) => this.#endPause = resolve);
+        clock.clearTimeout(timer);
+      }
+    }
+  }
+
+  async #startRounds(countMax: number): Promise<void> {
+    if (this.#heads.length === 0) {
+      this.#mustList = false;
+      const heads = await this.#execute(() => this.#table.heads(2 * ROUNDS_MAX));
+      this.#heads = heads.filter(({ queue }) =>
+        !this.#rounds.has(queue) && !this.#skipped.has(queue)
+      );
+    }
+    const heads = this.#heads.splice(0, countMax);
+    if (heads.length === 0 || this.#stopping.signal.aborted) return;
+    const claimed = await this.#execute(() => this.#table.claim(heads, this.options.leaseMs));
+    for (const head of claimed) {
+      this.#unclaimedAtMs.delete(head.token);
+      // A blocked queue is retried with one row, so that it holds little memory while it waits.
+      const isBatch = Number(head.attempts) === 0;
+      if (isBatch) this.#batchCount++;
+      const round = this.#runRound(head, isBatch ? this.options.batchSize : 1)
+        .catch((error) => this.#roundFailed(error))
+        .finally(() => {
+          if (isBatch) this.#batchCount--;
+          this.#rounds.delete(head.queue);
+          this.wake();
+        });
+      this.#rounds.set(head.queue, round);
+    }
+    const missed = heads.filter((head) => !claimed.includes(head));
+    if (missed.length > 0) await this.#reportUnclaimed(missed);
+  }
+
+  /** Reports heads that no relay can claim. Another relay's claim locks a row only briefly. */
+  async #reportUnclaimed(missed: readonly OutboxHead[]): Promise<void> {
+    const unclaimed = await this.#execute(() => this.#table.unclaimed(missed));
+    const { nowMs } = this.core;
+    if (this.#unclaimedAtMs.size > UNCLAIMED_MAX) this.#unclaimedAtMs.clear();
+    for (const head of missed) {
+      const { token, queue } = head;
+      const sinceMs = this.#unclaimedAtMs.get(token) ?? nowMs;
+      this.#unclaimedAtMs.delete(token);
+      if (!unclaimed.includes(head)) continue;
+      if (!this.options.drain && nowMs - sinceMs < this.options.timeoutMs) {
+        this.#unclaimedAtMs.set(token, sinceMs);
+        continue;
+      }
+      const error = new Error(
+        `Cannot claim the oldest row of queue ${JSON.stringify(queue)}: another transaction ` +
+          `has locked it, or ${noEffect("UPDATE")}`,
+      );
+      this.#report(error, { token, queue, willRetry: true });
+    }
+  }
+
+  #roundFailed(error: unknown): void {
+    if (!this.options.drain || this.#stopping.signal.aborted) return this.#report(error);
+    this.#failure = { error };
+    this.#stopping.abort(NO_LONGER_NEEDED);
+  }
+
+  async #runRound(head: OutboxHead, countMax: number): Promise<void> {
+    const { queue } = head;
+    const table = this.#table;
+    const { round, rows } = await this.#retry(async () => {
+      const round = new OutboxRound(this, head);
+      return { round, rows: await table.read(head, countMax, ROUND_BYTES) };
+    });
+    await round.publish(rows);
+    const { published, invalid, blocked } = round;
+    this.#counts.published += published.length;
+    for (const { token } of published.length === 0 ? [] : await this.#delete(published)) {
+      // A row that stays pending would be published again after each deduplication window.
+      const error = new Error(
+        `The row was published and must not be retried, but ${noEffect("DELETE")}`,
+      );
+      invalid.push({ token, error });
+    }
+    if (invalid.length > 0) await this.#retry(() => table.fail(invalid));
+    this.#counts.failed += invalid.length;
+    for (const { token, error } of invalid) this.#report(error, { token, queue, willRetry: false });
+    if (blocked !== undefined) {
+      if (this.options.drain) this.#skipped.add(queue);
+      const { msMin, msMax, factor } = BACKOFF;
+      const delayMs = Math.min(msMin * factor ** Number(head.attempts), msMax);
+      await this.#retry(() => table.postpone(blocked, delayMs));
+      if (!this.options.drain && delayMs < this.options.pollMs) {
+        const { clock } = this.core.runtime;
+        sleep(clock, delayMs + RETRY_MARGIN_MS, this.#stopping.signal).then(this.wake, () => {});
+      }
+      this.#report(blocked.error, { token: blocked.token, queue, willRetry: true });
+    }
+    // With a synchronous driver, a run of invalid rows would never yield to the event loop.
+    if (published.length === 0) await sleep(this.core.runtime.clock, 0);
+  }
+
+  /** Deletes published rows, and returns those that the database has kept without an error. */
+  #delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
+    return this.#retry(() => this.#table.delete(rows), (cause) => {
+      // This also renews the claim, so that no other relay publishes the rows again.
+      const error = `Cannot delete published rows, starting with this one: ${messageOf(cause)}`;
+      return this.#table.postpone({ token: rows[0]!.token, error }, this.options.leaseMs);
+    });
+  }
+
+  /**
+   * Repeats a statement until it succeeds, or with `drain` for `timeoutMs`. The round keeps its queue meanwhile, so this relay does
+   * not publish a confirmed row again, however long the database is down.
+   *
+   * @param record A statement that stores the error. Its own failure is ignored.
+   */
+  async #retry<T>(
+    statement: () => Promise<T>,
+    record?: (error: unknown) => Promise<void>,
+  ): Promise<T> {
+    const untilMs = this.options.drain ? this.core.nowMs + this.options.timeoutMs : Infinity;
+    const { clock, random } = this.core.runtime;
+    const backoff = new Backoff(BACKOFF, random);
+    for (;;) {
+      try {
+        return await this.#execute(statement);
+      } catch (error) {
+        this.abandoned.throwIfAborted();
+        if (this.core.nowMs > untilMs) throw error;
+        this.#report(error);
+        if (record !== undefined) await this.#execute(() => record(error)).catch(() => {});
+        await sleep(clock, backoff.next(), this.abandoned);
+      }
+    }
+  }
+
+  /** Runs a statement after the previous one has finished or timed out. */
+  #execute<T>(statement: () => Promise<T>): Promise<T> {
+    this.#pendingStatements++;
+    const result = this.#lastStatement.then(async () => {
+      this.abandoned.throwIfAborted();
+      const { clock } = this.core.runtime;
+      const deadline = new Deadline(clock, STATEMENT_TIMEOUT_MS, NO_LONGER_NEEDED, this.abandoned);
+      try {
+        return await untilAborted(statement(), deadline.signal);
+      } catch (error) {
+        if (error !== NO_LONGER_NEEDED) throw error;
+        const what = `query table ${this.options.table}`;
+        throw new RequestTimeoutError(what, STATEMENT_TIMEOUT_MS, { maybeApplied: true });
+      } finally {
+        deadline.end();
+      }
+    });
+    this.#lastStatement = result.then(() => this.statementCount++, () => {})
+      .then(() => this.#pendingStatements--);
+    return result;
+  }
+
+  #report(error: unknown, row?: OutboxFailure): void {
+    const { onError } = this.options;
+    if (onError === undefined) return this.#warn(error, row);
+    new Promise((resolve) => resolve(onError(error, row))).catch((thrown) => this.#warn(thrown));
+  }
+
+  #warn(error: unknown, row?: OutboxFailure): void {
+    if (this.core.nowMs - this.#warnedAtMs < 1_000) return;
+    this.#warnedAtMs = this.core.nowMs;
+    const where = row === undefined ? "" : `, row ${row.token}`;
+    console.warn(`FlowMQ relay of table ${this.options.table}${where}: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,20 @@
+/**
+ * The view of an outbox relay that the test broker needs to keep its clock in step with the database.
+ *
+ * @module
+ */
+
+import type { ClientRuntime } from "../../runtime/runtime.ts";
+
+export interface WatchedRelay {
+  /** Whether a statement is running or queued. */
+  readonly isQuerying: boolean;
+  /** The number of statements that have succeeded. */
+  readonly statementCount: number;
+  wake(): void;
+}
+
+/** A runtime that is notified of each new relay. */
+export interface RelayWatchingRuntime extends ClientRuntime {
+  readonly watchRelay?: (relay: WatchedRelay, stopped: Promise<void>) => void;
+}

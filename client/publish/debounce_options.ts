@@ -1,0 +1,72 @@
+/**
+ * Validation of the publish options `debounceMs` and `debounceMaxMs`.
+ *
+ * @module
+ */
+
+import {
+  argumentRangeError,
+  argumentTypeError,
+  type DedupWindowOptions,
+  messageTimeMsMax,
+} from "../../wire/mod.ts";
+import { showValue } from "../../runtime/realms.ts";
+import { wholeMs } from "../common/options.ts";
+
+/** Options that also determine when a message is due, or how long its key applies. */
+const CONFLICTING = [
+  "delayMs",
+  "at",
+  "atMs",
+  "uniqueForMs",
+  "uniqueUntil",
+  "uniqueDigest",
+] as const;
+
+/** The message properties that debouncing depends on. */
+type DebounceProperties =
+  & { readonly [Name in "debounceMs" | "debounceMaxMs" | "ttlMs"]?: number | undefined }
+  & { readonly [Name in "unique" | (typeof CONFLICTING)[number]]?: unknown };
+
+/**
+ * Validates the options of a message that has `debounceMs` or `debounceMaxMs`.
+ *
+ * @throws {TypeError} when an option is missing, or two options are mutually exclusive.
+ * @throws {RangeError} when a value is out of range.
+ */
+export function debounceOptionsOf(properties: DebounceProperties): DedupWindowOptions {
+  const { unique, ttlMs = Infinity } = properties;
+  if (properties.debounceMs === undefined) {
+    throw argumentTypeError("Cannot publish with debounceMaxMs: it requires debounceMs");
+  }
+  if (unique === undefined) {
+    throw argumentTypeError(
+      "Cannot publish with debounceMs: it requires a deduplication key (unique)",
+    );
+  }
+  const other = CONFLICTING.find((name) => properties[name] !== undefined);
+  if (other !== undefined) {
+    throw argumentTypeError(`Cannot publish with both debounceMs and ${other}: specify only one`);
+  }
+  const debounceMs = checkedMs("debounceMs", properties.debounceMs, 1);
+  if (ttlMs <= debounceMs) {
+    throw argumentRangeError(
+      `Cannot publish a message that expires before it is due: debounceMs is ${debounceMs}, ` +
+        `ttlMs is ${ttlMs}`,
+    );
+  }
+  if (properties.debounceMaxMs === undefined) return { debounceMs };
+  return {
+    debounceMs,
+    debounceMaxMs: checkedMs("debounceMaxMs", properties.debounceMaxMs, debounceMs),
+  };
+}
+
+function checkedMs(name: string, given: number, minimum: number): number {
+  const ms = wholeMs(given);
+  if (typeof ms === "number" && ms >= minimum && ms <= messageTimeMsMax) return ms;
+  throw argumentRangeError(
+    `Cannot publish a message: ${name} must be from ${minimum} to ${messageTimeMsMax}, ` +
+      `but is ${showValue(given)}`,
+  );
+}

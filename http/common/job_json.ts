@@ -1,0 +1,66 @@
+/**
+ * The JSON form of a job's status, for the HTTP API and the command line.
+ *
+ * @module
+ */
+
+import type { JobStatus } from "../../client/mod.ts";
+import { decodeResult } from "../../client/typed/job_result.ts";
+import { JOB_STATES } from "../../queue/format/job_status.ts";
+import { DEATH_REASONS } from "../../wire/mod.ts";
+import {
+  annotate,
+  boolean,
+  named,
+  type Reader,
+  type Serializable,
+  text,
+  timestamp,
+  typed,
+  type TypeOf,
+  uint,
+  word,
+} from "./json_schema.ts";
+
+/** Any JSON value. */
+export const anyJson: Reader<unknown> = typed({}, (value) => value);
+
+export type Job = TypeOf<typeof jobShape>;
+export const jobShape = named("Job", {
+  id: text,
+  state: word(...JOB_STATES),
+  messageId: annotate(text, "The id of its newest message. It differs from id after a redrive."),
+  attempts: annotate(uint, "The number of deliveries. A redrive restarts it at 0."),
+  "error?": annotate(text, "The reason of its last failed attempt."),
+  "reason?": annotate(word(...DEATH_REASONS), "Why it was dead-lettered."),
+  "replacedBy?": annotate(text, "The id of the job that replaced it, by debouncing."),
+  "progress?": anyJson,
+  hasResult: annotate(boolean, "Whether its ack had a result, which may be empty."),
+  "result?": anyJson,
+  "resultBase64?": annotate(text, "A binary result."),
+  "dueAt?": timestamp,
+  "finishedAt?": timestamp,
+});
+
+/** Parses JSON so that it serializes to the same numbers, even 64-bit ids. */
+export function parseLossless(json: string): unknown {
+  const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+  return JSON.parse(json, (_name, value, context?: { source: string }) => {
+    const isRounded = typeof value === "number" && `${value}` !== context!.source;
+    return isRounded ? rawJSON(context!.source) : value;
+  });
+}
+
+/** Decodes a result for `JSON.stringify()`, without rounding its numbers. */
+export function losslessResult(result: Uint8Array): unknown {
+  return decodeResult(result, parseLossless);
+}
+
+export function jobJson({ result, dueAtMs, finishedAtMs, ...job }: JobStatus): Serializable<Job> {
+  return {
+    ...job,
+    ...(result instanceof Uint8Array ? { resultBase64: result.toBase64() } : { result }),
+    ...(dueAtMs === undefined ? {} : { dueAt: new Date(dueAtMs).toISOString() }),
+    ...(finishedAtMs === undefined ? {} : { finishedAt: new Date(finishedAtMs).toISOString() }),
+  };
+}

@@ -1,0 +1,70 @@
+/**
+ * Builds the npm package's entry point `./testing`. It imports the package's client instead of
+ * bundling a copy, so that both have the same error classes.
+ *
+ * @module
+ */
+
+import { bundleTypes } from "../client_module.ts";
+import { runProgram } from "../run_program.ts";
+
+/** How `testing/` imports the client. */
+const CLIENT = "../mod.ts";
+
+/** Named in variables, so that only this build downloads them. */
+const tools = { esbuild: "npm:esbuild@0.28.2", coreJs: "npm:core-js@3.51.0" };
+
+/** The features that the node uses and Node 20 lacks, as modules of core-js. */
+const POLYFILLS = [
+  "iterator/index.js",
+  "map/group-by.js",
+  "promise/with-resolvers.js",
+  "set/index.js",
+  "symbol/async-dispose.js",
+  "symbol/dispose.js",
+];
+
+/** The polyfills modify globals, so they are loaded only where they are needed. */
+const needsPolyfills = "!globalThis.Iterator || !Symbol.dispose";
+
+/** The entry module of the polyfills, as a URL. */
+export const polyfillsSource: string = "data:text/javascript," +
+  encodeURIComponent(POLYFILLS.map((path) => `import "${tools.coreJs}/es/${path}";`).join(""));
+
+/** Writes the ES module and the polyfills. */
+export async function bundleTesting(folder: string): Promise<void> {
+  const esbuild = await import(tools.esbuild);
+  const bundle = async (output: string, ...args: string[]) => {
+    const source = await runProgram(Deno.execPath(), ["bundle", "--quiet", "--no-lock", ...args]);
+    // Node 20 cannot parse `using`, and `deno bundle` has no target option.
+    const options = { target: "node20", minifySyntax: true, minifyIdentifiers: true };
+    await Deno.writeTextFile(
+      `${folder}/${output}`,
+      (await esbuild.transform(source, options)).code,
+    );
+  };
+  await bundle("testing.js", "--platform=deno", `--external=${CLIENT}`, "testing/mod.ts");
+  await bundle("testing-polyfills.cjs", "--platform=browser", "--format=iife", polyfillsSource);
+  await esbuild.stop();
+}
+
+/** Links both module formats to their client and the polyfills, and writes their types. */
+export async function linkTesting(folder: string): Promise<void> {
+  const types = await bundleTypes("testing/mod.ts", [CLIENT]);
+  const formats = [
+    { code: "js", types: "d.ts", head: '// @ts-self-types="./testing.d.ts"', load: "await import" },
+    { code: "cjs", types: "d.cts", head: '"use strict";', load: "require" },
+  ];
+  for (const format of formats) {
+    const link = (text: string) => {
+      const linked = text.replace(/["'](\.\.?\/)+mod\.ts["']/, `"./client.${format.code}"`);
+      if (linked === text) throw new Error(`The test broker does not import ${CLIENT}`);
+      return linked;
+    };
+    const path = `${folder}/testing.${format.code}`;
+    const polyfills = `if (${needsPolyfills}) ${format.load}("./testing-polyfills.cjs");`;
+    const code = link(await Deno.readTextFile(path));
+    await Deno.writeTextFile(path, `${format.head}\n${polyfills}\n${code}`);
+    await Deno.writeTextFile(`${folder}/testing.${format.types}`, link(types));
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * The job records of a partition in the reference model, derived from its message events. Runs are
+ * too short to reach the memory limits.
+ *
+ * @module
+ */
+
+import type { MessageLabels } from "../format/feeds.ts";
+import { JOB_ID_HEADER, jobOrigin } from "../format/job_record.ts";
+import type { FoundJob, JobState } from "../format/job_status.ts";
+import type { QueueSettings } from "../format/settings.ts";
+import type { DeathReason } from "../format/transfer.ts";
+import { HistoryEventKind } from "../partition/history_events.ts";
+import type { PartialEvent } from "./history_model.ts";
+import { resultFor } from "./job_steps.ts";
+import { isLive, isParked, type ModelMessage } from "./message_model.ts";
+
+interface Owner {
+  readonly queueName: string;
+  readonly number: number;
+  readonly settings: QueueSettings;
+  readonly messages: readonly ModelMessage[];
+}
+
+interface ModelJob {
+  /** `reason` is set early for a parked dead letter. */
+  status: { -readonly [Name in keyof FoundJob]?: FoundJob[Name] };
+  origin?: number;
+}
+
+const STATES: ReadonlyMap<HistoryEventKind, JobState> = new Map([
+  [HistoryEventKind.acked, "completed"],
+  [HistoryEventKind.dead, "failed"],
+  [HistoryEventKind.canceled, "canceled"],
+  [HistoryEventKind.expired, "expired"],
+  [HistoryEventKind.dropped, "dropped"],
+  [HistoryEventKind.removed, "removed"],
+  [HistoryEventKind.replaced, "replaced"],
+]);
+
+export class JobsModel {
+  /** Whether the acks of the current command have results. */
+  hasResults = false;
+  readonly #owner: Owner;
+  readonly #shard: { readonly nowMs: number };
+  readonly #jobs = new Map<number, ModelJob>();
+  readonly #ended = new Set<number>();
+
+  constructor(owner: Owner, shard: { readonly nowMs: number }) {
+    this.#owner = owner;
+    this.#shard = shard;
+  }
+
+  get isEnabled(): boolean {
+    return this.#owner.settings.resultTtlMs > 0;
+  }
+
+  get firstDeadlineMs(): number {
+    return Math.min(...this.#jobs.values().map((job) => this.#expiryOf(job)));
+  }
+
+  /** Drops up to `countMax` expired records in the order in which they ended, and returns their number. */
+  dropExpired(countMax: number): number {
+    const due = [...this.#ended].filter((offset) => {
+      const job = this.#jobs.get(offset);
+      return job !== undefined && this.#expiryOf(job) <= this.#shard.nowMs;
+    }).slice(0, Math.max(0, countMax));
+    for (const offset of due) this.#jobs.delete(offset);
+    return due.length;
+  }
+
+  applySettings(): void {
+    if (!this.isEnabled) this.#jobs.clear();
+  }
+
+  set(offset: number, status: ModelJob["status"]): void {
+    if (!this.isEnabled) return;
+    const job = this.#jobs.get(offset);
+    this.#jobs.set(offset, { ...job, status: { ...job?.status, ...status } });
+  }
+
+  observe(kind: HistoryEventKind, { offset, detail }: PartialEvent): void {
+    const { nacked, rejected, leaseExpired, sessionTimedOut, purged, dead } = HistoryEventKind;
+    if (kind === leaseExpired) this.set(offset, { error: "leaseExpired" });
+    else if (kind === sessionTimedOut) this.set(offset, { error: "sessionTimedOut" });
+    else if (kind === nacked || kind === rejected) {
+      if (detail) this.set(offset, { error: detail });
+    } else if (kind === purged) {
+      for (const one of this.#owner.messages) if (one.state === "purged") this.#end(one, "removed");
+    } else if (STATES.has(kind)) {
+      if (kind === dead) this.set(offset, { reason: detail as DeathReason });
+      if (kind === HistoryEventKind.replaced) this.set(offset, { replacedBy: detail! });
+      this.#end(this.#owner.messages[offset]!, STATES.get(kind)!);
+    }
+  }
+
+  /** The `origin` of a dead letter. */
+  originOf(offset: number): { origin?: number } {
+    if (!this.isEnabled) return {};
+    return { origin: this.#jobs.get(offset)?.origin ?? jobOrigin(this.#owner.number, offset) };
+  }
+
+  link(firstOffset: number, labels: Pick<MessageLabels, "headersOf">): void {
+    const { messages, number } = this.#owner;
+    for (const { offset } of this.isEnabled ? messages.slice(firstOffset).filter(isLive) : []) {
+      const id = labels.headersOf(offset - firstOffset)[JOB_ID_HEADER]!;
+      const [home, first] = id.split("/").slice(-2).map(Number) as [number, number];
+      if (!id.startsWith(`${this.#owner.queueName}/`)) continue;
+      const { state, finishedAtMs } = this.find(first, home);
+      const isFree = state === "unrecorded" || state === "failed" && finishedAtMs !== undefined ||
+        state === "unknown" && home !== number;
+      if (isFree) this.#jobs.set(offset, { status: {}, origin: jobOrigin(home, first) });
+    }
+  }
+
+  find(first: number, home: number): FoundJob {
+    const { messages, number, settings: { resultTtlMs } } = this.#owner;
+    const linked = [...this.#jobs].filter(([, { origin }]) => origin === jobOrigin(home, first));
+    const offset = linked.length === 0 ? first : Math.max(...linked.map(([offset]) => offset));
+    const message = linked.length > 0 || home === number ? messages[offset] : undefined;
+    const found = {
+      offset,
+      resultTtlMs,
+      attempts: 0,
+      ...message && this.#jobs.get(offset)?.status,
+    };
+    if (message === undefined) return { ...found, state: "unknown" };
+    if (!isLive(message)) return { state: "unrecorded", ...found };
+    const live = { ...found, attempts: message.deliveryCount };
+    if (isParked(message)) return { ...live, state: "failed" };
+    if (message.state === "delayed") return { ...live, state: "delayed", dueAtMs: message.dueMs };
+    return { ...live, state: message.state === "leased" ? "running" : "waiting" };
+  }
+
+  #end({ offset, deliveryCount: attempts }: ModelMessage, state: JobState): void {
+    if (this.#ended.has(offset)) return;
+    this.#ended.add(offset);
+    const status = this.#jobs.get(offset)?.status ?? {};
+    if (state === "removed" && status.reason !== undefined) state = "failed";
+    if (state !== "failed") delete status.reason;
+    const result = state === "completed" && this.hasResults ? resultFor(offset) : [];
+    const stored = result.length === 0 ? {} : { result: Uint8Array.from(result) };
+    this.set(offset, { state, attempts, finishedAtMs: this.#shard.nowMs, ...stored });
+  }
+
+  #expiryOf({ status: { finishedAtMs = Infinity } }: ModelJob): number {
+    return Math.ceil((finishedAtMs + this.#owner.settings.resultTtlMs) / 1_000) * 1_000;
+  }
+}

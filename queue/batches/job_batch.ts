@@ -1,0 +1,129 @@
+/**
+ * One job batch: the counter that is attached to a held completion job.
+ *
+ * @module
+ */
+
+import {
+  type BatchFailureRule,
+  isFinished,
+  type JobBatchInfo,
+  type JobBatchSnapshot,
+  type JobBatchState,
+  type MemberVerdict,
+  type SourceReport,
+} from "../format/job_batch.ts";
+import { MemberCounts, MemberOutcome } from "./member_counts.ts";
+
+/** A source's address, and its highest counts so far. */
+export interface KnownSource {
+  readonly queue: string;
+  readonly partition: number;
+  readonly counts: MemberCounts;
+}
+
+export class JobBatch {
+  readonly offset: number;
+  readonly token: string;
+  readonly onFailure: BatchFailureRule;
+  readonly createdAtMs: number;
+  readonly expiresAtMs: number;
+  state: JobBatchState;
+  finishedAtMs: number | undefined;
+  reason: string | undefined;
+  sealedCount: number | undefined;
+  dropAtMs: number | undefined;
+  /** The sum over all sources. */
+  readonly counts: MemberCounts;
+  /** By `SourceReport.source`. A finished batch keeps them until they have its verdict. */
+  readonly sources = new Map<string, KnownSource>();
+
+  constructor(saved: JobBatchSnapshot) {
+    this.offset = saved.offset;
+    this.token = saved.token;
+    this.onFailure = saved.onFailure;
+    this.createdAtMs = saved.createdAtMs;
+    this.expiresAtMs = saved.expiresAtMs;
+    this.state = saved.state;
+    this.finishedAtMs = saved.finishedAtMs;
+    this.reason = saved.reason;
+    this.sealedCount = saved.sealedCount;
+    this.dropAtMs = saved.dropAtMs;
+    this.counts = MemberCounts.decode(saved.counts);
+  }
+
+  get isFinished(): boolean {
+    return isFinished(this.state);
+  }
+
+  /** Only a request or the failure rule cancels members. An expiry or a limit never discards work. */
+  get verdict(): MemberVerdict {
+    if (!this.isFinished) return "count";
+    const cancels = this.state === "canceled" ||
+      (this.state === "failed" && this.reason === undefined);
+    return cancels ? "cancel" : "release";
+  }
+
+  /** The final state that its counts call for, if any. */
+  get result(): "completed" | "failed" | undefined {
+    if (this.onFailure === "cancel" && this.counts.of(MemberOutcome.failed) > 0) return "failed";
+    const isDone = this.state === "sealed" && this.counts.haveAllEnded(this.#published);
+    return isDone ? "completed" : undefined;
+  }
+
+  /** Applies a source's report. */
+  take({ source, queue, partition, counts }: SourceReport): void {
+    const known = this.sources.get(source)?.counts ?? new MemberCounts();
+    known.raiseTo(counts, this.counts);
+    this.sources.set(source, { queue, partition, counts: known });
+  }
+
+  info(): JobBatchInfo {
+    const { offset, state, onFailure, createdAtMs, expiresAtMs, finishedAtMs, reason } = this;
+    const succeeded = this.counts.of(MemberOutcome.succeeded);
+    const failed = this.counts.of(MemberOutcome.failed);
+    const canceled = this.counts.of(MemberOutcome.canceled);
+    const skipped = this.counts.of(MemberOutcome.skipped);
+    const ended = succeeded + failed + canceled + skipped;
+    // A child may be reported before its parent.
+    const total = Math.max(ended, this.#published + this.counts.added);
+    return {
+      offset,
+      state,
+      onFailure,
+      total,
+      pending: total - ended,
+      succeeded,
+      failed,
+      canceled,
+      skipped,
+      createdAtMs,
+      expiresAtMs,
+      ...(finishedAtMs === undefined ? {} : { finishedAtMs }),
+      ...(reason === undefined ? {} : { reason }),
+    };
+  }
+
+  capture(): JobBatchSnapshot {
+    const { offset, token, state, onFailure, createdAtMs, expiresAtMs } = this;
+    const { finishedAtMs, reason, sealedCount, dropAtMs } = this;
+    return {
+      offset,
+      token,
+      state,
+      onFailure,
+      createdAtMs,
+      expiresAtMs,
+      ...(finishedAtMs === undefined ? {} : { finishedAtMs }),
+      ...(reason === undefined ? {} : { reason }),
+      ...(sealedCount === undefined ? {} : { sealedCount }),
+      counts: this.counts.encode(),
+      ...(dropAtMs === undefined ? {} : { dropAtMs }),
+    };
+  }
+
+  /** The members of generation 0. */
+  get #published(): number {
+    return Math.max(this.sealedCount ?? 0, this.counts.joined);
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * The job batch state of one partition: the batches whose completion jobs it has, and its members
+ * of any batches. It exists only while there is either.
+ *
+ * A completion job is **held**: delayed until the expiry date of its batch. When the batch finishes,
+ * the job becomes ready. The record stays until `BATCH_RETENTION_MS` after the job has ended.
+ *
+ * @module
+ */
+
+import type { BatchFailureRule, JobBatchPart, SourceReport } from "../format/job_batch.ts";
+import type { Messages } from "../messages/messages.ts";
+import { DeadlineHeap } from "../structures/deadline_heap.ts";
+import { invariant } from "../structures/invariant.ts";
+import { BatchMembers, type MembersOwner, PART_COUNTS_MAX } from "./batch_members.ts";
+import { JobBatch } from "./job_batch.ts";
+import { MemberCounts, MemberOutcome } from "./member_counts.ts";
+
+export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
+
+/** The outcome of a member, by the terminal state of its message. */
+const OUTCOMES = {
+  acked: MemberOutcome.succeeded,
+  dead: MemberOutcome.failed,
+  expired: MemberOutcome.failed,
+  dropped: MemberOutcome.failed,
+  removed: MemberOutcome.canceled,
+  canceled: MemberOutcome.canceled,
+  replaced: MemberOutcome.skipped,
+} as const;
+
+interface Clock {
+  readonly nowMs: number;
+  readonly calendarAheadMs: number;
+}
+
+export class JobBatches {
+  readonly members: BatchMembers;
+  /** The finished batches whose sources do not have their verdict yet. */
+  readonly unannounced = new Set<JobBatch>();
+  readonly #messages: Messages;
+  readonly #clock: Clock;
+  /** By offset, ascending. */
+  readonly #batches = new Map<number, JobBatch>();
+  readonly #byToken = new Map<string, JobBatch>();
+  /** The batches whose completion jobs are live. */
+  readonly #live = new Map<number, JobBatch>();
+  /** The other batches, by when they are dropped. */
+  readonly #retained = new DeadlineHeap();
+  #reportCount = 0;
+
+  constructor(partition: MembersOwner, messages: Messages, clock: Clock) {
+    this.members = new BatchMembers(partition, messages);
+    this.#messages = messages;
+    this.#clock = clock;
+  }
+
+  get isEmpty(): boolean {
+    return this.#batches.size === 0 && this.members.sources.size === 0;
+  }
+
+  /** The batches by offset, ascending. */
+  get batches(): ReadonlyMap<number, JobBatch> {
+    return this.#batches;
+  }
+
+  /** The number of batches whose completion jobs have ended. */
+  get retainedCount(): number {
+    return this.#retained.size;
+  }
+
+  /** The total number of sources that its batches know. */
+  get reportCount(): number {
+    return this.#reportCount;
+  }
+
+  get firstDeadlineMs(): number {
+    return Math.min(this.#retained.firstDeadlineMs ?? Infinity, this.members.firstDeadlineMs);
+  }
+
+  withToken(token: string): JobBatch | undefined {
+    return this.#byToken.get(token);
+  }
+
+  /** Whether a message is the completion job of a batch that has not finished. */
+  isHeld(offset: number): boolean {
+    return this.#live.get(offset)?.isFinished === false;
+  }
+
+  /** Attaches a batch to a message that is delayed until `expiresAtMs`. */
+  open(offset: number, token: string, onFailure: BatchFailureRule, expiresAtMs: number): JobBatch {
+    const times = { createdAtMs: this.#dateMs, expiresAtMs };
+    const counts = new MemberCounts().encode();
+    return this.#put(new JobBatch({ offset, token, state: "open", onFailure, ...times, counts }));
+  }
+
+  seal(batch: JobBatch, count: number): void {
+    batch.state = "sealed";
+    batch.sealedCount = count;
+    this.#finishIfDone(batch);
+  }
+
+  report(batch: JobBatch, report: SourceReport): void {
+    if (!batch.sources.has(report.source)) this.#reportCount++;
+    batch.take(report);
+    this.#finishIfDone(batch);
+  }
+
+  /** Finishes a running batch, and makes its completion job ready. */
+  finish(batch: JobBatch, state: "completed" | "failed" | "canceled", reason?: string): void {
+    this.#close(batch, state);
+    batch.reason = reason;
+    this.#messages.requeue(batch.offset, 0, this.#clock.nowMs);
+  }
+
+  /** Drops the sources of a finished batch. */
+  forgetSources(batch: JobBatch): void {
+    this.#reportCount -= batch.sources.size;
+    batch.sources.clear();
+    this.unannounced.delete(batch);
+  }
+
+  /** Call when a delayed message is due. */
+  due(offset: number): void {
+    if (this.isHeld(offset)) this.#close(this.#live.get(offset)!, "expired");
+  }
+
+  /** Call when a message ends. */
+  ended(offset: number, state: keyof typeof OUTCOMES): void {
+    this.members.ended(offset, OUTCOMES[state]);
+    const batch = this.#live.get(offset);
+    if (batch !== undefined) this.#retain(batch);
+  }
+
+  /** Call after all waiting messages were removed. */
+  purged(): void {
+    this.members.purged();
+    for (const [offset, batch] of this.#live) if (!this.#messages.has(offset)) this.#retain(batch);
+  }
+
+  /** Does up to `countMax` steps of due work, and returns their number. */
+  advanceTime(nowMs: number, countMax: number): number {
+    let count = this.members.advanceTime(nowMs, countMax);
+    for (; count < countMax && (this.#retained.firstDeadlineMs ?? Infinity) <= nowMs; count++) {
+      this.dropOldest();
+    }
+    return count;
+  }
+
+  /** Drops the batch whose completion job ended first. There must be one. */
+  dropOldest(): void {
+    const batch = this.#batches.get(this.#retained.firstId!)!;
+    this.forgetSources(batch);
+    this.#retained.delete(batch.offset);
+    this.#batches.delete(batch.offset);
+    this.#byToken.delete(batch.token);
+  }
+
+  capture(): JobBatchPart[] {
+    const parts: JobBatchPart[] = [];
+    const all = [...this.#batches.values()];
+    for (let at = 0; at < all.length; at += PART_COUNTS_MAX) {
+      const batches = all.slice(at, at + PART_COUNTS_MAX).map((batch) => batch.capture());
+      parts.push({ kind: "jobBatches", batches });
+    }
+    const reports = all.flatMap(({ offset, sources }) =>
+      Array.from(sources, ([source, { queue, partition, counts }]) => {
+        return { offset, source, queue, partition, counts: counts.encode() };
+      })
+    );
+    for (let at = 0; at < reports.length; at += PART_COUNTS_MAX) {
+      parts.push({ kind: "batchReports", reports: reports.slice(at, at + PART_COUNTS_MAX) });
+    }
+    return parts.concat(this.members.capture());
+  }
+
+  restore(part: JobBatchPart): void {
+    if (part.kind === "jobBatches") {
+      for (const saved of part.batches) this.#put(new JobBatch(saved));
+    } else if (part.kind === "batchReports") {
+      for (const { offset, source, queue, partition, counts } of part.reports) {
+        const batch = this.#batches.get(offset);
+        invariant(batch !== undefined, "A snapshot lists batches before their reports");
+        batch.sources.set(source, { queue, partition, counts: MemberCounts.decode(counts) });
+        this.#reportCount++;
+        if (batch.isFinished) this.unannounced.add(batch);
+      }
+    } else this.members.restore(part);
+  }
+
+  checkInvariants(): void {
+    this.members.checkInvariants();
+    this.#retained.checkInvariants();
+    for (const { offset, isFinished } of this.#batches.values()) {
+      invariant(
+        this.#live.has(offset) === this.#messages.has(offset),
+        "A batch is retained exactly when its completion job has ended",
+      );
+      invariant(
+        isFinished || this.#messages.table.dueMsOf(offset) !== undefined,
+        "The completion job of a running batch is delayed",
+      );
+    }
+  }
+
+  get #dateMs(): number {
+    return Math.max(0, this.#clock.nowMs + this.#clock.calendarAheadMs);
+  }
+
+  #put(batch: JobBatch): JobBatch {
+    this.#batches.set(batch.offset, batch);
+    this.#byToken.set(batch.token, batch);
+    if (batch.dropAtMs === undefined) this.#live.set(batch.offset, batch);
+    else this.#retained.set(batch.offset, batch.dropAtMs);
+    return batch;
+  }
+
+  #finishIfDone(batch: JobBatch): void {
+    const { result } = batch;
+    if (result !== undefined) this.finish(batch, result);
+  }
+
+  #close(batch: JobBatch, state: JobBatch["state"]): void {
+    batch.state = state;
+    batch.finishedAtMs = this.#dateMs;
+    batch.counts.collapse();
+    if (batch.sources.size > 0) this.unannounced.add(batch);
+  }
+
+  #retain(batch: JobBatch): void {
+    if (!batch.isFinished) this.#close(batch, "removed");
+    batch.dropAtMs = this.#clock.nowMs + BATCH_RETENTION_MS;
+    this.#live.delete(batch.offset);
+    this.#retained.set(batch.offset, batch.dropAtMs);
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Job batches as plain data: their status, tickets, headers and snapshot parts. See
+ * `docs/design/batches.md`.
+ *
+ * @module
+ */
+
+import type { MessageLabels } from "./feeds.ts";
+import { COMMAND_BOUNDS } from "./limits.ts";
+
+/** The headers of the messages of a job batch. */
+export const JobBatchHeader = {
+  /** On a member: `GENERATION:TICKET`. */
+  member: "flowmq-batch-member",
+  /** On the completion job: empty, or the batch id once the job has another id than its batch. */
+  completion: "flowmq-batch-completion",
+} as const;
+
+/** What a failed member does to its batch. */
+export type BatchFailureRule = "continue" | "cancel";
+
+export const JOB_BATCH_STATES = [
+  "open",
+  "sealed",
+  "completed",
+  "failed",
+  "canceled",
+  "expired",
+  "removed",
+] as const satisfies readonly JobBatchState[];
+
+/** The state of a job batch. `open` and `sealed` batches are running. The other states are final. */
+export type JobBatchState =
+  | "open"
+  | "sealed"
+  | "completed"
+  | "failed"
+  | "canceled"
+  | "expired"
+  | "removed";
+
+/** What a partition does with its members of a batch: keep counting, cancel them, or stop counting. */
+export type MemberVerdict = "count" | "cancel" | "release";
+
+/** The state and counts of a job batch. The counts no longer change once it has finished. */
+export interface JobBatchInfo {
+  /** The offset of its completion job. */
+  readonly offset: number;
+  /**
+   * - `open`: members can be added.
+   * - `sealed`: it completes when all members have finished.
+   * - `completed`: all members have finished, including any that failed.
+   * - `failed`: a member failed under `onFailure: "cancel"`, or see `reason`.
+   * - `canceled`, `expired`: it ended early.
+   * - `removed`: its completion job was removed, purged or canceled.
+   */
+  readonly state: JobBatchState;
+  /** Whether a failed member is counted, or fails the batch. */
+  readonly onFailure: BatchFailureRule;
+  /** The members known so far, including those that members have added. */
+  readonly total: number;
+  /** Members that have not finished. */
+  readonly pending: number;
+  /** Members that were acked. */
+  readonly succeeded: number;
+  /** Members that were dead-lettered, expired, or dropped by a full queue. */
+  readonly failed: number;
+  /** Members that were canceled, removed or purged. */
+  readonly canceled: number;
+  /** Members that were deduplicated, or replaced by a debounced message. */
+  readonly skipped: number;
+  /** In milliseconds since the epoch, like the other times. */
+  readonly createdAtMs: number;
+  /** When the batch expires unless it has finished. */
+  readonly expiresAtMs: number;
+  /** When the batch reached its final state. */
+  readonly finishedAtMs?: number;
+  /** Set if the batch failed because it exceeded a limit. */
+  readonly reason?: string;
+}
+
+export function isFinished(state: JobBatchState): boolean {
+  return state !== "open" && state !== "sealed";
+}
+
+/** The parts of a ticket: `TOKEN:QUEUE/PARTITION/OFFSET`. Its holder can add members to the batch. */
+export interface BatchTicket {
+  readonly token: string;
+  readonly queue: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+/** The length of a token, in hex digits. */
+export const BATCH_TOKEN_LENGTH = 32;
+
+const TICKET = /^([0-9a-f]{32}):(.{1,255})\/(0|[1-9]\d{0,4})\/(0|[1-9]\d{0,14})$/su;
+
+export function formatTicket({ token, queue, partition, offset }: BatchTicket): string {
+  return `${token}:${queue}/${partition}/${offset}`;
+}
+
+/** Returns `undefined` if the string is not a ticket. */
+export function parseTicket(ticket: string): BatchTicket | undefined {
+  const match = TICKET.exec(ticket);
+  if (match === null) return undefined;
+  const [partition, offset] = [Number(match[3]), Number(match[4])];
+  return { token: match[1]!, queue: match[2]!, partition, offset };
+}
+
+export function batchIdOfTicket(ticket: string): string {
+  return ticket.slice(BATCH_TOKEN_LENGTH + 1);
+}
+
+/** Changes the queue in a valid ticket. Returns `undefined` if `nameOf` does. */
+export function renameTicket(
+  ticket: string,
+  nameOf: (queue: string) => string | undefined,
+): string | undefined {
+  const parts = parseTicket(ticket)!;
+  const queue = nameOf(parts.queue);
+  return queue === undefined ? undefined : formatTicket({ ...parts, queue });
+}
+
+/** The value of the member header. */
+export interface Membership {
+  readonly ticket: string;
+  /** 0 for a member that was published. A member that an ack adds has its parent's plus one. */
+  readonly generation: number;
+}
+
+export function formatMembership({ ticket, generation }: Membership): string {
+  return `${generation}:${ticket}`;
+}
+
+/** Returns `undefined` if the header is absent or invalid. */
+export function parseMembership(header: string | undefined): Membership | undefined {
+  const match = header === undefined ? null : /^(0|[1-9]\d{0,5}):(.+)$/su.exec(header);
+  if (match === null || !TICKET.test(match[2]!)) return undefined;
+  const generation = Number(match[1]);
+  if (generation >= COMMAND_BOUNDS.batchGenerationsMax) return undefined;
+  return { ticket: match[2]!, generation };
+}
+
+/** The headers of the messages of a command that is flagged as having batch members. */
+export type MemberLabels = Pick<MessageLabels, "headersOf">;
+
+/** A batch in a snapshot. */
+export interface JobBatchSnapshot {
+  readonly offset: number;
+  readonly token: string;
+  readonly state: JobBatchState;
+  readonly onFailure: BatchFailureRule;
+  readonly createdAtMs: number;
+  readonly expiresAtMs: number;
+  readonly finishedAtMs?: number;
+  readonly reason?: string;
+  /** The number of members of generation 0, once it is sealed. */
+  readonly sealedCount?: number;
+  /** The sum over all sources, as in `member_counts.ts`. */
+  readonly counts: readonly number[];
+  /** Set once its completion job has ended: when the record is dropped, in log time. */
+  readonly dropAtMs?: number;
+}
+
+/** The last counts that a batch has from one source: a partition that has some of its members. */
+export interface SourceReport {
+  /** Identifies the source. Unlike a partition id, it survives a restore. */
+  readonly source: string;
+  /** Where to send the batch's verdict; empty if that queue was not restored with the batch. */
+  readonly queue: string;
+  readonly partition: number;
+  readonly counts: readonly number[];
+}
+
+/** A partition's counts for one batch, in a snapshot. */
+export interface MemberSourceSnapshot {
+  readonly ticket: string;
+  readonly source: string;
+  readonly counts: readonly number[];
+  /** When the batch's cancellation arrived, in log time. */
+  readonly canceledAtMs?: number;
+}
+
+/** The snapshot parts of a partition for job batches, in this order. */
+export type JobBatchPart =
+  /** Sorted by offset. */
+  | { readonly kind: "jobBatches"; readonly batches: readonly JobBatchSnapshot[] }
+  /** By the `offset` of their batch, then in order of the first report. */
+  | {
+    readonly kind: "batchReports";
+    readonly reports: readonly (SourceReport & { readonly offset: number })[];
+  }
+  /** In order of creation or cancellation. */
+  | { readonly kind: "batchSources"; readonly sources: readonly MemberSourceSnapshot[] }
+  /** Ranges of consecutive members, ascending. Those of a ticket without a source are ignored. */
+  | {
+    readonly kind: "batchMembers";
+    readonly tickets: readonly string[];
+    /** Five numbers per range: start, end, live members, generation, and index in `tickets`. */
+    readonly ranges: Float64Array;
+  };

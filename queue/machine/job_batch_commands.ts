@@ -1,0 +1,184 @@
+/**
+ * Job batch commands, and the admission of batch members. Every command is idempotent.
+ *
+ * @module
+ */
+
+import type { CommandMeta, CommandOf, CreateBatchCommand } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { JobBatchHeader, type MemberLabels, parseMembership } from "../format/job_batch.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
+import { isReplyQueue } from "../format/reply_queue.ts";
+import type { ArrivingMembers } from "../batches/batch_members.ts";
+import type { JobBatch } from "../batches/job_batch.ts";
+import { MemberCounts } from "../batches/member_counts.ts";
+import type { Partition } from "../partition/partition.ts";
+import { queueFull } from "./admission.ts";
+import type { ShardTables } from "./shard_tables.ts";
+
+type JobBatchCommand = CommandOf<
+  "createBatch" | "sealBatch" | "cancelBatch" | "reportBatch" | "finishMembers" | "batchAnnounced"
+>;
+
+export function applyJobBatchCommand(
+  tables: ShardTables,
+  meta: CommandMeta,
+  command: JobBatchCommand,
+): Reply {
+  if (!hasFeature(tables.level, "jobBatches")) return notUpgraded(tables);
+  const partition = tables.partition(command.partitionId);
+  if (partition === undefined) return tables.absentRejection(command.partitionId);
+  tables.touch(partition);
+  if (command.kind === "createBatch") return create(tables, partition, meta, command);
+  const state = partition.jobBatches;
+  if (command.kind === "finishMembers") {
+    state?.members.finish(command.ticket, command.cancels, tables.nowMs);
+    return OK;
+  }
+  const found = state?.batches.get(command.offset);
+  // A wrong token is for a batch of an earlier queue with this name, or is a guess.
+  const batch = "token" in command && command.token !== found?.token ? undefined : found;
+  if (command.kind === "reportBatch") return report(tables, partition, batch, command);
+  if (command.kind === "batchAnnounced") {
+    if (batch?.isFinished) state!.forgetSources(batch);
+    return OK;
+  }
+  if (batch === undefined) return batchNotFound(partition.identity, command.offset);
+  if (command.kind === "sealBatch") return seal(partition, batch, command.count);
+  if (!batch.isFinished) state!.finish(batch, "canceled");
+  return replyWith(batch);
+}
+
+export function batchNotFound(
+  { queueName, number }: Partition["identity"],
+  offset: number,
+): Reply {
+  return refused(
+    "batchNotFound",
+    `Batch ${queueName}/${number}/${offset} not found: the id or ticket is wrong, or the batch ` +
+      "finished and its record was dropped",
+  );
+}
+
+/** Why a publish with batch members is rejected; `undefined` if it is admitted. */
+export function membersRejection(
+  tables: ShardTables,
+  partition: Partition,
+  labels: MemberLabels,
+  count: number,
+): Reply | undefined {
+  if (!hasFeature(tables.level, "jobBatches")) return notUpgraded(tables);
+  const { batchSources } = tables.limits;
+  if (tables.jobBatches.usage.sources < batchSources) return undefined;
+  for (let position = 0; position < count; position++) {
+    const { ticket } = parseMembership(labels.headersOf(position)[JobBatchHeader.member]) ?? {};
+    if (ticket === undefined || partition.jobBatches?.members.sources.has(ticket)) continue;
+    return limitReached("batches with members in the partitions of a shard", batchSources);
+  }
+  return undefined;
+}
+
+/**
+ * A transfer is never rejected for the limit on sources, because the running batches may need it to
+ * finish. It may use as many sources again.
+ */
+export function arrivingMembers(
+  tables: ShardTables,
+  labels: MemberLabels,
+  isTransfer: boolean,
+): ArrivingMembers {
+  const sourcesMax = 2 * tables.limits.batchSources - tables.jobBatches.usage.sources;
+  return { labels, isTransfer, sourcesMax };
+}
+
+export function notUpgraded({ shard }: ShardTables): Reply {
+  return refused("overloaded", `Shard ${shard} is being upgraded`);
+}
+
+function create(
+  tables: ShardTables,
+  partition: Partition,
+  meta: CommandMeta,
+  { token, onFailure, expiresInMs, bytes, priority }: CreateBatchCommand,
+): Reply {
+  const known = partition.jobBatches?.withToken(token);
+  if (known !== undefined) return replyWith(known);
+  const { batchExpiryMsMax } = COMMAND_BOUNDS;
+  if (!isIntegerIn(expiresInMs, 1, batchExpiryMsMax)) {
+    return refused(
+      "invalidArgument",
+      `A batch must expire in 1 to ${batchExpiryMsMax} ms: current value is ${expiresInMs}`,
+    );
+  }
+  const { queueName } = partition.identity;
+  if (partition.isDeadLetterPartition || isReplyQueue(queueName)) {
+    return refused(
+      "invalidArgument",
+      `Queue "${queueName}" is a dead-letter or reply queue: choose another for the completion job`,
+    );
+  }
+  if (partition.isFull) return queueFull(partition.identity);
+  const { jobBatches: index, limits } = tables;
+  if (index.usage.live >= limits.batches) {
+    return limitReached("batches with a pending completion job in a shard", limits.batches);
+  }
+  if (index.usage.retained >= limits.batchRecords) {
+    const largest = index.mostRetained!;
+    // A deadline may have dropped its batches earlier in this command.
+    if (largest.jobBatches!.retainedCount > 0) largest.jobBatches!.dropOldest();
+    tables.touch(largest);
+  }
+  const expiresAtMs = Math.max(0, tables.calendarMs + expiresInMs);
+  const offset = partition.publishHeld(bytes, meta.index, { atMs: expiresAtMs, priority });
+  return replyWith(partition.ensureJobBatches().open(offset, token, onFailure, expiresAtMs));
+}
+
+function seal(partition: Partition, batch: JobBatch, count: number): Reply {
+  const { queueName, number } = partition.identity;
+  const id = `${queueName}/${number}/${batch.offset}`;
+  const { sealedCount, counts: { joined } } = batch;
+  if (sealedCount !== undefined && sealedCount !== count) {
+    return refused(
+      "batchSealed",
+      `Batch ${id} is sealed with ${sealedCount} members, not ${count}`,
+    );
+  }
+  if (batch.state !== "open") return replyWith(batch);
+  if (!isIntegerIn(count, joined, COMMAND_BOUNDS.u32Max)) {
+    return refused(
+      "invalidArgument",
+      `Cannot seal batch ${id} with ${count} members: the count must be from the ${joined} ` +
+        `already added to ${COMMAND_BOUNDS.u32Max}`,
+    );
+  }
+  partition.jobBatches!.seal(batch, count);
+  return replyWith(batch);
+}
+
+function report(
+  { jobBatches: index, limits }: ShardTables,
+  partition: Partition,
+  batch: JobBatch | undefined,
+  command: CommandOf<"reportBatch">,
+): Reply {
+  if (!MemberCounts.isValid(command.counts)) {
+    return refused("invalidArgument", "A batch report has a number out of range");
+  }
+  if (batch?.isFinished === false) {
+    const { batchSourcesMax } = COMMAND_BOUNDS;
+    const isNew = !batch.sources.has(command.source);
+    const reason = isNew && batch.sources.size >= batchSourcesMax
+      ? `Its members are in more than ${batchSourcesMax} partitions`
+      : isNew && index.usage.reports >= 2 * limits.batchSources
+      ? `The batches of its shard have members in more than ${2 * limits.batchSources} partitions`
+      : undefined;
+    if (reason === undefined) partition.jobBatches!.report(batch, command);
+    else partition.jobBatches!.finish(batch, "failed", reason);
+  }
+  return { kind: "batchVerdict", verdict: batch?.verdict ?? "release" };
+}
+
+function replyWith(batch: JobBatch): Reply {
+  return { kind: "jobBatch", batch: batch.info() };
+}

@@ -1,0 +1,130 @@
+/**
+ * The active partitions of a shard that have job batch state: their totals, for the limits, and
+ * their pending work, for the batch reconciler. It is derived from the partitions after each command.
+ *
+ * @module
+ */
+
+import type { MemberSource } from "../batches/batch_members.ts";
+import type { JobBatch } from "../batches/job_batch.ts";
+import type { Partition } from "../partition/partition.ts";
+import type { PartitionIdentity } from "../format/queue_info.ts";
+
+/** Table sizes. */
+interface Usage {
+  /** Batches whose completion jobs are live. */
+  live: number;
+  /** Batches whose completion jobs have ended. */
+  retained: number;
+  /** Counts that the partitions keep for the batches of their members. */
+  sources: number;
+  /** Counts that the batches have received. */
+  reports: number;
+}
+
+/** Counts to report to a batch, or the verdict of a finished batch to send to its sources. */
+export type JobBatchTask =
+  & { readonly identity: PartitionIdentity }
+  & ({ readonly source: MemberSource } | { readonly batch: JobBatch });
+
+const UNUSED: Usage = { live: 0, retained: 0, sources: 0, reports: 0 };
+
+export class JobBatchIndex {
+  readonly usage: Usage = { ...UNUSED };
+  readonly #partitions = new Map<Partition, Usage>();
+  /** The partitions that may have tasks. */
+  readonly #pending = new Set<Partition>();
+  readonly #find: (id: number) => Partition | undefined;
+
+  constructor(find: (id: number) => Partition | undefined) {
+    this.#find = find;
+  }
+
+  get isEmpty(): boolean {
+    return this.#partitions.size === 0;
+  }
+
+  /** The partition with the most retained batches. */
+  get mostRetained(): Partition | undefined {
+    let most: Partition | undefined;
+    let mostCount = 0;
+    for (const [partition, { retained }] of this.#partitions) {
+      const isLower = most !== undefined && partition.identity.id < most.identity.id;
+      if (retained > mostCount || (retained === mostCount && isLower)) {
+        [most, mostCount] = [partition, retained];
+      }
+    }
+    return most;
+  }
+
+  /** A partition's batches by offset, ascending. */
+  batchesOf(partitionId: number): ReadonlyMap<number, JobBatch> {
+    return this.#find(partitionId)?.jobBatches?.batches ?? new Map();
+  }
+
+  /** A partition's counts for the batches of its members. */
+  sourcesOf(partitionId: number): MemberSource[] {
+    return [...this.#find(partitionId)?.jobBatches?.members.sources.values() ?? []];
+  }
+
+  /** Call after a command has changed a partition that has job batch state. */
+  update(partition: Partition): void {
+    const state = partition.jobBatches!;
+    if (state.isEmpty) {
+      this.remove(partition);
+      return partition.dropJobBatches();
+    }
+    const usage = {
+      live: state.batches.size - state.retainedCount,
+      retained: state.retainedCount,
+      sources: state.members.sources.size,
+      reports: state.reportCount,
+    };
+    this.#replace(partition, usage);
+    this.#partitions.set(partition, usage);
+    if (state.members.changed.size + state.unannounced.size > 0) this.#pending.add(partition);
+  }
+
+  remove(partition: Partition): void {
+    this.#replace(partition, UNUSED);
+    this.#partitions.delete(partition);
+    this.#pending.delete(partition);
+  }
+
+  *tasks(): Generator<JobBatchTask> {
+    for (const partition of this.#pending) {
+      const { identity } = partition;
+      const { members: { changed }, unannounced } = partition.jobBatches!;
+      if (changed.size + unannounced.size === 0) this.#pending.delete(partition);
+      for (const batch of unannounced) yield { identity, batch };
+      for (const source of changed) yield { identity, source };
+    }
+  }
+
+  /** Sets whether a source needs a report. This changes no replicated state. */
+  setChanged(partitionId: number, source: MemberSource, isChanged: boolean): void {
+    const partition = this.#find(partitionId);
+    const members = partition?.jobBatches?.members;
+    if (members?.sources.get(source.ticket) !== source) return;
+    if (!isChanged || source.canceledAtMs !== undefined) return void members.changed.delete(source);
+    members.changed.add(source);
+    this.#pending.add(partition!);
+  }
+
+  /** Marks all sources as needing a report. */
+  setAllChanged(): void {
+    for (const partition of this.#partitions.keys()) {
+      for (const source of partition.jobBatches!.members.sources.values()) {
+        this.setChanged(partition.identity.id, source, true);
+      }
+    }
+  }
+
+  #replace(partition: Partition, after: Usage): void {
+    const before = this.#partitions.get(partition) ?? UNUSED;
+    this.usage.live += after.live - before.live;
+    this.usage.retained += after.retained - before.retained;
+    this.usage.sources += after.sources - before.sources;
+    this.usage.reports += after.reports - before.reports;
+  }
+}

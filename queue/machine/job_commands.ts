@@ -1,0 +1,94 @@
+/**
+ * The rules for the results and progress of jobs. `job_table.ts` stores them.
+ *
+ * @module
+ */
+
+import type { CommandOf, SettleCommand } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { areSameJobSettings, jobSettingsOf } from "../format/job_status.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { refused, type Reply, sessionNotFound } from "../format/replies.ts";
+import type { QueueSettings } from "../format/settings.ts";
+import type { Partition } from "../partition/partition.ts";
+import type { ShardTables } from "./shard_tables.ts";
+
+/** Why acks in a queue with job records are rejected; `undefined` if they are not. */
+export function ackRejection(
+  tables: ShardTables,
+  partition: Partition,
+  { sessionId, offsets, results }: Pick<SettleCommand, "sessionId" | "offsets" | "results">,
+): Reply | undefined {
+  const { queueName, number, settings: { resultBytesMax } } = partition.identity;
+  // A retry of an ack that was applied stores nothing, and must succeed.
+  const isNew = (offset: number) => !partition.isSettled(offset);
+  // The first byte of a result is its type.
+  const at =
+    results?.findIndex(({ length }, at) => length - 1 > resultBytesMax && isNew(offsets[at]!)) ??
+      -1;
+  if (at >= 0) {
+    return refused(
+      "messageTooLarge",
+      `The result of job ${queueName}/${number}/${offsets[at]} has ${results![at]!.length - 1} ` +
+        `bytes, but the queue's resultBytesMax is ${resultBytesMax}`,
+    );
+  }
+  if (!tables.jobBudget.isFull || !offsets.some(isNew)) return undefined;
+  // Consumers that send no results may be older, and then retry only the errors that they know.
+  const mayBeOlder = results === undefined && sessionId !== 0;
+  return recordsFull(tables, mayBeOlder ? "overloaded" : "jobRecordsFull");
+}
+
+/** Stores the progress of jobs for their lease holder. */
+export function reportProgress(tables: ShardTables, command: CommandOf<"reportProgress">): Reply {
+  const { partitionId, sessionId = 0, consumerId, offsets, deliveryCounts, values } = command;
+  if (!hasFeature(tables.level, "jobRecords")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
+  const session = tables.sessions.get(sessionId);
+  if (session === undefined && sessionId !== 0) return sessionNotFound(sessionId);
+  if (
+    deliveryCounts.length !== offsets.length || values.length !== offsets.length ||
+    values.some(({ length }) => length === 0 || length > COMMAND_BOUNDS.progressBytesMax)
+  ) {
+    return refused("invalidArgument", "Malformed progress command");
+  }
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const { jobs, identity: { queueName } } = partition;
+  if (jobs === undefined) {
+    return refused(
+      "noJobRecords",
+      `Queue "${queueName}" keeps no job records: set its resultTtlMs to store progress`,
+    );
+  }
+  const statuses = new Uint8Array(offsets.length);
+  let hasFit = true;
+  for (const [at, offset] of offsets.entries()) {
+    if (!partition.isHeldBy(sessionId, consumerId, offset, deliveryCounts[at]!)) {
+      statuses[at] = partition.lostStatus(offset);
+    } else if (!jobs.annotate(offset, { progress: values[at]! })) hasFit = false;
+  }
+  return hasFit ? { kind: "settled", statuses } : recordsFull(tables, "jobRecordsFull");
+}
+
+/** Notifies the consumers of a partition if a change of its queue affects how they run jobs. */
+export function announceJobSettings(
+  tables: ShardTables,
+  { identity: { queueName, settings }, consumers }: Partition,
+  before: QueueSettings,
+): void {
+  const now = jobSettingsOf(queueName, settings);
+  if (areSameJobSettings(now, jobSettingsOf(queueName, before))) return;
+  for (const { sessionId, consumerId, partitionId } of consumers) {
+    tables.effects.jobSettingsChanged.push({ sessionId, consumerId, partitionId });
+  }
+}
+
+function recordsFull({ shard }: ShardTables, reason: "overloaded" | "jobRecordsFull"): Reply {
+  return refused(
+    reason,
+    `The memory for job records in shard ${shard} is full. Retry when older records have ` +
+      "expired, or lower the resultTtlMs of its queues",
+  );
+}

@@ -1,0 +1,50 @@
+/**
+ * Translates the job batch parts of a snapshot, for a move or a restore.
+ *
+ * @module
+ */
+
+import { type JobBatchPart, renameTicket } from "../format/job_batch.ts";
+
+/** Shifts the log times. The other times are dates. */
+export function shiftedJobBatchPart(part: JobBatchPart, shiftMs: number): JobBatchPart {
+  if (part.kind === "jobBatches") {
+    const batches = part.batches.map((one) =>
+      one.dropAtMs === undefined ? one : { ...one, dropAtMs: one.dropAtMs + shiftMs }
+    );
+    return { ...part, batches };
+  }
+  if (part.kind !== "batchSources") return part;
+  const sources = part.sources.map((one) =>
+    one.canceledAtMs === undefined ? one : { ...one, canceledAtMs: one.canceledAtMs + shiftMs }
+  );
+  return { ...part, sources };
+}
+
+/**
+ * Renames queues, and cuts the links to queues that are not restored. Otherwise a restored copy of
+ * the members would complete the original batch, and a copy of the batch would cancel the original
+ * members.
+ */
+export function restoredJobBatchPart(
+  part: JobBatchPart,
+  nameOf: (queue: string) => string | undefined,
+): JobBatchPart {
+  switch (part.kind) {
+    case "jobBatches":
+      return part;
+    case "batchReports": {
+      const reports = part.reports.map((one) => ({ ...one, queue: nameOf(one.queue) ?? "" }));
+      return { ...part, reports };
+    }
+    case "batchSources": {
+      const sources = part.sources.flatMap((one) => {
+        const ticket = renameTicket(one.ticket, nameOf);
+        return ticket === undefined ? [] : [{ ...one, ticket }];
+      });
+      return { ...part, sources };
+    }
+    case "batchMembers":
+      return { ...part, tickets: part.tickets.map((one) => renameTicket(one, nameOf) ?? "") };
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * The recent cancellations of a partition.
+ *
+ * An ended message leaves no trace, so a late ack of a canceled message would pass for a retried
+ * one, and a retried cancellation would find a finished job. These records tell them apart.
+ *
+ * Messages that were delivered have a table of their own, so that canceling a large backlog does
+ * not evict the records that lease holders need.
+ *
+ * @module
+ */
+
+import { CANCELLATION_BOUNDS } from "../format/cancellation.ts";
+
+/** How far a message had come when it was canceled. Stored in snapshots. */
+export const CanceledStage = {
+  undelivered: 0,
+  /** Waiting after a delivery, whose consumer may still try to settle it. */
+  requeued: 1,
+  running: 2,
+} as const;
+
+export interface CancellationRecord {
+  readonly stage: number;
+  /** Identifies the request that canceled the message; 0 for none. */
+  readonly token: number;
+  /** When the record may be dropped, in log time. */
+  untilMs: number;
+}
+
+/** A snapshot row is offset, stage, token and `untilMs`. */
+const ROW_FIELDS = 4;
+
+export class Cancellations {
+  /** When the oldest record of either table is due; `Infinity` if there are none. */
+  firstDeadlineMs = Infinity;
+  /** By offset, oldest first. */
+  readonly #undelivered = new Map<number, CancellationRecord>();
+  readonly #delivered = new Map<number, CancellationRecord>();
+  readonly #tables = [this.#undelivered, this.#delivered];
+
+  /** Whether a record may have been evicted before it was due. */
+  get isFull(): boolean {
+    return this.#tables.some(({ size }) => size === CANCELLATION_BOUNDS.countMax);
+  }
+
+  get(offset: number): CancellationRecord | undefined {
+    return this.#delivered.get(offset) ?? this.#undelivered.get(offset);
+  }
+
+  /** Records a cancellation. Its retention starts at `fromMs`. */
+  add(offset: number, stage: number, token: number, fromMs: number): void {
+    const table = this.#tableOf(stage);
+    if (table.size === CANCELLATION_BOUNDS.countMax) table.delete(table.keys().next().value!);
+    table.set(offset, { stage, token, untilMs: fromMs + CANCELLATION_BOUNDS.retentionMs });
+    this.#findDeadline();
+  }
+
+  /** Drops the records that are due, oldest first. One with a long lease keeps those behind it. */
+  dropExpired(nowMs: number): void {
+    if (nowMs < this.firstDeadlineMs) return;
+    for (const table of this.#tables) {
+      for (const [offset, { untilMs }] of table) {
+        if (untilMs > nowMs) break;
+        table.delete(offset);
+      }
+    }
+    this.#findDeadline();
+  }
+
+  /** Restarts the retention after a time in which clients could not reach the partition. */
+  renew(nowMs: number): void {
+    const untilMs = nowMs + CANCELLATION_BOUNDS.retentionMs;
+    for (const table of this.#tables) {
+      for (const record of table.values()) record.untilMs = Math.max(record.untilMs, untilMs);
+    }
+    this.#findDeadline();
+  }
+
+  /** The rows for the partition's snapshot header. */
+  capture(): Float64Array {
+    const rows = new Float64Array(ROW_FIELDS * (this.#undelivered.size + this.#delivered.size));
+    let at = 0;
+    for (const table of this.#tables) {
+      for (const [offset, { stage, token, untilMs }] of table) {
+        rows.set([offset, stage, token, untilMs], at);
+        at += ROW_FIELDS;
+      }
+    }
+    return rows;
+  }
+
+  static restore(rows: Float64Array): Cancellations {
+    const cancellations = new Cancellations();
+    for (let at = 0; at < rows.length; at += ROW_FIELDS) {
+      const record = { stage: rows[at + 1]!, token: rows[at + 2]!, untilMs: rows[at + 3]! };
+      cancellations.#tableOf(record.stage).set(rows[at]!, record);
+    }
+    cancellations.#findDeadline();
+    return cancellations;
+  }
+
+  #tableOf(stage: number): Map<number, CancellationRecord> {
+    return stage === CanceledStage.undelivered ? this.#undelivered : this.#delivered;
+  }
+
+  #findDeadline(): void {
+    this.firstDeadlineMs = Math.min(
+      ...this.#tables.map((table) => table.values().next().value?.untilMs ?? Infinity),
+    );
+  }
+}
+
+/** Translates snapshot rows to a shard whose log time is `shiftMs` ahead. */
+export function shiftCancellations(rows: Float64Array, shiftMs: number): Float64Array {
+  return rows.map((value, at) => at % ROW_FIELDS === ROW_FIELDS - 1 ? value + shiftMs : value);
+}

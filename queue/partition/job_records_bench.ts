@@ -1,0 +1,33 @@
+/**
+ * Measures the memory of stored results: `deno run --v8-flags=--expose-gc queue/partition/job_records_bench.ts`.
+ *
+ * @module
+ */
+
+import { JobRecords } from "./job_records.ts";
+
+const COUNT = 1_000_000;
+
+function usedBytes(): number {
+  for (let i = 0; i < 3; i++) (globalThis as { gc?: () => void }).gc?.();
+  const { heapUsed, external } = Deno.memoryUsage();
+  return heapUsed + external;
+}
+
+if (import.meta.main) {
+  const tables: JobRecords[] = [];
+  for (const bytes of [0, 100]) {
+    const result = new Uint8Array(1 + bytes);
+    const before = usedBytes();
+    const records = new JobRecords({ counted: () => {} });
+    tables.push(records);
+    for (let offset = 0; offset < COUNT; offset++) {
+      records.add({ offset, endedMs: offset, ending: "acked", attempts: 1, result });
+    }
+    const each = ((usedBytes() - before) / COUNT).toFixed(1);
+    const startMs = performance.now();
+    records.capture();
+    const captureMs = (performance.now() - startMs).toFixed(1);
+    console.log(`results of ${bytes} bytes: ${each} bytes per job, captured in ${captureMs} ms`);
+  }
+}

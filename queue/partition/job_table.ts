@@ -1,0 +1,317 @@
+/**
+ * What a partition records about its jobs while its queue has a `resultTtlMs`: see
+ * `docs/design/jobs.md`.
+ *
+ * A live job has a **note** only once it has an error or progress, or was redriven. A finished job
+ * has a **record** (`job_records.ts`) until the TTL has passed.
+ *
+ * @module
+ */
+
+import {
+  JOB_ID_HEADER,
+  type JobEnding,
+  type JobNote,
+  type JobRecord,
+  originOfId,
+  placeOfOrigin,
+} from "../format/job_record.ts";
+import type { MessageLabels } from "../format/feeds.ts";
+import { PART_ITEMS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
+import type { PartitionIdentity } from "../format/queue_info.ts";
+import { invariant } from "../structures/invariant.ts";
+import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
+
+/** The offset in `Effects.jobsEnded` that stands for any job of the partition. */
+export const ANY_JOB = -1;
+
+/** Records expire at multiples of this time, so that expiry needs at most one tick per second. */
+const STEP_MS = 1_000;
+
+/** The approximate memory use of a note without its text, and of the link to a redriven job. */
+const NOTE_BYTES = 120;
+const LINK_BYTES = 120;
+
+const NO_RESULT = new Uint8Array(0);
+
+/**
+ * A shard's memory for jobs. Acks have their own part, because they can be rejected when it is
+ * full. Nothing else can be, so it is left unrecorded instead, and never blocks an ack.
+ */
+export class JobBudget {
+  /** The records of acked jobs. */
+  ackedBytes = 0;
+  /** All other records, the notes and the links. */
+  otherBytes = 0;
+
+  constructor(readonly bytesMax: number) {}
+
+  get isFull(): boolean {
+    return this.ackedBytes >= this.bytesMax;
+  }
+
+  /** Whether the other bytes stay within a fraction of `bytesMax`. */
+  fits(bytes: number, share: number): boolean {
+    return this.otherBytes + bytes <= this.bytesMax * share;
+  }
+}
+
+/** Endings that come by the million, as in a purge, leave space for failures, and those for links. */
+const Share = { bulk: 1 / 8, failures: 1 / 4, links: 1 / 2 } as const;
+
+const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
+  "discarded",
+  "dropped",
+  "removed",
+  "forwarded",
+  "replaced",
+]);
+
+/** The endings of dead letters. */
+export function isFailure(ending: JobEnding): ending is "maxDeliveries" | "rejected" | "expired" {
+  return ending === "maxDeliveries" || ending === "rejected" || ending === "expired";
+}
+
+/** The shard state that a job table depends on. */
+export interface JobShard {
+  readonly nowMs: number;
+  readonly jobBudget: JobBudget;
+  readonly effects: { readonly jobsEnded: { push(partitionId: number, offset: number): unknown } };
+}
+
+/** A captured job table. */
+export interface JobsCapture {
+  readonly notes: readonly (readonly [offset: number, note: JobNote])[];
+  readonly records: readonly Uint8Array[];
+}
+
+export class JobTable implements RecordObserver {
+  readonly #partition: { readonly identity: PartitionIdentity };
+  readonly #shard: JobShard;
+  readonly #records = new JobRecords(this);
+  readonly #notes = new Map<number, JobNote>();
+  /** By origin: the redriven messages of that job that have a note or a record. */
+  readonly #links = new Map<number, number[]>();
+  #budget: JobBudget;
+  #ackedBytes = 0;
+  #otherBytes = 0;
+
+  constructor(partition: { readonly identity: PartitionIdentity }, shard: JobShard) {
+    this.#partition = partition;
+    this.#shard = shard;
+    this.#budget = shard.jobBudget;
+  }
+
+  get isEmpty(): boolean {
+    return this.#records.isEmpty && this.#notes.size === 0;
+  }
+
+  /** When the oldest record expires; `Infinity` if there is none. */
+  get firstDeadlineMs(): number {
+    const { resultTtlMs } = this.#partition.identity.settings;
+    return Math.ceil((this.#records.firstEndedMs + resultTtlMs) / STEP_MS) * STEP_MS;
+  }
+
+  noteOf(offset: number): JobNote | undefined {
+    return this.#notes.get(offset);
+  }
+
+  recordOf(offset: number): JobRecord | undefined {
+    return this.#records.get(offset);
+  }
+
+  /** The newest message in this partition that a redrive created for a job. */
+  linkOf(origin: number): number | undefined {
+    return this.#links.get(origin)?.reduce((a, b) => Math.max(a, b));
+  }
+
+  /** Changes the note of a live job. Returns `false` if there is no memory for it. */
+  annotate(offset: number, change: JobNote, share: number = Share.failures): boolean {
+    const before = this.#notes.get(offset);
+    const note = { ...before, ...change };
+    const added = bytesOf(note) - (before === undefined ? 0 : bytesOf(before));
+    if (added > 0 && !this.#budget.fits(added, share)) return false;
+    if (before !== undefined) this.#countNote(offset, before, -1);
+    this.#notes.set(offset, note);
+    this.#countNote(offset, note, 1);
+    return true;
+  }
+
+  /** Records the reason of a failed attempt, if it has one. */
+  failed(offset: number, error: string | undefined): void {
+    if (error !== undefined && error !== "") this.annotate(offset, { error });
+  }
+
+  /** Records that a job has failed for good, although its dead letter has not left yet. */
+  parked(offset: number, ending: JobEnding): void {
+    this.annotate(offset, { ending });
+    this.wake(offset);
+  }
+
+  /** Replaces the note of a job with its record. Returns `false` if there is no memory for it. */
+  end(
+    offset: number,
+    ending: JobEnding,
+    attempts: number,
+    result: Uint8Array = NO_RESULT,
+  ): boolean {
+    const note = this.#notes.size === 0 ? undefined : this.#notes.get(offset);
+    if (note !== undefined) this.#dropNote(offset, note);
+    this.wake(offset);
+    // A parked dead letter has been reported as failed, whatever removes it.
+    if (ending === "removed") ending = note?.ending ?? ending;
+    if (ending !== "acked") {
+      const share = BULK_ENDINGS.has(ending) ? Share.bulk : Share.failures;
+      // A note takes more memory than its record, so that record always fits.
+      if (note === undefined && !this.#budget.fits(RECORD_BYTES + result.length, share)) {
+        return false;
+      }
+    }
+    const { error, progress, origin } = note ?? NO_NOTE;
+    const endedMs = this.#shard.nowMs;
+    this.#records.add({ offset, endedMs, ending, attempts, result, error, progress, origin });
+    return true;
+  }
+
+  /** Ends the waiting jobs in a purge, as many as there is memory for. Call it before the purge. */
+  purge(
+    messages: {
+      offsets(): Iterable<number>;
+      isWaiting(offset: number): boolean;
+      deliveryCountOf(offset: number): number;
+    },
+  ): void {
+    const end = (offset: number) => this.end(offset, "removed", messages.deliveryCountOf(offset));
+    for (const offset of messages.offsets()) if (messages.isWaiting(offset) && !end(offset)) break;
+    for (const offset of [...this.#notes.keys()].sort((a, b) => a - b)) {
+      if (messages.isWaiting(offset)) end(offset);
+    }
+    this.wake(ANY_JOB);
+  }
+
+  /**
+   * Links redriven messages to the jobs that their headers name. A job of this partition is linked
+   * only if it has failed, as far as the records show.
+   */
+  link(
+    firstOffset: number,
+    count: number,
+    labels: Pick<MessageLabels, "headersOf">,
+    hasEnded: (offset: number) => boolean,
+  ): void {
+    const { queueName, number } = this.#partition.identity;
+    for (let position = 0; position < count; position++) {
+      const origin = originOfId(queueName, labels.headersOf(position)[JOB_ID_HEADER]);
+      // A full queue may have dropped the message already.
+      if (origin === undefined || hasEnded(firstOffset + position)) continue;
+      const { partition, offset } = placeOfOrigin(origin);
+      const last = this.linkOf(origin) ?? (partition === number ? offset : undefined);
+      const ending = last === undefined ? undefined : this.recordOf(last)?.ending;
+      const isFree = last === undefined ||
+        hasEnded(last) && (ending === undefined || isFailure(ending));
+      if (isFree) this.annotate(firstOffset + position, { origin }, Share.links);
+    }
+  }
+
+  /** Wakes the clients that wait for a job. */
+  wake(offset: number): void {
+    this.#shard.effects.jobsEnded.push(this.#partition.identity.id, offset);
+  }
+
+  /** Drops up to `countMax` expired records, and returns their number. The rest stay readable. */
+  dropExpired(countMax: number): number {
+    let count = 0;
+    for (; count < countMax && this.firstDeadlineMs <= this.#shard.nowMs; count++) {
+      this.#records.shift();
+    }
+    return count;
+  }
+
+  /** Leaves the shard's budget and wakes all waiters, as when its partition is deleted or moves. */
+  close(): void {
+    this.wake(ANY_JOB);
+    this.#budget.ackedBytes -= this.#ackedBytes;
+    this.#budget.otherBytes -= this.#otherBytes;
+    this.#budget = new JobBudget(this.#budget.bytesMax);
+  }
+
+  counted(offset: number, origin: number, isAcked: boolean, bytes: number): void {
+    this.#charge(isAcked, bytes);
+    if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
+  }
+
+  capture(): JobsCapture | undefined {
+    return this.isEmpty ? undefined : { notes: [...this.#notes], records: this.#records.capture() };
+  }
+
+  restore(part: Extract<SnapshotPart, { kind: "jobNotes" | "jobRecords" }>): void {
+    if (part.kind === "jobRecords") return this.#records.restore(part.records);
+    for (const { offset, ...note } of part.notes) this.annotate(offset, note, Infinity);
+  }
+
+  checkInvariants(messages: { has(offset: number): boolean; hasEnded(offset: number): boolean }) {
+    this.#records.checkInvariants((offset) => messages.hasEnded(offset));
+    for (const offset of this.#notes.keys()) {
+      invariant(messages.has(offset), "Only live jobs have a note");
+    }
+    invariant(
+      !this.isEmpty || this.#ackedBytes === 0 && this.#otherBytes === 0 && this.#links.size === 0,
+      "An empty job table uses no memory",
+    );
+  }
+
+  #dropNote(offset: number, note: JobNote): void {
+    this.#notes.delete(offset);
+    this.#countNote(offset, note, -1);
+  }
+
+  #countNote(offset: number, note: JobNote, sign: number): void {
+    this.#charge(false, sign * bytesOf(note));
+    if (note.origin !== undefined) this.#countLink(offset, note.origin, sign);
+  }
+
+  #countLink(offset: number, origin: number, sign: number): void {
+    this.#charge(false, sign * LINK_BYTES);
+    const others = this.#links.get(origin)?.filter((other) => other !== offset) ?? [];
+    if (sign > 0) this.#links.set(origin, others.concat(offset));
+    else if (others.length > 0) this.#links.set(origin, others);
+    else this.#links.delete(origin);
+  }
+
+  #charge(isAcked: boolean, bytes: number): void {
+    const budget = this.#budget;
+    if (isAcked) {
+      this.#ackedBytes += bytes;
+      budget.ackedBytes += bytes;
+    } else {
+      this.#otherBytes += bytes;
+      budget.otherBytes += bytes;
+    }
+  }
+}
+
+const NO_NOTE: JobNote = {};
+
+/** Counts three bytes per character outside ASCII, which covers both the string and its UTF-8. */
+function bytesOf({ error = "", progress = "" }: JobNote): number {
+  const textBytes = (text: string) => /^[\0-\x7f]*$/.test(text) ? text.length : 3 * text.length;
+  return NOTE_BYTES + textBytes(error) + textBytes(progress);
+}
+
+/** Generates the snapshot parts for a captured table. */
+export function* partsOfJobs({ notes, records }: JobsCapture): Generator<SnapshotPart> {
+  const sorted = notes.toSorted(([a], [b]) => a - b);
+  for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
+    yield {
+      kind: "jobNotes",
+      notes: sorted.slice(at, at + PART_ITEMS_MAX).map(([offset, note]) => ({
+        offset,
+        ...(note.error === undefined ? {} : { error: note.error }),
+        ...(note.progress === undefined ? {} : { progress: note.progress }),
+        ...(note.origin === undefined ? {} : { origin: note.origin }),
+        ...(note.ending === undefined ? {} : { ending: note.ending }),
+      })),
+    };
+  }
+  for (const group of groupRecords(records)) yield { kind: "jobRecords", records: group };
+}

@@ -1,0 +1,78 @@
+/**
+ * Reads the status of a job from a partition's tables.
+ *
+ * @module
+ */
+
+import { type JobEnding, type JobNote, jobOrigin } from "../format/job_record.ts";
+import type { FoundJob, JobState } from "../format/job_status.ts";
+import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { Messages } from "../messages/messages.ts";
+import { NO_SLOT } from "../structures/slot_index.ts";
+import { isFailure, type JobTable } from "./job_table.ts";
+import { PARKED_DUE_MS } from "./parked_messages.ts";
+
+const STATES: { readonly [Ending in JobEnding]: JobState } = {
+  acked: "completed",
+  forwarded: "completed",
+  maxDeliveries: "failed",
+  rejected: "failed",
+  expired: "failed",
+  canceled: "canceled",
+  discarded: "expired",
+  dropped: "dropped",
+  removed: "removed",
+  replaced: "replaced",
+};
+
+/**
+ * Finds a job, or the message that a redrive has created for it. Times are in log time.
+ *
+ * @param home The number of the partition that the job was published to.
+ */
+export function findJob(
+  { number, settings: { resultTtlMs } }: PartitionIdentity,
+  messages: Messages,
+  jobs: JobTable | undefined,
+  firstOffset: number,
+  home: number = number,
+): FoundJob {
+  const linked = jobs?.linkOf(jobOrigin(home, firstOffset));
+  const offset = linked ?? firstOffset;
+  const head = { offset, resultTtlMs, attempts: 0 };
+  if (linked === undefined && (home !== number || offset >= messages.nextOffset)) {
+    return { ...head, state: "unknown" };
+  }
+  if (messages.has(offset)) {
+    const attempts = messages.deliveryCountOf(offset);
+    const live = { ...head, attempts, ...detailsOf(jobs?.noteOf(offset)) };
+    if (messages.leaseOf(offset) !== NO_SLOT) return { ...live, state: "running" };
+    const dueAtMs = messages.table.dueMsOf(offset);
+    if (dueAtMs === undefined) return { ...live, state: "waiting" };
+    if (dueAtMs === PARKED_DUE_MS) return { ...live, state: "failed" };
+    return { ...live, state: "delayed", dueAtMs };
+  }
+  const record = jobs?.recordOf(offset);
+  if (record === undefined) return { ...head, state: "unrecorded" };
+  const { ending, attempts, endedMs, result } = record;
+  return {
+    ...head,
+    state: STATES[ending],
+    attempts,
+    finishedAtMs: endedMs,
+    ...detailsOf(record),
+    ...(ending === "replaced"
+      ? { replacedBy: new TextDecoder().decode(result) }
+      : result.length > 0 && { result }),
+  };
+}
+
+function detailsOf(
+  { error, progress, ending }: JobNote = {},
+): Pick<FoundJob, "error" | "progress" | "reason"> {
+  return {
+    ...(error === undefined ? {} : { error }),
+    ...(progress === undefined ? {} : { progress }),
+    ...(ending !== undefined && isFailure(ending) ? { reason: ending } : {}),
+  };
+}

@@ -1,0 +1,230 @@
+/**
+ * Moves a test broker's clock from one deadline to the next, and lets the work at each finish. See
+ * `docs/design/test-broker.md`.
+ *
+ * @module
+ */
+
+import type { RunningShard } from "../broker/common/running_shard.ts";
+import { clientLimits } from "../client/common/options.ts";
+import { realMs, realSleep } from "./real_time.ts";
+import { LEASE_MS_MAX, lengthenLeases, type RunningJob, type RunningJobs } from "./running_jobs.ts";
+import type { RunningRelays } from "./running_relays.ts";
+import type { TestClock } from "./test_clock.ts";
+
+const SWEEP_MS = clientLimits.sweepIntervalMs;
+
+/** The longest jump that a lengthened lease survives, with a margin. */
+const LEASED_JUMP_MS_MAX = LEASE_MS_MAX - 60_000;
+
+/** How many sweeps a backlog gets to start moving. A worker's time slice takes five. */
+const BACKLOG_SWEEPS_MAX = 10;
+
+/** The same for transfers, which are retried at least every 2 seconds. */
+const TRANSFER_SWEEPS_MAX = 21;
+
+/** How long `advance()` waits for a relay's statement, however low `jobWaitMs` is. */
+const STATEMENT_WAIT_MS_MIN = 2_000;
+
+export class FastForward {
+  readonly #clock: TestClock;
+  readonly #shard: RunningShard;
+  readonly #jobs: RunningJobs;
+  readonly #relays: RunningRelays;
+  readonly #stopped: AbortSignal;
+  /** The last result of `#backlog()`, and for how many sweeps it has not changed. */
+  #stalled = { backlog: "", sweeps: 0 };
+
+  /** @param stopped Aborted when the broker closes or fails. */
+  constructor(
+    clock: TestClock,
+    shard: RunningShard,
+    jobs: RunningJobs,
+    relays: RunningRelays,
+    stopped: AbortSignal,
+  ) {
+    this.#clock = clock;
+    this.#shard = shard;
+    this.#jobs = jobs;
+    this.#relays = relays;
+    this.#stopped = stopped;
+  }
+
+  /** See `TestBroker.advance()`. */
+  async advance(ms: number, jobWaitMs: number): Promise<void> {
+    const clock = this.#clock;
+    const isQuerying = () => this.#relays.isQuerying(Math.max(jobWaitMs, STATEMENT_WAIT_MS_MIN));
+    const settle = () =>
+      this.#settle((jobs) =>
+        isQuerying() || jobs.some(({ sinceRealMs }) => realMs() < sinceRealMs + jobWaitMs)
+      );
+    let running = await settle();
+    const startMs = clock.monotonic();
+    const endMs = startMs + ms;
+    // Only the timeouts that are pending now are stops. Later ones include those of long polls,
+    // which repeat forever.
+    const timeouts = clock.clientTimeouts();
+    let counts: string | undefined;
+    let retryAtMs = Infinity;
+    while (clock.monotonic() < endMs) {
+      // A retry or poll can have a new outcome only after a change. Stopping for every one would
+      // cost time proportional to the jump.
+      const previousCounts = counts;
+      counts = this.#messageCounts();
+      if (counts !== previousCounts) retryAtMs = clock.lastRetryDueMs ?? Infinity;
+      const restoreLeases = lengthenLeases(running);
+      if (running.length > 0) await clock.whenQuiet();
+      const nowMs = clock.monotonic();
+      while (timeouts.at(-1)! <= nowMs) timeouts.pop();
+      const stopMs = Math.min(endMs, timeouts.at(-1) ?? Infinity, pollAt(nowMs, startMs, running));
+      // A job that has started in the meantime may have a lease of normal length.
+      const known = new Set(running);
+      if (this.#jobs.list().every((job) => known.has(job)) && !isQuerying()) {
+        clock.jump(this.#untilDeadlineMs(Math.max(0, Math.min(stopMs, retryAtMs) - nowMs)));
+        if (clock.monotonic() >= retryAtMs) retryAtMs = Infinity;
+      }
+      if (running.length > 0) await clock.whenQuiet();
+      restoreLeases();
+      running = await settle();
+    }
+  }
+
+  /** See `TestBroker.idle()`. */
+  async idle(timeoutMs: number): Promise<void> {
+    const endMs = realMs() + timeoutMs;
+    const check = (jobs: readonly RunningJob[]) => {
+      const isBusy = this.#relays.isQuerying(Infinity) || jobs.length > 0;
+      if (!isBusy || realMs() < endMs) return isBusy;
+      if (jobs.length === 0) {
+        throw new Error(
+          `The test broker is not idle after ${timeoutMs} ms: an outbox relay is waiting for its ` +
+            "database. End open transactions, stop the relay, or raise timeoutMs",
+        );
+      }
+      const queues = new Set(jobs.map(({ holder }) => JSON.stringify(holder.queue)));
+      throw new Error(
+        `The test broker is not idle after ${timeoutMs} ms: queue ${[...queues].join(", ")} ` +
+          `still has unsettled messages (${jobs.length}). Let the handlers finish, close the ` +
+          "consumers, or raise timeoutMs",
+      );
+    };
+    await this.#settle(check);
+  }
+
+  /**
+   * Waits until all work that is due has finished.
+   *
+   * @param waitsFor Whether to keep waiting for these running jobs, or for a relay.
+   * @returns The jobs that are still running.
+   */
+  async #settle(waitsFor: (jobs: readonly RunningJob[]) => boolean): Promise<RunningJob[]> {
+    const [clock, shard] = [this.#clock, this.#shard];
+    /** The commit index when the relays were last woken. */
+    let polledIndex: number | undefined;
+    for (;;) {
+      await clock.whenQuiet();
+      this.#stopped.throwIfAborted();
+      const running = this.#jobs.list();
+      const shortMs = clock.nextShortMs;
+      if (waitsFor(running)) await realSleep(1);
+      else if (shard.machine.nextDeadlineMs(shard.nowMs) !== undefined) {
+        // The node would propose this tick itself, but only in its next periodic round.
+        shard.proposeOwn({ kind: "tick" });
+      } else if (shortMs !== undefined) clock.jump(shortMs);
+      else if (this.#needsSweep()) clock.jump(SWEEP_MS);
+      else if (!this.#relays.isEmpty && polledIndex !== shard.status().commitIndex) {
+        // The test, or a job that has finished since the last poll, may have inserted rows.
+        polledIndex = shard.status().commitIndex;
+        this.#relays.wake();
+      } else return running;
+    }
+  }
+
+  /** The time until the next delay, lease, TTL, schedule or redrive step is due, up to `msMax`. */
+  #untilDeadlineMs(msMax: number): number {
+    const { machine, nowMs, calendarMs } = this.#shard;
+    const deadlineMs = machine.nextDeadlineMs(nowMs + msMax) ?? Infinity;
+    // A schedule that is overdue is blocked, for example by a full disk.
+    const scheduleMs = (machine.schedules.firstDueMs ?? Infinity) - calendarMs;
+    for (const { restsUntilMs = 0 } of machine.redrives.running) {
+      // Log time is rounded, so the reconciler's timer can be up to a millisecond later.
+      if (restsUntilMs > nowMs) msMax = Math.min(msMax, restsUntilMs - nowMs + 1);
+    }
+    return Math.min(msMax, deadlineMs - nowMs, scheduleMs > 0 ? scheduleMs : Infinity);
+  }
+
+  /**
+   * Changes when messages are published, delivered or removed. The commit index would not do, because
+   * rejected publishes and lease extensions also advance it.
+   */
+  #messageCounts(): string {
+    const { machine } = this.#shard;
+    let counts = "";
+    for (const { partitions } of machine.catalog!.list()) {
+      for (const { id } of partitions) {
+        const stats = machine.stats(id);
+        if (stats === undefined) continue;
+        counts += `${stats.nextOffset} ${stats.ready} ${stats.delayed} ${stats.leased},`;
+      }
+    }
+    return counts;
+  }
+
+  /** Whether a backlog may be waiting for a periodic check. */
+  #needsSweep(): boolean {
+    const backlog = this.#backlog();
+    if (backlog !== this.#stalled.backlog) this.#stalled = { backlog, sweeps: 0 };
+    const sweepsMax = this.#shard.machine.outbox.size > 0
+      ? TRANSFER_SWEEPS_MAX
+      : BACKLOG_SWEEPS_MAX;
+    return backlog !== "" && this.#stalled.sweeps++ < sweepsMax;
+  }
+
+  /**
+   * Describes the work that should be moving but is not: transfers between queues, unreported counts
+   * of job batches, redrives, added partitions, and ready messages of a queue whose consumers are
+   * all idle. A worker moves its capacity from one partition to another only in its sweeps.
+   */
+  #backlog(): string {
+    const { machine, nowMs } = this.#shard;
+    let backlog = machine.outbox.size > 0 ? `outbox ${machine.outbox.size}` : "";
+    for (const task of machine.jobBatches.tasks()) {
+      if ("source" in task) backlog += `${task.source.ticket} ${task.source.counts.encode()}`;
+    }
+    for (const { id, nextOffset, restsUntilMs = 0 } of machine.redrives.running) {
+      if (restsUntilMs <= nowMs) backlog += `redrive ${id} ${nextOffset}`;
+    }
+    if (machine.drainingCount > 0) {
+      backlog += `growth ${machine.drainingCount} ${JSON.stringify(machine.drained())}`;
+    }
+    const targets = new Set(machine.outbox.lanes.map(({ target }) => target.queue));
+    for (const { name, partitions } of machine.catalog!.list()) {
+      // A blocked transfer can continue when its target has fewer messages.
+      for (const { id } of targets.has(name) ? partitions : []) {
+        const { ready = 0, delayed = 0, leased = 0 } = machine.stats(id) ?? {};
+        backlog += ` ${ready + delayed + leased}`;
+      }
+      if (!partitions.some(({ id }) => machine.available(id) > 0)) continue;
+      const stats = partitions.flatMap(({ id }) => machine.stats(id) ?? []);
+      if (stats.some((one) => one.consumers > 0) && stats.every((one) => one.leased === 0)) {
+        backlog += JSON.stringify(stats);
+      }
+    }
+    return backlog;
+  }
+}
+
+/**
+ * When to stop next for the timeouts that are polled instead of scheduled, such as those of jobs and
+ * of unused queues. Each jump is half of the time that has passed, so a timeout fires at most 50%
+ * late, and the number of jumps is logarithmic.
+ */
+function pollAt(nowMs: number, startMs: number, running: readonly RunningJob[]): number {
+  let sinceMs = startMs;
+  let atMs = Infinity;
+  for (const job of running) {
+    sinceMs = Math.max(sinceMs, job.sinceMs);
+    atMs = Math.min(atMs, nowMs + LEASED_JUMP_MS_MAX, job.sinceMs + job.holder.extendForMs);
+  }
+  return Math.min(atMs, nowMs + Math.max(SWEEP_MS, (nowMs - sinceMs) / 2));
+}

@@ -1,0 +1,248 @@
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import {
+  type BatchStatus,
+  type Client,
+  connect,
+  type Delivery,
+  ErrorCode,
+  FlowMQError,
+  RequestTimeoutError,
+} from "../../mod.ts";
+import { checkJoinable } from "../../http/common/batch_ticket.ts";
+import { until } from "../waiting.ts";
+import { HttpNode } from "./http_port.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+const completion = { queue: "done", body: { album: 7 } };
+
+function summaryOf(status: BatchStatus): string {
+  const counts = (["pending", "succeeded", "failed", "canceled", "skipped"] as const)
+    .filter((name) => status[name] > 0).map((name) => `${status[name]} ${name}`);
+  return [status.state, ...counts].join(", ");
+}
+
+async function finalSummary(client: Client, id: string): Promise<string> {
+  return summaryOf(await client.waitForBatch(id, { timeoutMs: 20_000 }));
+}
+
+async function assertCode(promise: Promise<unknown>, code: number): Promise<void> {
+  assertEquals((await assertRejects(() => promise, FlowMQError)).code, code);
+}
+
+/** Handles a number of messages of a queue. */
+async function take(
+  client: Client,
+  queue: string,
+  count: number,
+  handle: (job: Delivery) => unknown,
+): Promise<void> {
+  await using consumer = client.queue(queue).consume({ prefetch: 1, create: true });
+  for (let i = 0; i < count; i++) await handle((await consumer.next()).value!);
+}
+
+Deno.test("job batches", async (t) => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+
+  await t.step("count every ending, and ignore forwarded headers and copies", async () => {
+    await client.createQueue("copies");
+    await client.createQueue("parts", { feeds: [{ queue: "copies" }] });
+    const batch = await client.createBatch({ completion });
+    for (const body of ["parent", "bad"]) await batch.add("parts", body);
+    await batch.add("unread", "late", { ttlMs: 1 });
+    await Promise.all([1, 2].map(() => batch.add("purged", "twice", { unique: "u" })));
+    await batch.seal();
+    await assertCode(batch.add("parts", "more"), ErrorCode.batchSealed);
+    await assertCode(client.promoteMessage(batch.id), ErrorCode.batchRunning);
+    await client.queue("purged").purge();
+    await take(client, "parts", 2, (job) => {
+      assertEquals(job.batchId, batch.id);
+      if (job.text() === "bad") return job.reject();
+      const forwarded = { queue: "children", body: "forwarded", headers: job.headers };
+      return job.ack({ publish: [forwarded, { queue: "children", body: "", joinBatch: true }] });
+    });
+    for (const queue of ["copies", "parts.dead"]) {
+      await take(client, queue, 1, (job) => {
+        assertEquals(job.headers["flowmq-batch-member"], undefined);
+        return job.ack({ publish: [{ queue: "strays", body: "", joinBatch: true }] });
+      });
+    }
+    await take(client, "children", 2, async (job) => {
+      assertEquals(job.batchId, job.text() === "" ? batch.id : undefined);
+      assertEquals((await client.batch(batch.id)).state, "sealed");
+      await job.ack();
+    });
+    const summary = "completed, 2 succeeded, 2 failed, 1 canceled, 1 skipped";
+    assertEquals(await finalSummary(client, batch.id), summary);
+    await take(client, "done", 1, (job) => {
+      assertEquals([job.id, job.batchId, job.value], [batch.id, batch.id, { album: 7 }]);
+      return job.reject();
+    });
+    await until(
+      "it is dead",
+      async () => (await client.queues()).some((q) => q.name === "done.dead"),
+    );
+    await take(client, "done.dead", 1, (job) => assertEquals(job.batchId, batch.id));
+  });
+
+  await t.step("a failure cancels waiting, running and late members", async () => {
+    const batch = await client.createBatch({ completion, onFailure: "cancel" });
+    await Promise.all(["first", "running", "running"].map((queue) => batch.add(queue, "")));
+    await take(client, "running", 1, async (running) => {
+      await take(client, "first", 1, (job) => job.reject());
+      await until("the running member is canceled", () => running.isCanceled);
+    });
+    assertEquals((await client.waitForBatch(batch.id)).state, "failed");
+    await batch.add("late", "");
+    await until("it is canceled", async () => (await client.queue("late").info()).purged === 1);
+    assertEquals((await client.queue("running").info()).purged, 2);
+  });
+
+  await t.step(
+    "an expiry runs the completion job despite a TTL, and spares the members",
+    async () => {
+      await client.createQueue("brief", { ttlMs: 1 });
+      const batch = await client.createBatch({ completion: { queue: "brief" }, expiresInMs: 100 });
+      await batch.add("slow", "");
+      assertEquals(await finalSummary(client, batch.id), "expired, 1 pending");
+      await take(client, "brief", 1, (job) => job.ack());
+      await take(client, "slow", 1, (job) => job.ack());
+      assertEquals((await client.batches("brief")).map(summaryOf), ["expired, 1 pending"]);
+      assertEquals(await client.batches("brief", { unfinished: true }), []);
+    },
+  );
+
+  await t.step("a ticket works only for its own batch", async () => {
+    const old = await client.createBatch({ completion: { queue: "again" } });
+    await client.deleteQueue("again");
+    const batch = await client.createBatch({ completion: { queue: "again" } });
+    assertEquals(batch.id, old.id);
+    await old.add("shared", "");
+    await assertCode(old.seal(), ErrorCode.batchNotFound);
+    for (const call of ["batch", "cancelBatch", "waitForBatch"] as const) {
+      await assertCode(client[call](old.ticket), ErrorCode.batchNotFound);
+    }
+    await take(client, "shared", 1, (job) => job.ack());
+    const other = client.openBatch(batch.ticket);
+    await other.add("shared", "");
+    await assertRejects(() => other.seal(), RangeError, "count must be");
+    await other.seal({ count: 1 });
+    await assertCode(batch.seal(), ErrorCode.batchSealed);
+    await assertRejects(
+      () => client.waitForBatch(batch.ticket, { timeoutMs: 50 }),
+      RequestTimeoutError,
+      `wait for batch ${batch.id} to`,
+    );
+    await client.removeMessage(batch.id);
+    assertEquals(await finalSummary(client, batch.id), "removed, 1 pending");
+    assertThrows(() => client.openBatch(batch.id), TypeError, "Invalid batch ticket");
+  });
+
+  await t.step("a debounced member is skipped when another job replaces it", async () => {
+    const [first, second] = [
+      await client.createBatch({ completion }),
+      await client.createBatch({ completion }),
+    ];
+    const debounced = { unique: "u", debounceMs: 60_000 };
+    for (const body of ["a", "b"]) await first.add("debounced", body, debounced);
+    const { id } = await second.add("debounced", "c", debounced);
+    await Promise.all([first.seal(), second.seal()]);
+    assertEquals(await finalSummary(client, first.id), "completed, 2 skipped");
+    assertEquals(summaryOf(await client.batch(second.id)), "sealed, 1 pending");
+    await client.promoteMessage(id);
+    await take(client, "debounced", 1, (job) => {
+      assertEquals([job.text(), job.batchId], ["c", second.id]);
+      return job.ack();
+    });
+    assertEquals(await finalSummary(client, second.id), "completed, 1 succeeded");
+  });
+
+  await t.step("a batch completes although its queues gain partitions", async () => {
+    const batch = await client.createBatch({ completion: { queue: "grown-done" } });
+    const add = () =>
+      Promise.all(Array.from({ length: 12 }, (_, i) => batch.add("grown", "", { key: `${i}` })));
+    await add();
+    for (const queue of ["grown", "grown-done"]) await client.editQueue(queue, { partitions: 3 });
+    const receipts = await add();
+    assert(receipts.some(({ partition }) => partition > 0));
+    await batch.seal();
+    await client.queue("grown").work(() => {}, { maxJobs: 24 });
+    assertEquals(await finalSummary(client, batch.id), "completed, 24 succeeded");
+    await take(client, "grown-done", 1, (job) => assertEquals(job.batchId, batch.id));
+  });
+
+  await t.step("only readers of members see the ticket", async () => {
+    const batch = await client.createBatch({ completion: { queue: "secret" } });
+    const token = batch.ticket.split(":")[0]!;
+    const { id } = await batch.add("secret", "");
+    const queue = client.queue("secret");
+    const peek = async () => (await Array.fromAsync(queue.peek())).map(({ headers }) => headers);
+    assert(JSON.stringify(await peek()).includes(token));
+    const shown: unknown[] = [await client.explain(id), await queue.info(), await queue.activity()];
+    await take(client, "secret", 1, (job) => job.reject());
+    await until("it is dead", async () => (await queue.deadLetters()).length === 1);
+    shown.push(
+      (await queue.deadLetters())[0]!.headers,
+      await peek(),
+      await client.batches("secret"),
+    );
+    assertEquals(JSON.stringify(shown).includes(token), false);
+  });
+
+  await t.step("joining needs no permission on the completion queue", async () => {
+    const { ticket } = await client.createBatch({ completion });
+    await client.users.add("admin", ["admin"]);
+    const { token } = await client.users.add("producer", ["publish=parts"]);
+    await using producer = await connect(cluster.server(), { token });
+    await assertCode(producer.batch(ticket), ErrorCode.permissionDenied);
+    await checkJoinable(producer, ticket, {});
+  });
+});
+
+Deno.test("a batch is created, joined, sealed and read over HTTP", async () => {
+  await using node = await HttpNode.start();
+  const ask = async (what: string, body?: object | string, headers = {}) => {
+    const response = await node.ask(what, { body, headers });
+    return { status: response.status, ...await response.json() };
+  };
+  const { id, ticket } = await ask("POST /v1/queues/done/batches", { body: "album" });
+  const join = `POST /v1/queues/parts/messages?join=${encodeURIComponent(ticket)}`;
+  assertEquals((await ask(join, "photo")).status, 201);
+  assertEquals((await ask(join, "photo", { "idempotency-key": "k" })).status, 400);
+  assertEquals((await ask(join.replace(/=\w+/, `=${"0".repeat(32)}`), "photo")).status, 404);
+  assertEquals((await ask(join.replace(/=.*/, `=${id}`), "photo")).status, 400);
+  const path = "/v1/queues/done/batches/0/0";
+  assertEquals((await ask(`POST ${path}:seal`, { ticket, count: 1 })).state, "sealed");
+  assertEquals((await ask(`POST ${path}:seal`, { ticket, count: 2 })).status, 409);
+  assertEquals((await ask(`GET ${path}?wait=20ms`)).pending, 1);
+  assertEquals((await ask(`POST ${path}:cancel`)).state, "canceled");
+  assertEquals((await ask(join, "photo")).status, 409);
+  const { batches: [batch] } = await ask("GET /v1/queues/done/batches");
+  assertEquals([batch.id, batch.ticket], [id, undefined]);
+  assert(Date.parse(batch.finishedAt) > 0);
+  assertEquals((await ask("GET /v1/queues/done/batches/0/9")).status, 404);
+});
+
+Deno.test("the job features name the required version until the upgrade is finalized", async () => {
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
+  await using client = await cluster.connect();
+  await Promise.all(["jobs", "members", "debounced"].map((name) => client.createQueue(name)));
+  const batchTicket = `${"0".repeat(32)}:jobs/0/0`;
+  const wait = { timeoutMs: 500 };
+  // Concurrently, because some are retried until their timeout.
+  await Promise.all([
+    () => client.createBatch({ completion: { queue: "jobs" } }),
+    () => client.openBatch(batchTicket).seal({ count: 0 }),
+    () => client.batch("jobs/0/0"),
+    () => client.batches("jobs"),
+    () => client.cancelBatch(batchTicket),
+    () => client.queue("members").publish("member", { batchTicket, ...wait }),
+    () => client.queue("debounced").publish("last", { unique: "a", debounceMs: 5, ...wait }),
+    () => client.cancelJob("jobs/0/0", wait),
+    () => client.editQueue("jobs", { resultTtlMs: 60_000, ...wait }),
+    () => client.editQueue("jobs", { maxConcurrency: 5, ...wait }),
+  ].map(async (attempt) => {
+    const error = await assertRejects(attempt, Error);
+    assertMatch(`${error} ${error.cause}`, /FlowMQ 0\.4\.0/, `${attempt}: ${error} ${error.cause}`);
+  }));
+});

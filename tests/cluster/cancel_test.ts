@@ -1,0 +1,73 @@
+/**
+ * Job cancellation through threads, moved partitions, HTTP and redrives.
+ *
+ * @module
+ */
+
+import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
+import { JobCanceledError } from "../../mod.ts";
+import { until } from "../waiting.ts";
+import { HttpNode } from "./http_port.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+Deno.test("a cancellation reaches its consumer on another thread, before and after a move", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 3, threads: 2 });
+  await using client = await cluster.connect();
+  await using admin = await cluster.connect();
+  await client.createQueue("jobs", { leaseMs: 600_000 });
+  const queue = client.queue("jobs");
+  await using consumer = queue.consume();
+  for (const shard of [1, 2, 0]) {
+    const { id } = await queue.publish("job");
+    const { cancelSignal } = (await consumer.next()).value!;
+    await admin.queue("jobs").move({ shards: [shard] });
+    assertEquals(await admin.cancelJob(id), "canceledRunning");
+    await until("the signal aborts", () => cancelSignal.aborted);
+    assertInstanceOf(cancelSignal.reason, JobCanceledError);
+  }
+  assertEquals(await admin.cancelJob("jobs/0/0"), "alreadyCanceled");
+});
+
+Deno.test("a sessionless holder learns of a cancellation when it settles", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("jobs", { historyMs: 60_000 });
+  const queue = client.queue("jobs");
+  await queue.publish("now");
+  const later = await queue.publish("later", { delayMs: 60_000 });
+  const { id, leaseId } = (await queue.receive())[0]!;
+  assertEquals(await node.json("POST /v1/queues/jobs/messages/0/0:cancel"), {
+    cancellation: "canceledRunning",
+  });
+  assertEquals(await client.cancelJob(later.id), "canceledWaiting");
+  const [result] = await queue.settle([{ leaseId, operation: "ack" }]);
+  assertEquals(result!.status, "canceled");
+  const response = await node.ask(`POST /v1/queues/jobs/messages:settle?extend=${leaseId}`);
+  assertEquals([response.status, (await response.text()).includes('"jobCanceled"')], [409, true]);
+  assertEquals((await client.messageHistory(id)).happenings.at(-1)!.what, "canceled");
+});
+
+Deno.test("a redriven job is canceled by its original id, and its waiter gets JobCanceledError", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: 60_000, partitions: 3 });
+  const queue = client.queue("jobs");
+  const { id } = await queue.publish("job");
+  await queue.work((job) => job.reject("broken"), { maxJobs: 1 });
+  assertEquals(await client.cancelJob(id), "finished");
+  await until(
+    "the job is dead-lettered",
+    async () => (await client.queue("jobs.dead").info().catch(() => undefined))?.ready === 1,
+  );
+  await queue.redrive();
+  await until("the job is back", async () => (await queue.info()).ready === 1);
+  await using consumer = queue.consume();
+  const delivery = (await consumer.next()).value!;
+  const waiter = assertRejects(() => client.waitForJob(id), JobCanceledError, id);
+  assertEquals(await client.cancelJob(id), "canceledRunning");
+  await assertRejects(() => delivery.ack({ answer: "late" }), JobCanceledError);
+  await waiter;
+  const { state, hasResult } = await client.job(id);
+  assertEquals([state, hasResult], ["canceled", false]);
+  assertEquals(await client.cancelJob(id), "alreadyCanceled");
+});

@@ -1,0 +1,115 @@
+import { assert, assertEquals } from "@std/assert";
+import postgres from "npm:postgres@4.3.0";
+import { connect, type RelayOptions } from "../../mod.ts";
+import { TestCluster } from "../cluster/test_cluster.ts";
+import { repositoryRoot } from "../paths.ts";
+import { until } from "../waiting.ts";
+import { countRows, documentedSql, insertNumbers } from "./databases.ts";
+import { openPostgres } from "./postgres.ts";
+import { numbers, relayOf, scenarios, takeValues, untilEmpty } from "./scenarios.ts";
+
+Deno.test("the outbox relay with PostgreSQL", async (t) => {
+  await using db = await openPostgres();
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using stack = new AsyncDisposableStack();
+  const sql = postgres(db.url, { connection: { application_name: "relay" }, backoff: () => 0.01 });
+  stack.defer(() => sql.end({ timeout: 1 }));
+  const query: RelayOptions["query"] = (text, values) => sql.unsafe(text, values);
+  const step = (name: string, test: () => Promise<void>) =>
+    t.step(name, () => db.truncate().then(test));
+
+  for (const [name, scenario] of Object.entries(scenarios)) {
+    await step(name, () => scenario(db, client, cluster));
+  }
+
+  await step("the postgres driver runs every statement", async () => {
+    await using fresh = await TestCluster.start(1);
+    await using own = await fresh.connect();
+    for (const [name, scenario] of Object.entries(scenarios)) {
+      if (!/column|invalid|full/.test(name)) continue;
+      await db.truncate();
+      await scenario({ ...db, query }, own, fresh);
+    }
+  });
+
+  await step("a row that commits late is published, and one that rolls back is not", async () => {
+    const [late, undone] = [await sql.reserve(), await sql.reserve()];
+    await late.unsafe("BEGIN; INSERT INTO flowmq_outbox (queue, body) VALUES ('late', '1')");
+    await undone.unsafe("BEGIN; INSERT INTO flowmq_outbox (queue, body) VALUES ('late', '2')");
+    await insertNumbers(db, "late", [3, 4]);
+    await using own = await cluster.connect();
+    void own.relay(relayOf(db));
+    await untilEmpty(db);
+    await undone.unsafe("ROLLBACK");
+    await late.unsafe("COMMIT");
+    for (const connection of [late, undone]) connection.release();
+    await untilEmpty(db);
+    assertEquals(await takeValues(client, "late"), [3, 4, 1]);
+  });
+
+  await step("SIGKILL at every step publishes each row once", async () => {
+    await client.createQueue("killed");
+    await insertNumbers(db, "killed", [1, 50]);
+    const seen: unknown[] = [];
+    // A round has four statements, with a point before and after each.
+    for (const point of numbers(1, 7)) {
+      const script = `${repositoryRoot}tests/outbox/relay_process.ts`;
+      const args = ["run", "-A", script, cluster.server(), db.url, `${point}`];
+      const { signal } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" })
+        .output();
+      assertEquals(signal, "SIGKILL");
+      seen.push(...await takeValues(client, "killed"));
+      if (point === 6) assertEquals([seen.length, await countRows(db)], [10, 50]);
+    }
+    await client.relay(relayOf(db, { drain: true }));
+    assertEquals([...seen, ...await takeValues(client, "killed")], numbers(1, 50));
+  });
+
+  await step("a failover and lost database connections publish each row once", async () => {
+    await using three = await TestCluster.start(3, { shards: 1 });
+    await using own = await connect([1, 2, 3].map((id) => three.server(id)).join(","));
+    await own.createQueue("failover");
+    await insertNumbers(db, "failover", [1, 2_000]);
+    const leader = await three.leader();
+    const faults: Promise<unknown>[] = [];
+    let statements = 0;
+    const faulty: RelayOptions["query"] = async (text, values) => {
+      const rows = await db.query(text, values);
+      // The third statement of a round is followed by its publish.
+      if (++statements === 11) faults.push(three.stopNode(leader));
+      if (statements % 23 === 0) {
+        await sql`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+          WHERE backend_type = 'client backend' AND application_name <> 'relay'`;
+      }
+      return rows;
+    };
+    const stop = new AbortController();
+    const { signal } = stop;
+    const relay = own.relay(relayOf(db, { query: faulty, signal, batchSize: 100, leaseMs: 50 }));
+    await until(
+      "the outbox is empty",
+      async () => (await sql`TABLE flowmq_outbox LIMIT 1`).length === 0,
+    );
+    stop.abort();
+    await Promise.all([relay, ...faults]);
+    assert(faults.length > 0);
+    assertEquals(await takeValues(own, "failover"), numbers(1, 2_000));
+  });
+
+  await t.step("NOTIFY wakes the relay", async () => {
+    await sql.unsafe(documentedSql("NOTIFY"));
+    await using own = await cluster.connect();
+    const relay = own.relay(relayOf(db, { query, pollMs: 3_600_000 }));
+    const listener = await sql.listen("flowmq_outbox", relay.wake);
+    for (const n of numbers(1, 3)) {
+      await sql`INSERT INTO flowmq_outbox (queue, body) VALUES ('notified', ${`${n}`})`;
+      await until(
+        "the row is published",
+        async () => (await sql.unsafe(documentedSql("GROUP BY"))).length === 0,
+      );
+    }
+    await listener.unlisten();
+    assertEquals(await takeValues(client, "notified"), [1, 2, 3]);
+  });
+});

@@ -1,0 +1,142 @@
+/**
+ * Checks the statuses of job batches against their members in the model, and that every job which
+ * an application added is a member. `JobBatchModel` checks that no batch completes early.
+ *
+ * Not checked: timestamps, that a batch expires on time, and the limits of batches.
+ *
+ * @module
+ */
+
+import type { BatchStatus } from "../../../client/mod.ts";
+import { isFinished } from "../../../queue/format/job_batch.ts";
+import type { JobBatchModel, ModelBatch } from "../model/job_batch_model.ts";
+import { isAlive, type MessageState, type ModelMessage } from "../model/message_model.ts";
+import type { World } from "../world/world.ts";
+
+const COUNTS = ["succeeded", "failed", "canceled", "skipped"] as const;
+
+const OUTCOMES: Partial<Record<MessageState, (typeof COUNTS)[number]>> = {
+  acked: "succeeded",
+  dead: "failed",
+  expired: "failed",
+  dropped: "failed",
+  purged: "canceled",
+  repeated: "skipped",
+};
+
+export class JobBatchChecker {
+  readonly #world: World;
+  readonly #model: JobBatchModel;
+  /** The first final status of each batch that a client has read, as JSON. */
+  readonly #finals = new Map<ModelBatch, string>();
+  /** The names of the jobs that were confirmed to join each batch. */
+  readonly #joined = new Map<ModelBatch, string[]>();
+  readonly #cancelRequests = new Set<string>();
+
+  constructor(world: World, model: JobBatchModel) {
+    this.#world = world;
+    this.#model = model;
+  }
+
+  /** Checks a confirmed creation. */
+  created(id: string, completion: string): void {
+    const stored = [...this.#model.batches].filter((batch) => batch.completion.id === completion);
+    if (stored.length === 1 && stored[0]!.id === id) {
+      return this.#world.counters.add("batches: created");
+    }
+    const what = `${completion} of ${id} is at ${stored.map((batch) => batch.id)}`;
+    throw this.#world.violated("a completion job is stored once", what);
+  }
+
+  /** Records a confirmed `add()`. */
+  added(id: string, name: string): void {
+    this.#join(this.#model.find(id)!, name);
+    this.#world.counters.add("batches: members added");
+  }
+
+  /** Records a job that a confirmed ack has published with `joinBatch`. */
+  addedByAck(id: string, parent: ModelMessage, name: string): void {
+    const batch = this.#model.find(id)!;
+    // The completion job has a batch id too, but is no member.
+    if (!batch.members.some(({ message }) => message === parent)) return;
+    this.#join(batch, name);
+    this.#world.counters.add("batches: members added by acks");
+  }
+
+  canceling(id: string): void {
+    this.#cancelRequests.add(id);
+  }
+
+  /** Call before a request. Returns the batches whose responses must have a final state. */
+  finished(): ReadonlySet<ModelBatch> {
+    return new Set(
+      [...this.#model.batches].filter(({ completion, isFinished }) =>
+        isFinished || completion.state !== "delayed"
+      ),
+    );
+  }
+
+  /** Checks a status. `finished` is from before its request. */
+  observed(status: BatchStatus, finished: ReadonlySet<ModelBatch>): void {
+    const { id, state, onFailure, total, pending } = status;
+    const batch = this.#model.find(id)!;
+    const counts = { succeeded: 0, failed: 0, canceled: 0, skipped: 0, pending: batch.inTransit };
+    for (const { message } of batch.members) counts[OUTCOMES[message.state] ?? "pending"]++;
+    const check = (invariant: string, holds: boolean) => {
+      if (holds) return;
+      const what = `${JSON.stringify(status)}; its members are ${JSON.stringify(counts)}`;
+      throw this.#world.violated(invariant, what);
+    };
+    check(
+      "a batch counts each member at most once",
+      COUNTS.every((name) => status[name] <= counts[name]) &&
+        total === COUNTS.reduce((sum, name) => sum + status[name], pending),
+    );
+    if (!isFinished(state)) return check("a batch's status is current", !finished.has(batch));
+    const isJustified = state === "completed"
+      ? pending + counts.pending === 0 && COUNTS.every((name) => status[name] === counts[name]) &&
+        (onFailure === "continue" || counts.failed === 0)
+      : state === "failed"
+      ? onFailure === "cancel" && status.failed > 0
+      : state === "canceled"
+      ? this.#cancelRequests.has(id)
+      : state === "removed"
+      ? batch.completion.state === "purged"
+      : batch.verdict === undefined;
+    check("a batch's final state and counts are exact", isJustified);
+    const first = this.#finals.get(batch);
+    const final = JSON.stringify([state, total, COUNTS.map((name) => status[name])]);
+    check("a finished batch never changes", final === (first ?? final));
+    if (first !== undefined) return;
+    this.#finals.set(batch, final);
+    const { counters } = this.#world;
+    counters.add(`batches: finished: ${state}`);
+    if (state !== "completed") return;
+    for (const name of COUNTS) counters.add(`batches: exact counts: ${name}`, status[name]);
+  }
+
+  /** The canceled and failed batches that have live members. */
+  canceledWithLiveMembers(): string[] {
+    return [...this.#model.batches]
+      .filter(({ verdict, members }) =>
+        verdict === "cancel" && members.some(({ message }) => isAlive(message))
+      )
+      .map(({ id }) => id);
+  }
+
+  /** Checks the end-of-run invariants. */
+  checkEnd(): void {
+    for (const [{ id, members, verdict }, names] of this.#joined) {
+      // Otherwise it may have finished before the ack, which then publishes ordinary jobs.
+      if (verdict !== "complete") continue;
+      const known = new Set(members.map(({ message }) => message.id));
+      const missing = names.find((name) => !known.has(name));
+      if (missing === undefined) continue;
+      throw this.#world.violated("a job that joins a batch is a member", `${missing} of ${id}`);
+    }
+  }
+
+  #join(batch: ModelBatch, name: string): void {
+    this.#joined.set(batch, [...this.#joined.get(batch) ?? [], name]);
+  }
+}

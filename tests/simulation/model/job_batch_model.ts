@@ -1,0 +1,152 @@
+/**
+ * Job batches across all shards. The model sees every member at once, so it checks that no batch
+ * completes while a member is live or in transit.
+ *
+ * @module
+ */
+
+import {
+  isFinished,
+  JobBatchHeader,
+  type Membership,
+  parseMembership,
+  parseTicket,
+} from "../../../queue/format/job_batch.ts";
+import type { Command, CommandOf, Reply, Transfer } from "../../../queue/mod.ts";
+import type { Entry } from "../../../raft/mod.ts";
+import { decodeCommand } from "../../../wire/mod.ts";
+import { isAlive, type ModelMessage } from "./message_model.ts";
+import type { ModelPartition, StoredMessage } from "./partition_model.ts";
+import type { ShardHost } from "./shard_host.ts";
+
+/** How long a partition cancels late members on arrival. */
+const CANCELS_FOR_MS = 60_000;
+
+export interface ModelBatch {
+  readonly id: string;
+  readonly completion: ModelMessage;
+  readonly members: StoredMessage[];
+  /** Members that an ack has added, and that have not reached their queue. */
+  inTransit: number;
+  isFinished: boolean;
+  /** Set when it finishes, unless it has expired or its completion job was removed. */
+  verdict?: "complete" | "cancel";
+  /** When each partition applied the cancellation. */
+  readonly canceledAtMs: Map<ModelPartition, number>;
+}
+
+export class JobBatchModel {
+  /** By token. */
+  readonly #batches = new Map<string, ModelBatch>();
+  /** The batch of each completion job. */
+  readonly #completions = new Map<ModelMessage, ModelBatch>();
+  /** Members that the next command of their shard cancels. */
+  readonly #toCancel = new Map<ModelPartition, ModelMessage[]>();
+
+  has(token: string): boolean {
+    return this.#batches.has(token);
+  }
+
+  get batches(): Iterable<ModelBatch> {
+    return this.#batches.values();
+  }
+
+  find(id: string): ModelBatch | undefined {
+    return this.#batches.values().find((batch) => batch.id === id);
+  }
+
+  create(token: string, { queue, number }: ModelPartition, completion: ModelMessage): void {
+    const batch: ModelBatch = {
+      id: `${queue}/${number}/${completion.offset}`,
+      completion,
+      members: [],
+      inTransit: 0,
+      isFinished: false,
+      canceledAtMs: new Map(),
+    };
+    this.#batches.set(token, batch);
+    this.#completions.set(completion, batch);
+  }
+
+  /** Registers the members among the messages that an entry has stored. */
+  stored(host: ShardHost, entry: Entry, partition: ModelPartition, firstOffset: number): void {
+    if (this.#batches.size === 0) return;
+    const command = decodeCommand(entry.data);
+    for (const [position, message] of partition.messages.slice(firstOffset).entries()) {
+      const membership = membershipAt(command, position);
+      const batch = membership && this.#batchOf(membership.ticket);
+      if (batch === undefined) continue;
+      if (command.kind === "transfer") batch.inTransit--;
+      batch.members.push({ partition, message });
+      const sinceMs = host.nowMs - (batch.canceledAtMs.get(partition) ?? -Infinity);
+      if (sinceMs < CANCELS_FOR_MS) partition.cancel(message.offset);
+    }
+  }
+
+  /** Counts the members that an entry has put in the outbox. */
+  posted(command: Command, transfers: readonly Transfer[]): void {
+    for (const { as, position } of transfers) {
+      const batch = as === "member" && this.#batchOf(membershipAt(command, position)!.ticket);
+      if (batch) batch.inTransit++;
+    }
+  }
+
+  passTime(partition: ModelPartition): void {
+    for (const { offset } of this.#toCancel.get(partition) ?? []) partition.cancel(offset);
+    this.#toCancel.delete(partition);
+  }
+
+  finishMembers(
+    host: ShardHost,
+    entry: Entry,
+    partition: ModelPartition,
+    { ticket, cancels }: CommandOf<"finishMembers">,
+  ): void {
+    const batch = this.#batchOf(ticket);
+    if (batch === undefined || !cancels) return;
+    if (!batch.isFinished) host.violated("only a finished batch cancels members", entry, ticket);
+    const own = batch.members.filter((one) => one.partition === partition);
+    const live = own.map(({ message }) => message).filter(isAlive);
+    const isKnown = host.nowMs - (batch.canceledAtMs.get(partition) ?? -Infinity) < CANCELS_FOR_MS;
+    if (!isKnown && own.length > 0) batch.canceledAtMs.set(partition, host.nowMs);
+    this.#toCancel.set(partition, [...this.#toCancel.get(partition) ?? [], ...live]);
+  }
+
+  /** Follows the reply to a command that may have finished the batch at `offset`. */
+  changed(
+    host: ShardHost,
+    entry: Entry,
+    partition: ModelPartition,
+    offset: number,
+    reply: Reply,
+  ): void {
+    const completion = partition.messages[offset];
+    const batch = completion && this.#completions.get(completion);
+    const hasEnded = reply.kind === "jobBatch"
+      ? isFinished(reply.batch.state)
+      : reply.kind === "batchVerdict" && reply.verdict !== "count";
+    if (batch === undefined || batch.isFinished || !hasEnded) return;
+    batch.isFinished = true;
+    // Otherwise the batch has expired, or its completion job was removed.
+    const isHeld = completion!.state === "delayed" && completion!.deliveryCount === 0;
+    if (!isHeld) return;
+    partition.promote(offset);
+    const isCompleted = reply.kind === "jobBatch"
+      ? reply.batch.state === "completed"
+      : reply.kind === "batchVerdict" && reply.verdict === "release";
+    batch.verdict = isCompleted ? "complete" : "cancel";
+    const live = batch.members.filter(({ message }) => isAlive(message)).length;
+    if (!isCompleted || live + batch.inTransit === 0) return;
+    const what = `${live} are live and ${batch.inTransit} in transit`;
+    host.violated("a batch completes after all its members have ended", entry, what);
+  }
+
+  #batchOf(ticket: string): ModelBatch | undefined {
+    return this.#batches.get(parseTicket(ticket)?.token ?? "");
+  }
+}
+
+function membershipAt(command: Command, position: number): Membership | undefined {
+  const labels = "batchMembers" in command ? command.batchMembers : undefined;
+  return parseMembership(labels?.headersOf(position)[JobBatchHeader.member]);
+}

@@ -1,0 +1,111 @@
+/**
+ * The job records of one partition: what a status request must return for each message.
+ *
+ * @module
+ */
+
+import type { JobState } from "../../../queue/format/job_status.ts";
+import type { DeathReason } from "../../../queue/format/transfer.ts";
+import { isAlive, type MessageState, type ModelMessage } from "./message_model.ts";
+
+/** What is recorded about a job beyond the state of its message. */
+export interface JobDetails {
+  readonly error?: string;
+  readonly progress?: string;
+  /** Set once it is dead-lettered or parked. */
+  readonly reason?: DeathReason;
+  /** The delivery whose ack was applied, if a consumer sent that ack. */
+  readonly ackedDelivery?: number;
+}
+
+/** The status of a job with a record, or of a live one. */
+export interface ModelJob extends JobDetails {
+  readonly state: JobState;
+  readonly attempts: number;
+}
+
+const STATES = {
+  ready: "waiting",
+  delayed: "delayed",
+  leased: "running",
+  acked: "completed",
+  dead: "failed",
+  expired: "expired",
+  dropped: "dropped",
+  purged: "removed",
+  repeated: "replaced",
+} as const satisfies Record<MessageState, JobState>;
+
+export class JobRecordModel {
+  /** Whether the partition has always kept records, so that no link of a redrive is missing. */
+  isComplete: boolean;
+  #ttlMs: number;
+  readonly #details = new Map<ModelMessage, JobDetails>();
+  readonly #recorded = new Set<ModelMessage>();
+  /** When each job ended whose record is within its TTL, oldest first. */
+  readonly #guaranteed = new Map<ModelMessage, number>();
+
+  constructor(ttlMs = 0) {
+    this.#ttlMs = ttlMs;
+    this.isComplete = ttlMs > 0;
+  }
+
+  get isEnabled(): boolean {
+    return this.#ttlMs > 0;
+  }
+
+  /** Applies a new `resultTtlMs`, also to the existing records. */
+  update(ttlMs: number | undefined, nowMs: number): void {
+    this.#ttlMs = ttlMs ?? 0;
+    if (this.isEnabled) return this.passTime(nowMs);
+    this.isComplete = false;
+    for (const table of [this.#details, this.#recorded, this.#guaranteed]) table.clear();
+  }
+
+  annotate(message: ModelMessage, change: JobDetails): void {
+    if (this.isEnabled) this.#details.set(message, { ...this.#details.get(message), ...change });
+  }
+
+  /** Records the reason of a failed attempt. Without one, the previous error stays. */
+  failed(message: ModelMessage, error: string | undefined): void {
+    if (error) this.annotate(message, { error });
+  }
+
+  ended(message: ModelMessage, nowMs: number): void {
+    if (!this.isEnabled) return;
+    this.#recorded.add(message);
+    this.#guaranteed.set(message, nowMs);
+  }
+
+  passTime(nowMs: number): void {
+    for (const [message, endedMs] of this.#guaranteed) {
+      if (endedMs + this.#ttlMs > nowMs) return;
+      this.#guaranteed.delete(message);
+    }
+  }
+
+  /** Shifts all times after a move to another shard. */
+  arrive(laterMs: number): void {
+    for (const [message, endedMs] of this.#guaranteed) {
+      this.#guaranteed.set(message, endedMs + laterMs);
+    }
+  }
+
+  /** Whether a status request may find no record of a message. */
+  mayLack(message: ModelMessage): boolean {
+    return !isAlive(message) && !this.#guaranteed.has(message);
+  }
+
+  /** Returns `undefined` if the job has finished without a record. */
+  statusOf(message: ModelMessage): ModelJob | undefined {
+    if (!isAlive(message) && !this.#recorded.has(message)) return undefined;
+    const { reason, ...details } = this.#details.get(message) ?? {};
+    const job = { ...details, attempts: message.deliveryCount };
+    if (message.canceled !== undefined) return { ...job, state: "canceled" };
+    // A parked dead letter has failed, even if a purge removes it later.
+    const hasFailed = message.parked !== undefined || reason !== undefined && !isAlive(message) &&
+        message.state !== "repeated" && message.state !== "acked";
+    if (!hasFailed) return { ...job, state: STATES[message.state] };
+    return { ...job, state: "failed", ...(reason && { reason }) };
+  }
+}
