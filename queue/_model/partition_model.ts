@@ -745,7 +745,7 @@ export class PartitionModel {
       const expired = this.messages.slice(range.start, range.end).filter(isWaiting);
       for (const message of expired.filter((message) => !isParked(message))) {
         const before = { ...message };
-        this.#outcomes.expire(message, 0);
+        this.#outcomes.expire(message, this.#shard.level < 3 ? 0 : message.deliveryCount);
         // A delayed message that must be retried stays unchanged.
         const isRetried = isLive(message) && !isParked(message);
         if (before.state === "delayed" && isRetried) Object.assign(message, before);

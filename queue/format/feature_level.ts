@@ -112,7 +112,10 @@ export const FEATURES = {
   errorStacks: 3,
   /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */
   directReplies: 3,
-  /** A dead letter waits in its partition while the outbox is full (`parked_messages.ts`). */
+  /**
+   * A dead letter waits in its partition while the outbox is full (`parked_messages.ts`), and one
+   * that expired while waiting keeps its delivery count.
+   */
   parkedDeadLetters: 3,
   /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
   largeTransfers: 3,

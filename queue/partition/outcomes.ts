@@ -383,7 +383,9 @@ export class Outcomes {
     if (this.isParked(offset)) return;
     // If it must be retried, that happens when it is next due. A ready message is delayed for that.
     const isDelayed = this.#messages.table.dueMsOf(offset) !== undefined;
-    if (this.#tryExpire(offset, 0, nowMs) || isDelayed) return;
+    // Older nodes count no deliveries here, and replicas must agree.
+    const count = this.#partition.parksDeadLetters ? this.#messages.deliveryCountOf(offset) : 0;
+    if (this.#tryExpire(offset, count, nowMs) || isDelayed) return;
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, 0, 0);
   }
 

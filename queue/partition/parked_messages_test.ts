@@ -83,6 +83,16 @@ Deno.test("a full outbox causes no periodic work for expired messages", () => {
   assertEquals(shard.drain().map(({ death }) => death!.offset), OFFSETS);
 });
 
+Deno.test("a message that expires while it waits for a retry keeps its delivery count", () => {
+  const settings = { ttlMs: 100, deadLetterExpired: true, backoffFirstMs: 500 };
+  const counts = [FEATURES.parkedDeadLetters, FEATURES.parkedDeadLetters - 1].map((level) => {
+    const shard = new Shard(0, level).fill(settings).fail(SettleOperation.nack);
+    shard.pass(100);
+    return [...new Set(shard.drain().map(({ death }) => death!.deliveryCount))];
+  });
+  assertEquals(counts, [[1], [0]]);
+});
+
 Deno.test("below the feature level, a full outbox still causes redelivery", () => {
   const shard = new Shard(0, FEATURES.parkedDeadLetters - 1).fill().fail();
   shard.pass(1_000);

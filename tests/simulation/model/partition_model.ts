@@ -543,7 +543,7 @@ export class ModelPartition {
     this.#releaseDue();
     for (const message of this.#mortal) {
       if (message.expiresAtMs > nowMs || message.state === "leased" || message.parked) continue;
-      this.#expire(message, 0);
+      this.#expire(message, this.#host.level < 3 ? 0 : message.deliveryCount);
     }
     this.jobs.passTime(nowMs);
     this.history.forget(nowMs, this.settings.historyMs);
