@@ -101,23 +101,24 @@ export function nextMemberStep(group: Group): MemberStep {
     group.progress.map((one) => [one.id, replicaProgressOf(one, group.commitIndex)]),
   );
   const isCurrent = (id: ReplicaId) => id === self || paces.get(id) === "current";
+  const responds = (id: ReplicaId) => isCurrent(id) || paces.get(id) === "behind";
   if (2 * voters.filter(isCurrent).length <= voters.length) return { kind: "wait" };
   // Do not shrink the quorum while another node is about to become a voter.
   const isVoterPending = staying.some(({ newest, voter, pace }) =>
     newest !== voter && pace === "behind"
   );
   const { voters: before } = configuration;
-  if (isVoterPending && voters.length < before.length && before.every(isCurrent)) {
+  if (isVoterPending && voters.length < before.length && before.every(responds)) {
     return { kind: "wait" };
   }
   // Do not shrink the quorum during a non-voting member's short outage either, as long as the
-  // voters to be demoted are still caught up.
+  // voters to be demoted still respond.
   const isMemberDue = staying.some(({ node, voter, pace }) =>
     voter === 0 && pace !== "current" && group.absent?.includes(node) === false &&
     nodes?.some(({ id, change }) => id === node && change === undefined)
   );
   const dropped = before.filter((id) => !voters.some((one) => nodeOf(one) === nodeOf(id)));
-  if (isMemberDue && voters.length < before.length && dropped.every(isCurrent)) {
+  if (isMemberDue && voters.length < before.length && dropped.every(responds)) {
     return { kind: "wait" };
   }
   const movesVotes = before.map(nodeOf).sort().join() !== voters.map(nodeOf).sort().join();

@@ -364,3 +364,20 @@ Deno.test("nextMemberStep() keeps the vote of a leaving node during a short outa
   assertEquals(nextMemberStep({ ...group, absent: [] }).kind, "wait");
   assertEquals(nextMemberStep({ ...group, absent: [4] }).kind, "change");
 });
+
+Deno.test("nextMemberStep() keeps the vote of a slow leaving node until the standby can take it", () => {
+  const shard = new FollowedList(4);
+  shard.settle();
+  shard.remove(2);
+  const status = shard.leader!.status();
+  const stepWith = (standby: object, leaving: object) => {
+    const changes = new Map([[4, standby], [2, leaving]]);
+    const progress = status.progress.map((one) => ({ ...one, ...changes.get(nodeOf(one.id)) }));
+    return nextMemberStep({ ...status, progress, list: shard.list, asking: [], absent: [] }).kind;
+  };
+  const slow = { nextIndex: 1 };
+  const away = { answers: false };
+  assertEquals(stepWith(slow, slow), "wait");
+  assertEquals(stepWith(away, slow), "wait");
+  assertEquals(stepWith(slow, away), "change");
+});

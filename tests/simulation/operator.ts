@@ -34,6 +34,10 @@ interface Dangers {
   readonly badClocks: readonly SimulatedNode[];
 }
 
+function voterCount(nodeCount: number): number {
+  return nodeCount > 2 && nodeCount % 2 === 0 ? nodeCount - 1 : nodeCount;
+}
+
 export class Operator {
   readonly #cluster: SimulatedCluster;
   readonly #dangers: Dangers;
@@ -100,7 +104,7 @@ export class Operator {
       ids.includes(id) !== (isGone || isDead)
     );
     if (!isRight || listed.some(({ change }) => change !== undefined)) return false;
-    const voters = ids.length > 2 && ids.length % 2 === 0 ? ids.slice(0, -1) : ids;
+    const voters = ids.slice(0, voterCount(ids.length));
     return Array.from({ length: raftChecker.shardCount }, (_, id) => this.#leaderOf(id)).every(
       (shard) => shard?.configuration.voters.map(nodeOf).sort().join() === voters.sort().join(),
     );
@@ -175,19 +179,27 @@ export class Operator {
 
   /**
    * Whether a node may be removed: only a minority of the remaining nodes may be unreliable, and no
-   * other change may be in progress.
+   * other change may be in progress, including the promotion of a standby.
    */
   #mayGo(node: SimulatedNode, staying: readonly SimulatedNode[], list: MemberList): boolean {
     const isChanging = list.nodes.some(({ id, change }) =>
       change !== undefined && !this.#failedJoins.some((one) => one.id === id)
     );
-    if (staying.length === 1 || isChanging) return false;
+    if (staying.length === 1 || isChanging || !this.#hasAllVoters(staying)) return false;
     const left = staying.filter((one) => one !== node);
     const minority = Math.floor((left.length - 1) / 2);
     const { unreliable, badClocks } = this.#dangers;
     return [unreliable, badClocks].every((some) => {
       return left.filter((one) => some.includes(one)).length <= minority;
     });
+  }
+
+  /** Whether every shard that has a leader has as many voters as these nodes allow. */
+  #hasAllVoters(nodes: readonly SimulatedNode[]): boolean {
+    const { shardCount } = this.#cluster.raftChecker;
+    return Array.from({ length: shardCount }, (_, id) => this.#leaderOf(id)).every((shard) =>
+      shard === undefined || shard.configuration.voters.length >= voterCount(nodes.length)
+    );
   }
 
   /** Nodes join one at a time, because ids are assigned in join order. */
