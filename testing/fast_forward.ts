@@ -108,7 +108,34 @@ export class FastForward {
           "consumers, or raise timeoutMs",
       );
     };
-    await this.#settle(check);
+    for (;;) {
+      await this.#settle(check);
+      const waitMs = this.#untilRateLimitMs();
+      if (waitMs === Infinity) return;
+      if (realMs() >= endMs) {
+        throw new Error(
+          `The test broker is not idle after ${timeoutMs} ms: a rate limit still holds back ` +
+            "messages. Raise timeoutMs, or use advance()",
+        );
+      }
+      this.#clock.jump(this.#untilDeadlineMs(waitMs));
+    }
+  }
+
+  /** The time until a rate limit lets a consumer or a redrive continue; `Infinity` if none waits. */
+  #untilRateLimitMs(): number {
+    const { machine, nowMs } = this.#shard;
+    let atMs = Infinity;
+    for (const { restsUntilMs = 0 } of machine.redrives.running) {
+      if (restsUntilMs > nowMs) atMs = Math.min(atMs, restsUntilMs + 1);
+    }
+    for (const { partitions } of machine.catalog!.list()) {
+      if (!partitions.some(({ id }) => machine.stats(id)?.consumers)) continue;
+      for (const { id } of partitions) {
+        atMs = Math.min(atMs, machine.partition(id)?.throttledUntilMs ?? Infinity);
+      }
+    }
+    return atMs - nowMs;
   }
 
   /**
@@ -134,6 +161,8 @@ export class FastForward {
       else if (this.#needsSweep()) clock.jump(SWEEP_MS);
       else if (!this.#relays.isEmpty && polledIndex !== shard.status().commitIndex) {
         // The test, or a job that has finished since the last poll, may have inserted rows.
+        // Blocked queues are retried only once, because a rejected publish can grow the log.
+        if (polledIndex === undefined) this.#relays.retryBlocked();
         polledIndex = shard.status().commitIndex;
         this.#relays.wake();
       } else return running;

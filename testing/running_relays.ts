@@ -30,6 +30,10 @@ export class RunningRelays {
     for (const relay of this.#relays.keys()) relay.wake();
   }
 
+  retryBlocked(): void {
+    for (const relay of this.#relays.keys()) relay.retryBlocked();
+  }
+
   /** Whether a statement is running, and its relay has been waiting for less than `waitMs`. */
   isQuerying(waitMs: number): boolean {
     const nowMs = realMs();

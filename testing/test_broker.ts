@@ -57,8 +57,9 @@ export interface TestBroker extends AsyncDisposable {
    */
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
   /**
-   * Waits until no job is running and no consumer has a message left to receive. Does not wait for
-   * delayed messages, such as retries, for rate limits, or for queues without consumers.
+   * Waits until no job is running and no consumer has a message left to receive. Moves the clock
+   * past rate limits. Does not wait for delayed messages, such as retries, or for queues without
+   * consumers.
    *
    * @throws {Error} when jobs are still running at the timeout.
    */

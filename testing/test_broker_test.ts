@@ -323,7 +323,7 @@ test("advance() reports a batch's outcomes before it moves on", async () => {
   assertEquals(ends, [["completed", 24]]);
 });
 
-test("advance() keeps the pace of a rate-limited redrive", async () => {
+test("advance() and idle() keep the pace of a rate-limited redrive", async () => {
   await using broker = await startTestBroker();
   const queue = (await broker.connect()).queue("jobs");
   let calls = 0;
@@ -333,21 +333,30 @@ test("advance() keeps the pace of a rate-limited redrive", async () => {
   await queue.publishBatch(Array.from({ length: 30 }, () => ({ body: "x" })));
   await broker.idle();
   await queue.startRedrive({ ratePerSecond: 1 });
-  await broker.advance(35_000);
+  await broker.advance(20_000);
+  assert(calls >= 49 && calls < 60, `${calls} calls`);
+  await broker.idle();
   assertEquals(calls, 60);
 });
 
-test("idle() leaves rate-limited messages to advance()", async () => {
+test("idle() moves the clock past rate limits, and advance(0) does not", async () => {
   await using broker = await startTestBroker();
   const client = await broker.connect();
-  await client.ensureQueue("jobs", { ratePerSecond: 1 });
-  let count = 0;
-  void client.queue("jobs").work(() => void count++);
-  await client.queue("jobs").publishBatch(Array.from({ length: 30 }, () => ({ body: "x" })));
-  await broker.idle();
-  assert(count > 0 && count < 30, `${count} jobs`);
-  await broker.advance(MINUTE);
-  assertEquals(count, 30);
+  const messages = Array.from({ length: 4 }, () => ({ body: "x", key: "k" }));
+  for (const limit of ["ratePerSecond", "keyRatePerSecond"]) {
+    await client.ensureQueue(limit, { [limit]: 1 / 60 });
+    const queue = client.queue(limit);
+    await queue.publishBatch(messages);
+    await queue.publish("tomorrow", { delayMs: DAY });
+    const startMs = broker.now();
+    let count = 0;
+    void queue.work(() => void count++);
+    await broker.advance(0);
+    assertEquals(count, 1);
+    await broker.idle();
+    assertEquals(count, 4);
+    assertAlmostEquals(broker.now() - startMs, 3 * MINUTE, MINUTE / 2);
+  }
 });
 
 test("idle() waits for the messages in added partitions", async () => {
@@ -459,4 +468,29 @@ test("waitForBatch() resolves before the clock moves far past the end of the bat
   const finishedMs = client.waitForBatch(batch.id).then(() => broker.now());
   await broker.advance(DAY, { jobWaitMs: 30_000 });
   assertAlmostEquals(await finishedMs - startMs, 10 * HOUR, 5 * MINUTE);
+});
+
+test("a relay continues when a job frees capacity in a full queue", async () => {
+  const db = outboxDatabase();
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.ensureQueue("full", { maxMessages: 1, delayMs: HOUR });
+  await client.queue("full").publish("x");
+  db.exec("INSERT INTO flowmq_outbox (queue, body) VALUES ('full', 'x'), ('full', 'x')");
+  // The backoff is at its maximum, so that it outlasts the test in real time.
+  db.exec("UPDATE flowmq_outbox SET attempts = 10");
+  const startMs = broker.now();
+  const hours: number[] = [];
+  void client.queue("full").work(() => {
+    hours.push(Math.round((broker.now() - startMs) / HOUR * 10) / 10);
+  });
+  void client.relay({
+    dialect: "sqlite",
+    query: (text, values) => db.prepare(text).all(...values as string[]),
+    onError() {},
+  });
+  await broker.advance(4 * HOUR, { jobWaitMs: 30_000 });
+  assertEquals(hours, [1, 2, 3]);
+  await broker.close();
+  db.close();
 });

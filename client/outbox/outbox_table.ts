@@ -228,6 +228,13 @@ export class OutboxTable {
     );
   }
 
+  /** Ends the pause of these heads' queues. */
+  async resume(heads: readonly RowError[]): Promise<void> {
+    await this.#run((bind) =>
+      `UPDATE ${this.#name} SET retry_at = NULL WHERE ${this.#isOneOf(heads, bind)} RETURNING 1`
+    );
+  }
+
   async #pending<Row extends { readonly token: string }>(
     rows: readonly Row[],
     condition = "true",

@@ -22,7 +22,13 @@ import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import type { Publisher } from "../publish/publisher.ts";
 import { OutboxRound, type RoundHost } from "./outbox_round.ts";
-import { noEffect, type OutboxHead, type OutboxRow, OutboxTable } from "./outbox_table.ts";
+import {
+  noEffect,
+  type OutboxHead,
+  type OutboxRow,
+  OutboxTable,
+  type RowError,
+} from "./outbox_table.ts";
 import {
   type CheckedRelayOptions,
   checkRelayOptions,
@@ -76,6 +82,8 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   #batchCount = 0;
   /** With `drain`: the queues that were blocked. Their retries could keep each other going. */
   readonly #skipped = new Set<string>();
+  /** Only in a test broker: the head of each queue that this relay has postponed. */
+  #postponed: Map<string, RowError> | undefined;
   /** Heads that were listed, and wait for a free round. */
   #heads: OutboxHead[] = [];
   /** By token: when a head was first found available after a claim. */
@@ -112,13 +120,22 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     this.#endPause?.();
   };
 
+  retryBlocked(): void {
+    const heads = [...this.#postponed?.values() ?? []];
+    if (heads.length === 0 || this.#stopping.signal.aborted) return;
+    this.#postponed!.clear();
+    this.#execute(() => this.#table.resume(heads)).then(this.wake, (error) => this.#report(error));
+  }
+
   async run(): Promise<RelayReport> {
     const { signal } = this.options;
     if (signal?.aborted) return this.#counts;
     const onAbort = () => void this.shutDown(Infinity);
     addAbortCallback(signal, onAbort);
     this.core.parts.add(this);
-    (this.core.runtime as RelayWatchingRuntime).watchRelay?.(this, this.#done.promise);
+    const runtime: RelayWatchingRuntime = this.core.runtime;
+    if (runtime.watchRelay !== undefined && !this.options.drain) this.#postponed = new Map();
+    runtime.watchRelay?.(this, this.#done.promise);
     try {
       await this.#poll();
     } finally {
@@ -197,6 +214,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     const claimed = await this.#execute(() => this.#table.claim(heads, this.options.leaseMs));
     for (const head of claimed) {
       this.#unclaimedAtMs.delete(head.token);
+      this.#postponed?.delete(head.queue);
       // A blocked queue is retried with one row, so that it holds little memory while it waits.
       const isBatch = Number(head.attempts) === 0;
       if (isBatch) this.#batchCount++;
@@ -266,6 +284,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
       const { msMin, msMax, factor } = BACKOFF;
       const delayMs = Math.min(msMin * factor ** Number(head.attempts), msMax);
       await this.#retry(() => table.postpone(blocked, delayMs));
+      this.#postponed?.set(queue, blocked);
       if (!this.options.drain && delayMs < this.options.pollMs) {
         const { clock } = this.core.runtime;
         sleep(clock, delayMs + RETRY_MARGIN_MS, this.#stopping.signal).then(this.wake, () => {});

@@ -12,6 +12,8 @@ export interface WatchedRelay {
   /** The number of statements that have succeeded. */
   readonly statementCount: number;
   wake(): void;
+  /** Ends the backoff of blocked queues, which runs on the database's clock. */
+  retryBlocked(): void;
 }
 
 /** A runtime that is notified of each new relay. */

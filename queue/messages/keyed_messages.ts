@@ -40,7 +40,7 @@ export interface KeysCapture {
 /** The methods that a partition may call directly. */
 export type VisibleKeys = Pick<
   KeyedMessages,
-  "blockOf" | "returned" | "counts" | "runFrom" | "nextInRun" | "mayLeaseAgain"
+  "blockOf" | "returned" | "counts" | "runFrom" | "nextInRun" | "mayLeaseAgain" | "firstDueMs"
 >;
 
 export class KeyedMessages {

@@ -62,7 +62,7 @@ interface VisiblePartition {
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
   readonly dispatcher: {
-    readonly rate: { readonly freeAtMs: number };
+    readonly rate: { readonly freeAtMs: number; readonly restsUntilMs: number };
     readonly concurrencyShare: number;
   };
   stats(): PartitionStats;
@@ -142,6 +142,12 @@ export class PartitionView {
   /** When a message expires, in log time; `Infinity` for never. */
   expiryOf(offset: number): number {
     return this.#tables.ranges.expiries.at(offset);
+  }
+
+  /** When a rate limit next allows a waiting message; `Infinity` if none is throttled. */
+  get throttledUntilMs(): number {
+    const keyMs = this.#tables.messages.keyed?.firstDueMs ?? Infinity;
+    return Math.min(this.#partition.dispatcher.rate.restsUntilMs, keyMs);
   }
 
   /** A capture of the deduplication window entries, unaffected by later commands. */
