@@ -3,6 +3,7 @@ import { JobsShard } from "../_model/jobs_shard.ts";
 import { movePartition } from "../_model/partition_mover.ts";
 import type { MessageDetails } from "../format/commands.ts";
 import { FEATURES } from "../format/feature_level.ts";
+import { JobBatchHeader, type MemberLabels } from "../format/job_batch.ts";
 import type { Reply } from "../format/replies.ts";
 import { type GivenSettings, queueSettings } from "../format/settings.ts";
 
@@ -29,10 +30,15 @@ class Bench extends JobsShard {
     });
   }
 
+  /** The headers that make published messages members of a job batch. */
+  batchMembers: MemberLabels | undefined;
+
   send(batch: MessageDetails[], baseSequence = this.#nextSequence): Reply {
     const { length: count } = batch;
     const details = { hasOptions: true, at: (at: number) => batch[at]! };
-    const target = { sessionId: this.sessionId, partitionId: 1, baseSequence };
+    const { sessionId, batchMembers } = this;
+    const members = batchMembers && { batchMembers };
+    const target = { sessionId, partitionId: 1, baseSequence, ...members };
     const reply = this.apply({ kind: "publish", ...target, count, bytes: 10 * count, details });
     if (reply.kind === "published" && !reply.duplicate) this.#nextSequence += count;
     return reply;
@@ -89,6 +95,18 @@ Deno.test("the last message of a batch wins, and the history and job record name
   ]);
   const { state, replacedBy, result } = bench.machine.partition(1)!.job(0);
   assertEquals([state, replacedBy, result], ["replaced", "jobs/0/2", undefined]);
+});
+
+Deno.test("members of a canceled job batch that replace each other end only once", () => {
+  const bench = new Bench({ resultTtlMs: DAY_MS });
+  const ticket = `${"0".repeat(32)}:done/0/0`;
+  bench.batchMembers = { headersOf: () => ({ [JobBatchHeader.member]: `0:${ticket}` }) };
+  bench.send([{}]);
+  bench.apply({ kind: "finishMembers", partitionId: 1, ticket, cancels: true });
+  assertEquals(bench.after(0, DEBOUNCED, DEBOUNCED), "");
+  const states = [1, 2].map((offset) => bench.machine.partition(1)!.job(offset).state);
+  assertEquals(states, ["replaced", "canceled"]);
+  assertEquals(bench.after(0, DEBOUNCED), "");
 });
 
 Deno.test("a retried publish replaces nothing", () => {

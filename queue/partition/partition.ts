@@ -273,10 +273,11 @@ export class Partition {
     } else messages.expireAfter(firstOffset, settings.ttlMs, nowMs);
     const { history, copies } = this.#retention;
     history?.recordRange(HistoryEventKind.published, firstOffset, count, sessionId);
+    // Before the members join: a canceled job batch would end a replaced message a second time.
+    debouncer?.endReplaced();
     if (members !== undefined) {
       this.ensureJobBatches().members.join(firstOffset, members, this.repeats, nowMs);
     }
-    debouncer?.endReplaced();
     if (copies !== undefined && labels !== undefined) {
       this.#outcomes.copy(copies, firstOffset, entryIndex, labels);
       this.freeEnded();
