@@ -25,6 +25,11 @@ interface DebounceTables {
   readonly outcomes: Outcomes;
 }
 
+/** The current form of a replacement's stored id: a restore may have renamed its queue. */
+export function replacementId({ queueName, number }: PartitionIdentity, stored: string): string {
+  return `${queueName}/${number}${stored.slice(stored.lastIndexOf("/"))}`;
+}
+
 /** Debounces the messages of one published batch. */
 export class Debouncer {
   readonly #tables: DebounceTables;

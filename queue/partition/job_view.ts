@@ -10,6 +10,7 @@ import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { isFailure, type JobTable } from "./job_table.ts";
+import { replacementId } from "./debounce.ts";
 import { PARKED_DUE_MS } from "./parked_messages.ts";
 
 const STATES: { readonly [Ending in JobEnding]: JobState } = {
@@ -31,12 +32,13 @@ const STATES: { readonly [Ending in JobEnding]: JobState } = {
  * @param home The number of the partition that the job was published to.
  */
 export function findJob(
-  { number, settings: { resultTtlMs } }: PartitionIdentity,
+  identity: PartitionIdentity,
   messages: Messages,
   jobs: JobTable | undefined,
   firstOffset: number,
-  home: number = number,
+  home: number = identity.number,
 ): FoundJob {
+  const { number, settings: { resultTtlMs } } = identity;
   const linked = jobs?.linkOf(jobOrigin(home, firstOffset));
   const offset = linked ?? firstOffset;
   const head = { offset, resultTtlMs, attempts: 0 };
@@ -62,7 +64,7 @@ export function findJob(
     finishedAtMs: endedMs,
     ...detailsOf(record),
     ...(ending === "replaced"
-      ? { replacedBy: new TextDecoder().decode(result) }
+      ? { replacedBy: replacementId(identity, new TextDecoder().decode(result)) }
       : result.length > 0 && { result }),
   };
 }

@@ -41,6 +41,7 @@ import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { FoundJob } from "../format/job_status.ts";
 import type { JobTable } from "./job_table.ts";
+import { replacementId } from "./debounce.ts";
 import { findJob } from "./job_view.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
@@ -284,8 +285,9 @@ export class PartitionView {
     const happenings = history.of(offset).map((event): MessageHappening => {
       const { kind, atMs, index, sessionId, consumerId, deliveryCount, detail } = event;
       const clientName = history.clientName(sessionId);
+      const what = EVENT_NAMES.get(kind)!;
       return {
-        what: EVENT_NAMES.get(kind)!,
+        what,
         atMs,
         index,
         ...(sessionId === 0 ? {} : { sessionId }),
@@ -293,6 +295,7 @@ export class PartitionView {
         ...(consumerId === 0 ? {} : { consumerId }),
         ...(deliveryCount === 0 ? {} : { deliveryCount }),
         ...(detail === undefined ? {} : { detail }),
+        ...(what === "replaced" && { detail: replacementId(this.identity, detail!) }),
       };
     });
     return { sinceMs: history.report.sinceMs, happenings };

@@ -117,6 +117,18 @@ Deno.test("a restored job batch completes once, and a restored copy does not aff
   assertEquals(await finish(outer.id), ["completed", 1, 1]);
 });
 
+Deno.test("in a restored copy, a replaced job names its replacement in the copy", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: 60_000, historyMs: 60_000 });
+  const message = { body: "", unique: "u", debounceMs: 60_000 };
+  await client.queue("jobs").publishBatch([message, message]);
+  await restoreInto(client, backupOf(inside), { queues: ["jobs"], as: "copy" });
+  assertEquals((await client.job("copy/0/0")).replacedBy, "copy/0/1");
+  assertEquals((await client.messageHistory("copy/0/0")).happenings.at(-1)!.detail, "copy/0/1");
+});
+
 Deno.test("a backup restores all messages into a cluster with a different shard count", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;
