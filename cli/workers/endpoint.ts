@@ -126,6 +126,9 @@ const publicHeader = /^(accept|accept-encoding|content-type|user-agent)$/;
 /** Replacing shorter strings would garble ordinary words. */
 const secretLengthMin = 8;
 
+/** Shorter segments of a URL's path are usually names, which make an error readable. */
+const pathTokenLengthMin = 16;
+
 /**
  * Returns a function that hides an endpoint's credentials in text. An endpoint may echo them in an
  * error, and failure reasons are logged and stored with the message.
@@ -134,6 +137,7 @@ export function redactor({ url, headers, signingKeys }: Endpoint): (text: string
   const secrets = [
     ...signingKeys.map((key) => key.toBase64({ omitPadding: true })),
     ...[...headers].flatMap(([name, value]) => publicHeader.test(name) ? [] : value.split(/\s+/)),
+    ...url.pathname.split("/").filter(({ length }) => length >= pathTokenLengthMin),
     ...url.search.split("&").map((parameter) => parameter.replace(/^[^=]*=|^\?/, "")),
     ...url.searchParams.values(),
   ].filter(({ length }) => length >= secretLengthMin).sort((a, b) => b.length - a.length);

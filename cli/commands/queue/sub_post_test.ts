@@ -177,6 +177,24 @@ Deno.test("errors, redirects and timeouts are failed attempts, whose reasons hid
     assertEquals(endpoint.requests.map(({ path }) => path), Array(3).fill("/jobs"));
   }));
 
+Deno.test("failure reasons hide a token in the URL's path", () =>
+  withNode(async (call) => {
+    const token = "T0kenOfTheWebhook0123";
+    await using endpoint = startEndpoint(({ text, path }) => {
+      if (text === "moved") return Response.redirect(`https://127.0.0.1${path}`, 308);
+      return new Response(`Cannot POST ${text === "path" ? path : token}`, { status: 404 });
+    });
+    await call("queue add jobs --max-deliveries 1");
+    await call("pub jobs", "path\ntoken\nmoved\n");
+    await call(`sub jobs --post ${endpoint.url}/${token} --count 3`);
+    assertEquals(await deadReasons(call, 3), {
+      path: "HTTP 404 Not Found: Cannot POST /jobs/(hidden)",
+      token: "HTTP 404 Not Found: Cannot POST (hidden)",
+      moved: "HTTP 308 Permanent Redirect: redirects are not followed: check the URL " +
+        "(location: https://127.0.0.1/jobs/(hidden))",
+    });
+  }));
+
 Deno.test("429 and Retry-After release a message with a delay", () =>
   withNode(async (call) => {
     await using endpoint = startEndpoint(({ text }) =>
