@@ -275,6 +275,16 @@ Deno.test("flowmq sub --no-ack leaves every message in the queue", async () => {
   });
 });
 
+Deno.test("flowmq sub --no-ack stops at the queue's concurrency limit", async () => {
+  await withNode(async (call) => {
+    await call("queue add few --max-concurrency 2");
+    await call("pub few", "a\nb\nc\n");
+    const { stdout, stderr } = await call("sub few --no-ack --no-wait");
+    assertEquals(stdout, "a\nb\n");
+    assertMatch(stderr.join(), /stopped after 2 messages/);
+  });
+});
+
 Deno.test("flowmq sub --no-ack leases up to its limit, from any partition", async () => {
   await withNode(async (call) => {
     await call("queue add wide --partitions 4");

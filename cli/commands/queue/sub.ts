@@ -181,16 +181,18 @@ function limitsOf(values: Values): { countMax: number; prefetch: number } {
 /**
  * Returns the prefetch that lets a consumer receive `wanted` messages without acking, even if all
  * are in one partition. The prefetch is split evenly among the partitions, and `share` is the most
- * that one of them delivers.
+ * that one of them delivers. A concurrency limit lowers it: waiting for more would block the queue.
  */
 async function noAckPrefetch(
   queue: Queue,
   wanted: number,
   partitions: readonly number[] | undefined,
 ): Promise<{ prefetch: number; share: number }> {
-  const count = partitions?.length ?? (await queue.info()).partitions.length;
+  const { partitions: all, settings: { maxConcurrency } } = await queue.info();
+  const count = (partitions ?? all).length;
   const prefetch = Math.min(prefetchMax, wanted * count);
-  return { prefetch, share: Math.floor(prefetch / count) };
+  const leasesMax = maxConcurrency > 0 ? maxConcurrency / all.length : Infinity;
+  return { prefetch, share: Math.floor(Math.min(prefetch / count, leasesMax)) };
 }
 
 function partitionsOf({ partitions = [] }: Values): { partitions?: readonly number[] } {
