@@ -16,7 +16,12 @@ import {
   type QueueInfo,
   type TransferTarget,
 } from "../../wire/mod.ts";
-import { assertNoDedupWindow, checkMessage, fitted } from "../publish/checked_message.ts";
+import {
+  assertNoDedupWindow,
+  type CheckedMessage,
+  checkMessage,
+  fitted,
+} from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import type { MessageToQueue } from "./delivery.ts";
@@ -76,9 +81,10 @@ export async function prepareMessages(
       checked[i] = fitted(checked[i]!, settings.messageBytesMax);
     }
   }
-  const messages = new PublishBatch(ackPublishArena);
-  if (checked.some(({ isBatchMember }) => isBatchMember)) messages.markBatchMembers();
-  for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
+  let messages = batchOf(checked);
+  if (messages.bytes > clientLimits.batchBytesMax && core.tracing !== undefined) {
+    messages = batchOf(checked.map((one) => one.untraced ?? one));
+  }
   if (messages.bytes > clientLimits.batchBytesMax) {
     throw argumentRangeError(
       `Cannot publish more than ${clientLimits.batchBytesMax} bytes with an ack: ` +
@@ -105,6 +111,13 @@ export async function prepareMessages(
     targets.push({ queue, partition });
   }
   return { targets, messages };
+}
+
+function batchOf(checked: readonly CheckedMessage[]): PublishBatch {
+  const messages = new PublishBatch(ackPublishArena);
+  if (checked.some(({ isBatchMember }) => isBatchMember)) messages.markBatchMembers();
+  for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
+  return messages;
 }
 
 function findTarget(core: ClientCore, queue: string, create = true): Promise<QueueInfo> {

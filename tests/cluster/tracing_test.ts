@@ -9,6 +9,7 @@ import { captureWarnings } from "../../client/_testing.ts";
 import { BAGGAGE, RecordingTelemetry, traceparentOf } from "../../client/tracing/_testing.ts";
 import { type Client, connect, MessageTooLargeError } from "../../mod.ts";
 import { coreOf } from "../../client/client.ts";
+import { clientLimits } from "../../client/common/options.ts";
 import { insert, openSqlite } from "../outbox/databases.ts";
 import { relayOf } from "../outbox/scenarios.ts";
 import { until } from "../waiting.ts";
@@ -160,6 +161,15 @@ test("trace headers are omitted after the queue's size limit is lowered", async 
     [text],
   ]);
   assertEquals([stored[0]!.key, stored[0]!.options.priority], ["k", 3]);
+});
+
+test("trace headers are omitted if the messages of an ack would be too large together", async (client) => {
+  const count = 16;
+  const body = new Uint8Array(clientLimits.batchBytesMax / count - 32);
+  const publish = Array.from({ length: count }, () => ({ queue: "parts", body }));
+  await client.queue("whole").publish("x");
+  const report = await client.queue("whole").work((job) => job.ack({ publish }), { maxJobs: 1 });
+  assertEquals(report.acked, 1);
 });
 
 test("a malformed traceparent is replaced", async (client, telemetry) => {
