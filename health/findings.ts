@@ -7,7 +7,8 @@
 import { formatNodeIds } from "../text/node_names.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
-import type { ClusterHealth, NodeHealth, NodeState } from "./cluster_health.ts";
+import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
+import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 
 /** One problem. */
@@ -21,6 +22,8 @@ export interface Finding {
     | "disconnected"
     | "catchingUp"
     | "diskLow"
+    | "jobRecordsFull"
+    | "jobRecordsNearlyFull"
     | "clock"
     | "certificate";
   /** `critical`: something is failing now. `warning`: the cluster works, but is at risk. */
@@ -54,6 +57,7 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ),
     ...connectionErrorFindings(health),
     ...nodes.flatMap((node) => resourceFindings(node, nowMs)),
+    ...jobMemoryFindings(nodes),
   ];
   return all.sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
 }
@@ -203,6 +207,15 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
     found.push(warning("certificate", `${certificate} expires in ${left}. ${fix}`));
   }
   return found;
+}
+
+/** Uses only the leaders' reports, because a follower's may be out of date. */
+function jobMemoryFindings(nodes: readonly NodeHealth[]): Finding[] {
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  const shardIds = new Set(statuses.flatMap(({ shards }) => shards.map(({ id }) => id)));
+  return [...shardIds]
+    .flatMap((id) => jobMemoryProblems(id, leaderOf(id, statuses)?.shard.jobMemory))
+    .map(({ kind, message }) => (kind === "jobRecordsFull" ? critical : warning)(kind, message));
 }
 
 function critical(kind: Finding["kind"], message: string): Finding {

@@ -146,4 +146,5 @@ export {
   type JobSettings,
   jobSettingsOf,
 } from "./format/job_status.ts";
+export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
 export { ANY_JOB } from "./partition/job_table.ts";

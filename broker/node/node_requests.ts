@@ -5,8 +5,9 @@
  * @module
  */
 
+import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { ClientRequest, Frame, RequestOf } from "../../wire/mod.ts";
+import type { ClientRequest, Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
 import {
   rejectNoShard,
   rejectNotLeader,
@@ -107,11 +108,22 @@ export class NodeRequests {
     else rejectStarting(link, frame, nodeId, missing);
   }
 
+  /** This node's status, without the names of queues that the client cannot see. */
+  #statusFor(link: ClientLink): NodeStatus {
+    const status = this.report.status(link);
+    const authorizer = this.#host.thread.runner.get(0)?.authorizer;
+    const canSee = (queue: string) => authorizer?.canSee(link, queue) === true;
+    const shards = status.shards.map((shard) =>
+      shard.jobMemory ? { ...shard, jobMemory: visibleJobMemory(shard.jobMemory, canSee) } : shard
+    );
+    return { ...status, shards };
+  }
+
   /** Responds with this node's status, or relays the request to the node that it names. */
   #serveNodeStatus(link: ClientLink, frame: Frame, target: NodeId | undefined): void {
     const { config: { nodeId }, members, toNodes } = this.#host;
     if (target === undefined || target === nodeId) {
-      return respond(link, frame, { kind: "nodeStatusReply", ...this.report.status(link) });
+      return respond(link, frame, { kind: "nodeStatusReply", ...this.#statusFor(link) });
     }
     if (!members.ids.includes(target)) {
       return rejectRequest(

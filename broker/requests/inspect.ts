@@ -11,9 +11,11 @@ import {
   type KeyCountsPage,
   type PartitionIdentity,
   type ShardMachine,
+  visibleJobMemory,
 } from "../../queue/mod.ts";
 import type { ConsumerReport, FoundHistory, PartitionInspection } from "../../wire/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
 import type { Caller } from "./peek.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -51,6 +53,21 @@ export async function inspectPartitions(
     await slices.step();
   }
   return found;
+}
+
+/** Adds the shard's memory for job records to the first partition that depends on it. */
+export function withJobMemory(
+  { machine, authorizer }: Shard,
+  caller: ClientLink,
+  found: PartitionInspection[],
+): PartitionInspection[] {
+  const memory = machine.jobMemory();
+  if (memory === undefined) return found;
+  const first = found.find(({ partitionId }) =>
+    machine.partition(partitionId)?.identity.settings.resultTtlMs
+  );
+  const jobMemory = visibleJobMemory(memory, (queue) => authorizer.canSee(caller, queue));
+  return found.map((one) => one === first ? { ...one, jobMemory } : one);
 }
 
 /**

@@ -7,9 +7,10 @@
 import type { InspectReply, InspectRequest, PeekQuery } from "../../wire/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { withDates } from "../time/dates.ts";
-import { inspectPartitions, messageHistory } from "./inspect.ts";
+import { inspectPartitions, messageHistory, withJobMemory } from "./inspect.ts";
 import type { Shard } from "../shard/shard.ts";
-import { type Caller, findMessage, peek } from "./peek.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import { findMessage, peek } from "./peek.ts";
 
 /**
  * Builds the response; `undefined` if the partition does not exist.
@@ -20,7 +21,7 @@ export async function serveInspection(
   shard: Shard,
   request: InspectRequest,
   clock: Clock,
-  caller: Caller,
+  caller: ClientLink,
 ): Promise<InspectReply | undefined> {
   const reply = await responseOf(shard, request, clock, caller);
   return reply && withDates(reply, shard.machine.calendarAheadMs);
@@ -30,7 +31,7 @@ async function responseOf(
   shard: Shard,
   request: InspectRequest,
   clock: Clock,
-  caller: Caller,
+  caller: ClientLink,
 ): Promise<InspectReply | undefined> {
   const { nowMs, machine } = shard;
   switch (request.kind) {
@@ -49,7 +50,12 @@ async function responseOf(
     case "inspect": {
       const partitions = await inspectPartitions(shard, request.partitionIds, clock, caller);
       const index = machine.appliedIndex;
-      return { kind: "inspectReply", nowMs, index, partitions };
+      return {
+        kind: "inspectReply",
+        nowMs,
+        index,
+        partitions: withJobMemory(shard, caller, partitions),
+      };
     }
   }
 }

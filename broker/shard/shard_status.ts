@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { JobMemory } from "../../queue/mod.ts";
 import type { ProgressStatus, RaftStatus } from "../../raft/mod.ts";
 import type { FollowerStatus, ShardStatus } from "../../wire/mod.ts";
 import { nodeOf } from "../common/replica_id.ts";
@@ -25,7 +26,10 @@ export const UNOPENED: Omit<ShardStatus, "id"> = {
 };
 
 /** The status of a shard that runs in this thread. */
-export function statusOf(shard: Shard): ShardStatus {
+export function statusOf(
+  shard: Shard,
+  jobMemory: JobMemory | undefined = shard.machine.jobMemory(),
+): ShardStatus {
   const status = shard.status();
   const { role, term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
   return {
@@ -43,6 +47,7 @@ export function statusOf(shard: Shard): ShardStatus {
     voterSets: [configuration.voters, configuration.votersOutgoing]
       .filter((set) => set.length > 0).map((set) => set.map(nodeOf)),
     ...(role === "leader" && { followers: followersOf(status) }),
+    ...(jobMemory && { jobMemory }),
   };
 }
 

@@ -20,6 +20,7 @@ import type {
   ServerTls,
   ThreadPort,
 } from "../../runtime/runtime.ts";
+import type { JobMemory } from "../../queue/mod.ts";
 import { asError, messageOf } from "../../runtime/thrown.ts";
 import { decodePeerState, type Frame, PeerFrameType } from "../../wire/mod.ts";
 import { rejectNotLeader, rejectRequest } from "../clients/responses.ts";
@@ -59,6 +60,9 @@ const HERE = -1;
 
 /** How often this thread reports changes in its shards. */
 const UPDATE_MS = 20;
+
+/** Measuring job memory can visit every partition, which is too slow for every update. */
+const JOB_MEMORY_MS = 500;
 
 type Ports = Omit<MessageFromShards & { readonly kind: "ports" }, "kind">;
 type OpenMessage = MessageToShards & { readonly kind: "open" };
@@ -103,6 +107,7 @@ class ShardThread {
   readonly #thread: NodeThread;
   readonly #peers: ThreadPeers;
   readonly #relays: Relays;
+  readonly #jobMemories = new WeakMap<Shard, { memory: JobMemory; atMs: number }>();
   /** The node state from thread 0; `undefined` until the shards may run. */
   #nodeState: LocalNodeState | undefined;
   /** How many shards clients may use; 0 until this thread may accept clients. */
@@ -321,7 +326,9 @@ class ShardThread {
 
   /** Reports changes to thread 0. */
   #sendUpdates(): void {
-    const shards = [...this.#thread.runner.list()].map(updateOf).filter((update) => {
+    const shards = [...this.#thread.runner.list()].map((shard) =>
+      updateOf(shard, this.#jobMemoryOf(shard))
+    ).filter((update) => {
       const text = JSON.stringify(update);
       if (this.#reported.get(update.status.id) === text) return false;
       this.#reported.set(update.status.id, text);
@@ -333,6 +340,15 @@ class ShardThread {
     if (JSON.stringify(ports) === JSON.stringify(this.#reportedPorts)) return;
     this.#reportedPorts = ports;
     this.#post({ kind: "ports", ...ports });
+  }
+
+  #jobMemoryOf(shard: Shard): JobMemory | undefined {
+    const atMs = this.#runtime.clock.monotonic();
+    const last = this.#jobMemories.get(shard);
+    if (last !== undefined && atMs - last.atMs < JOB_MEMORY_MS) return last.memory;
+    const memory = shard.machine.jobMemory();
+    if (memory !== undefined) this.#jobMemories.set(shard, { memory, atMs });
+    return memory;
   }
 
   #post(message: MessageFromShards): void {
@@ -360,9 +376,9 @@ class ShardThread {
   }
 }
 
-function updateOf(shard: Shard): ShardUpdate {
+function updateOf(shard: Shard, jobMemory: JobMemory | undefined): ShardUpdate {
   return {
-    status: statusOf(shard),
+    status: statusOf(shard, jobMemory),
     isLeading: shard.leading,
     hasBegunTerm: shard.hasBegunTerm,
     isCongested: shard.congested,

@@ -5,7 +5,10 @@
  */
 
 import { eastAsianWidth } from "npm:get-east-asian-width@1.7.0";
+import { threeDigits } from "../../text/sizes.ts";
 import { safeLine, withoutColors } from "./safe_text.ts";
+
+export { formatBytes } from "../../text/sizes.ts";
 
 /** Formats a count with thousands separators. */
 export function formatCount(count: number): string {
@@ -15,18 +18,6 @@ export function formatCount(count: number): string {
 /** Formats a count with its noun: `1 node`, `3 nodes`. Pass `many` for an irregular plural. */
 export function formatMany(count: number, one: string, many = one + "s"): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
-}
-
-/** Formats a size with three digits and a binary unit. */
-export function formatBytes(bytes: number): string {
-  let value = bytes;
-  let unit = "B";
-  for (const larger of ["KiB", "MiB", "GiB", "TiB"]) {
-    if (value < 1_024) break;
-    value /= 1_024;
-    unit = larger;
-  }
-  return `${unit === "B" ? value : threeDigits(value)} ${unit}`;
 }
 
 /** Formats a duration with three digits and a suitable unit. */
@@ -53,10 +44,6 @@ export function formatRate(rate: number): string {
 }
 
 /** Three significant digits, but always the full integer part and at most two decimals. */
-function threeDigits(value: number): string {
-  return value >= 99.95 ? value.toFixed(0) : value >= 9.995 ? value.toFixed(1) : value.toFixed(2);
-}
-
 export interface Column {
   readonly title: string;
   /** Defaults to left. */

@@ -17,6 +17,7 @@ import {
 import {
   explainCounts,
   explainEmpty,
+  explainJobMemory,
   explainMessage,
   explainParked,
   explainShard,
@@ -113,7 +114,13 @@ async function explainQueue(
     // A delayed message may be one of the dead letters, whose due time is meaningless.
     return parked !== undefined && next?.reason === "delayed" ? [parked] : [next, parked];
   }).filter((one) => one !== undefined);
-  return explanations.length > 0 ? explanations : [explainEmpty(name)];
+  // Failing acks come first, because they are the cause of whatever the partitions report.
+  const memory = activity.flatMap(explainJobMemory);
+  return [
+    ...memory.filter(({ reason }) => reason === "jobRecordsFull"),
+    ...explanations.length > 0 ? explanations : [explainEmpty(name)],
+    ...memory.filter(({ reason }) => reason !== "jobRecordsFull"),
+  ];
 }
 
 function explainNextMessages(

@@ -12,6 +12,7 @@ import type {
   PartitionCounts,
   PartitionInspection,
 } from "../../wire/mod.ts";
+import { jobMemoryProblems } from "../../health/job_memory.ts";
 import { electorateOf, marginOf, type Replica } from "../../health/quorum.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
@@ -36,6 +37,8 @@ import type { PeekedMessage } from "./peek.ts";
  * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its next receive request;
  * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
  * - `underWay`: it is being delivered right now;
+ * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
+ * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
  * - `noQuorum`: the shard has lost its quorum;
  * - `noLeader`: a quorum is reachable, but the shard has no leader.
  */
@@ -57,6 +60,8 @@ export type ExplanationReason =
   | "noCredit"
   | "heldBack"
   | "underWay"
+  | "jobRecordsFull"
+  | "jobRecordsNearlyFull"
   | "noQuorum"
   | "noLeader";
 
@@ -68,7 +73,7 @@ export interface Explanation {
   readonly sentence: string;
   /** The id of the message. */
   readonly id?: string;
-  /** The unavailable shard, if that is the reason. */
+  /** The shard, if its availability or memory is the reason. */
   readonly shard?: number;
 }
 
@@ -135,6 +140,14 @@ function describeParked(
   return obstacle === undefined
     ? `${waiting} behind earlier transfers to ${target}`
     : `${waiting} because ${target} accepts no messages: ${obstacle}`;
+}
+
+/** Explains the problems with the memory for job records in a partition's shard. */
+export function explainJobMemory(
+  { shard, jobMemory }: Pick<PartitionInspection, "jobMemory"> & { readonly shard: number },
+): Explanation[] {
+  return jobMemoryProblems(shard, jobMemory)
+    .map(({ kind, message }) => ({ reason: kind, sentence: message, shard }));
 }
 
 /** Explains a queue that has no messages. */

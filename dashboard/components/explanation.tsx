@@ -36,6 +36,8 @@ const SUGGESTED_FIXES: {
   heldBack: seeConsumers,
   keyReturned: () => null,
   queueGrowing: () => null,
+  jobRecordsFull: () => null,
+  jobRecordsNearlyFull: () => null,
   delayed: () => null,
   underWay: () => null,
   empty: () => null,

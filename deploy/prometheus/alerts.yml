@@ -129,6 +129,23 @@ groups:
           summary: "A write on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           description: "Every publish waits for the disks of a majority."
 
+      - alert: FlowMQJobRecordsFull
+        expr: >-
+          max by (job, shard) (flowmq_job_record_bytes{pool="completed"} / flowmq_job_record_bytes_limit) >= 1
+        labels: { severity: critical }
+        annotations:
+          summary: "Acks fail in shard {{ $labels.shard }}, because its memory for job records is full"
+          description: "flowmq cluster status names the largest queues. Lower their result TTL."
+
+      - alert: FlowMQJobRecordsNearlyFull
+        expr: >-
+          max by (job, shard, pool) (flowmq_job_record_bytes / flowmq_job_record_bytes_limit) >= 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Job records use {{ $value | humanizePercentage }} of pool {{ $labels.pool }} in shard {{ $labels.shard }}"
+          description: "flowmq cluster status names the largest queues. Lower their result TTL."
+
       - alert: FlowMQPublishesRejected
         expr: sum by (job, reason) (rate(flowmq_publishes_rejected_total[5m])) > 0
         for: 10m

@@ -24,6 +24,14 @@ tests:
         values: "9x240"
       - series: 'flowmq_disk_low{job="flowmq", instance="a"}'
         values: "0x240"
+      - series: 'flowmq_job_record_bytes{job="flowmq", instance="a", shard="0", pool="completed"}'
+        values: "790x240"
+      - series: 'flowmq_job_record_bytes_limit{job="flowmq", instance="a", shard="0", pool="completed"}'
+        values: "1000x240"
+      - series: 'flowmq_job_record_bytes{job="flowmq", instance="a", shard="0", pool="other"}'
+        values: "190x240"
+      - series: 'flowmq_job_record_bytes_limit{job="flowmq", instance="a", shard="0", pool="other"}'
+        values: "250x240"
       - series: 'flowmq_disk_free_bytes{job="flowmq", instance="a"}'
         values: "500000000000-1000000x240"
       - series: 'flowmq_log_sync_seconds_sum{job="flowmq", instance="a"}'
@@ -288,6 +296,14 @@ tests:
         values: "20000x240"
       - series: 'flowmq_disk_low{job="flowmq", instance="a"}'
         values: "1x240"
+      - series: 'flowmq_job_record_bytes{job="flowmq", instance="a", shard="0", pool="completed"}'
+        values: "1000x240"
+      - series: 'flowmq_job_record_bytes_limit{job="flowmq", instance="a", shard="0", pool="completed"}'
+        values: "1000x240"
+      - series: 'flowmq_job_record_bytes{job="flowmq", instance="a", shard="0", pool="other"}'
+        values: "250x240"
+      - series: 'flowmq_job_record_bytes_limit{job="flowmq", instance="a", shard="0", pool="other"}'
+        values: "250x240"
       - series: 'flowmq_disk_free_bytes{job="flowmq", instance="a"}'
         values: "50000000000-100000000x240"
       - series: 'flowmq_log_sync_seconds_sum{job="flowmq", instance="a"}'
@@ -320,6 +336,8 @@ tests:
           - { labels: '{alertname="FlowMQDiskLow"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskSlow"}', value: 1 }
+          - { labels: '{alertname="FlowMQJobRecordsFull"}', value: 1 }
+          - { labels: '{alertname="FlowMQJobRecordsNearlyFull"}', value: 2 }
           - { labels: '{alertname="FlowMQPublishesRejected"}', value: 1 }
           - { labels: '{alertname="FlowMQMessagesWait"}', value: 1 }
           - { labels: '{alertname="FlowMQDeadLetters"}', value: 1 }

@@ -80,6 +80,7 @@ export function nodeMetrics(
 
     ...clusterMetrics(status, shards),
     ...shardMetrics(status, shards),
+    ...jobMemoryMetrics(status),
     histogram(
       "log_sync_seconds",
       "Time until a write to the log is durable",
@@ -173,6 +174,20 @@ function shardMetrics(
         }))
       ),
     ),
+  ];
+}
+
+function jobMemoryMetrics({ shards }: NodeStatus): Metric[] {
+  const samples = (field: "bytes" | "bytesMax"): Sample[] =>
+    shards.flatMap(({ id, jobMemory }) =>
+      jobMemory === undefined ? [] : (["completed", "other"] as const).map((pool) => ({
+        value: jobMemory[pool][field],
+        labels: { shard: id, pool },
+      }))
+    );
+  return [
+    labeled("job_record_bytes", "gauge", "Memory used by job records", samples("bytes")),
+    labeled("job_record_bytes_limit", "gauge", "Memory limit of job records", samples("bytesMax")),
   ];
 }
 

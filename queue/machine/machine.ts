@@ -32,6 +32,8 @@ import type { MemberList } from "../format/member_list.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
 import type { LastBackups, SnapshotPart } from "../format/machine_snapshot.ts";
+import type { JobMemory } from "../format/job_memory.ts";
+import { measureJobMemory } from "../partition/job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
 import type { PartitionFlow } from "../partition/message_view.ts";
 import type { Outbox } from "../tables/outbox.ts";
@@ -321,6 +323,11 @@ export class ShardMachine {
   /** Counts live messages and consumers. The cost is linear in the partitions that have any. */
   liveCounts(): LiveCounts {
     return countLive(this.#tables.partitions.busy);
+  }
+
+  /** The memory for job records; `undefined` if none is in use. */
+  jobMemory(): JobMemory | undefined {
+    return measureJobMemory(this.#tables.jobBudget, this.#tables.partitions.busy);
   }
 
   /** Sets the tally that counts message events from now on. Without an argument, stops counting. */

@@ -50,6 +50,11 @@ export class JobBudget {
     return this.ackedBytes >= this.bytesMax;
   }
 
+  /** The limit of `otherBytes` for failures, errors and progress. */
+  get failureBytesMax(): number {
+    return Math.floor(this.bytesMax * Share.failures);
+  }
+
   /** Whether the other bytes stay within a fraction of `bytesMax`. */
   fits(bytes: number, share: number): boolean {
     return this.otherBytes + bytes <= this.bytesMax * share;
@@ -104,6 +109,16 @@ export class JobTable implements RecordObserver {
 
   get isEmpty(): boolean {
     return this.#records.isEmpty && this.#notes.size === 0;
+  }
+
+  /** Its part of {@linkcode JobBudget.ackedBytes}. */
+  get ackedBytes(): number {
+    return this.#ackedBytes;
+  }
+
+  /** Its part of {@linkcode JobBudget.otherBytes}. */
+  get otherBytes(): number {
+    return this.#otherBytes;
   }
 
   /** When the oldest record expires; `Infinity` if there is none. */

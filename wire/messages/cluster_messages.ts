@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { JobMemory, JobMemoryPool } from "../../queue/format/job_memory.ts";
 import {
   amount,
   boolean,
@@ -111,6 +112,8 @@ export interface ShardStatus {
    * The replicas on other nodes. Reported only by the leader, and not by versions 0.1.0 and 0.2.0.
    */
   readonly followers?: readonly FollowerStatus[];
+  /** The memory for job records; absent if none is in use. Since 0.4.0. */
+  readonly jobMemory?: JobMemory;
 }
 
 /** The responding node's connection to another node. */
@@ -215,6 +218,17 @@ const peer: Reader<PeerStatus> = record({
   "obstacle?": text,
 });
 
+const jobMemoryPool: Reader<JobMemoryPool> = record({
+  bytes: uint,
+  bytesMax: uint,
+  queues: [record({ name: text, bytes: uint })],
+});
+
+export const jobMemory: Reader<JobMemory> = record({
+  completed: jobMemoryPool,
+  other: jobMemoryPool,
+});
+
 const shardStatus: Reader<ShardStatus> = record({
   id: uint,
   role: text,
@@ -229,6 +243,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "featureLevel?": uint,
   "voterSets?": [readerOf([uint])],
   "followers?": [follower],
+  "jobMemory?": jobMemory,
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { JobMemory } from "../../queue/format/job_memory.ts";
 import type { KeyCounts } from "../../queue/keys/key_counts.ts";
 import type { HistoryReport } from "../../queue/partition/history.ts";
 import type {
@@ -12,6 +13,7 @@ import type {
   MessageHappening,
   SeenState,
 } from "../../queue/partition/message_view.ts";
+import { jobMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";
 import {
@@ -184,6 +186,11 @@ export interface PartitionInspection {
     /** The partition's share of the limit. 0 while a new partition waits for the older ones. */
     readonly share: number;
   };
+  /**
+   * The shard's memory for job records, if any is in use. Only the first partition with job records
+   * in each shard has it.
+   */
+  readonly jobMemory?: JobMemory;
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
     /** The number of dead letters. */
@@ -307,6 +314,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
     leased: uint,
     share: uint,
   }),
+  "jobMemory?": jobMemory,
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,
     queue: text,

@@ -347,7 +347,10 @@ export const clusterStatus = clusterCommand({
     return {
       json: jsonOf(clusterId, health, members, versions),
       text: [
-        summary(clusterId, health, paint),
+        summary(clusterId, health, paint) +
+        (findings.some(({ kind }) => kind === "jobRecordsFull")
+          ? paint.red(", job record memory full")
+          : ""),
         ...(versions.nodesOf.size > 0 ? [describeVersions(versions)] : []),
         "",
         ...table,

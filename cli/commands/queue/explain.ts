@@ -26,7 +26,7 @@ export const explain = clusterCommand({
     "With --json, each line is an object with reason, sentence, and the message id or shard " +
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
     "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, heldBack, noCredit, underWay, " +
-    "queueConcurrency, queueGrowing, noQuorum and noLeader.",
+    "queueConcurrency, queueGrowing, jobRecordsFull, jobRecordsNearlyFull, noQuorum and noLeader.",
   ],
   positionals: [{ name: "TARGET", help: "A queue, or a message: QUEUE/PARTITION/OFFSET." }],
   examples: {

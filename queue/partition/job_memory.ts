@@ -1,0 +1,40 @@
+/**
+ * Measures a shard's memory for job records, for its status.
+ *
+ * @module
+ */
+
+import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../format/job_memory.ts";
+import type { JobBudget } from "./job_table.ts";
+import type { Partition } from "./partition.ts";
+
+const QUEUES_MAX = 3;
+
+/** `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full. */
+export function measureJobMemory(
+  budget: JobBudget,
+  partitions: Iterable<Partition>,
+): JobMemory | undefined {
+  if (budget.ackedBytes === 0 && budget.otherBytes === 0) return undefined;
+  const pool = (field: "ackedBytes" | "otherBytes", bytesMax: number): JobMemoryPool => {
+    const use = { bytes: budget[field], bytesMax };
+    return { ...use, queues: isNearlyFull(use) ? largestQueues(partitions, field) : [] };
+  };
+  return {
+    completed: pool("ackedBytes", budget.bytesMax),
+    other: pool("otherBytes", budget.failureBytesMax),
+  };
+}
+
+function largestQueues(
+  partitions: Iterable<Partition>,
+  field: "ackedBytes" | "otherBytes",
+): JobMemoryPool["queues"] {
+  const byQueue = new Map<string, number>();
+  for (const { jobs, identity: { queueName } } of partitions) {
+    const bytes = jobs?.[field] ?? 0;
+    if (bytes > 0) byQueue.set(queueName, (byQueue.get(queueName) ?? 0) + bytes);
+  }
+  return Array.from(byQueue, ([name, bytes]) => ({ name, bytes }))
+    .sort((a, b) => b.bytes - a.bytes).slice(0, QUEUES_MAX);
+}
