@@ -1,7 +1,8 @@
 /**
  * Measures how a node's CPU time, wall time and peak memory grow with the size of a workload. Each
  * case runs at a small and a large size, on fresh nodes. Neither time nor memory should grow by
- * more than the size does.
+ * more than the size does. The rate and the node's CPU time per item cover the whole case, including
+ * its publishes and acks. The client's CPU time shows how much of the wall time is not the node's.
  *
  * `deno run -A tests/process/scaling.ts --cases delayed,workers --nodes 1`
  *
@@ -18,7 +19,7 @@ import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { processUsage } from "../../cli/local_cluster/local_processes.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
-import { type Client, connect, type MessageProperties } from "../../mod.ts";
+import { type Client, connect, type Delivery, type MessageProperties } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
 
 const BODY = new Uint8Array(200).fill(120);
@@ -31,6 +32,13 @@ const PUBLISH_MS_PER_MESSAGE = 0.01;
 
 const RESULT_BYTES = 100;
 const RESULT_SAMPLES = 100;
+
+const PUBLISHES_PER_DEBOUNCE_KEY = 10;
+const CANCELS_IN_FLIGHT = 500;
+/** A prime, so that its multiples visit every offset once, out of order. */
+const CANCEL_STRIDE = 7_919;
+const MAX_CONCURRENCY = 100;
+const LIMITED_WORKERS = 4;
 
 const JOBS_PER_WORKER = 10;
 
@@ -48,7 +56,17 @@ interface Case {
   baseline?: Case["run"];
 }
 
+const COLUMNS = [
+  ["CPU s", 2],
+  ["wall s", 2],
+  ["peak MB", 0],
+  ["items/s", 0],
+  ["CPU µs/item", 1],
+  ["client CPU s", 2],
+] as const satisfies readonly [title: string, decimals: number][];
+
 const MESSAGES = [100_000, 1_000_000];
+const JOBS = [20_000, 200_000];
 
 const CASES: Record<string, Case> = {
   /** Deliveries are out of log order, and the larger backlog does not fit the log cache. */
@@ -127,7 +145,7 @@ const CASES: Record<string, Case> = {
     async run(client, size) {
       await client.createQueue(QUEUE, { resultTtlMs: 3_600_000 });
       await publish(client, size, () => ({}));
-      await consume(client, QUEUE, size, resultOf);
+      await consume(client, QUEUE, size, (one) => one.ack({ answer: resultOf(one.offset) }));
       for (let offset = size - 1; offset >= 0; offset -= Math.ceil(size / RESULT_SAMPLES)) {
         assertEquals((await client.job(`${QUEUE}/0/${offset}`)).result, resultOf(offset));
       }
@@ -136,6 +154,66 @@ const CASES: Record<string, Case> = {
       await client.createQueue(QUEUE);
       await publish(client, size, () => ({}));
       await consume(client, QUEUE, size);
+    },
+  },
+  /** Nine of ten publishes replace a delayed message. */
+  "debounce": {
+    sizes: JOBS,
+    async run(client, size) {
+      const keys = Math.ceil(size / PUBLISHES_PER_DEBOUNCE_KEY);
+      await publish(client, size, (i) => ({ unique: `key-${i % keys}`, debounceMs: 3_600_000 }));
+      assertEquals((await client.queue(QUEUE).info()).delayed, keys);
+    },
+  },
+  /** Every job of a backlog is canceled by its id, with one request each. */
+  "cancel": {
+    sizes: [10_000, 100_000],
+    async run(client, size) {
+      await publish(client, size, () => ({}));
+      const stride = size % CANCEL_STRIDE === 0 ? 1 : CANCEL_STRIDE;
+      await inParallel(size, CANCELS_IN_FLIGHT, async (i) => {
+        assertEquals(await client.cancelJob(`${QUEUE}/0/${i * stride % size}`), "canceledWaiting");
+      });
+    },
+  },
+  /** Workers drain a backlog, and each could use the whole of `maxConcurrency`. */
+  "concurrency": {
+    sizes: JOBS,
+    async run(client, size) {
+      await client.createQueue(QUEUE, { maxConcurrency: MAX_CONCURRENCY });
+      await publish(client, size, () => ({}));
+      const done = new AbortController();
+      let left = size;
+      const handler = () => void (--left === 0 && done.abort());
+      const options = { concurrency: MAX_CONCURRENCY, signal: done.signal };
+      await inParallel(LIMITED_WORKERS, LIMITED_WORKERS, () => {
+        return client.queue(QUEUE).work(handler, options);
+      });
+      assertEquals((await client.queue(QUEUE).info()).acked, size);
+    },
+  },
+  /** Every job reports its progress once, and its record keeps the value. */
+  "progress": {
+    sizes: JOBS,
+    async run(client, size) {
+      await client.createQueue(QUEUE, { resultTtlMs: 3_600_000 });
+      await publish(client, size, () => ({}));
+      await consume(client, QUEUE, size, (delivery) => {
+        delivery.progress({ step: delivery.offset });
+        return delivery.ack();
+      });
+      assertEquals((await client.job(`${QUEUE}/0/${size - 1}`)).progress, { step: size - 1 });
+    },
+  },
+  /** All jobs are members of one batch, and are pending at once. */
+  "batch-members": {
+    sizes: JOBS,
+    async run(client, size) {
+      const batch = await client.createBatch({ completion: { queue: "completions", body: "" } });
+      await publish(client, size, () => ({ batchTicket: batch.ticket }));
+      await client.openBatch(batch.ticket).seal({ count: size });
+      await consume(client, QUEUE, size);
+      assertEquals((await client.waitForBatch(batch.id)).succeeded, size);
     },
   },
   /** Each worker has its own connection, and runs one job at a time. */
@@ -192,29 +270,38 @@ async function consume(
   client: Client,
   queue: string,
   count: number,
-  answerOf?: (offset: number) => string,
+  ack: (delivery: Delivery) => Promise<unknown> = (delivery) => delivery.ack(),
 ): Promise<void> {
   let left = count;
   for await (const delivery of client.queue(queue).consume({ prefetch: PREFETCH })) {
-    const acked = delivery.ack(answerOf && { answer: answerOf(delivery.offset) });
+    const acked = ack(delivery);
     if (--left > 0) continue;
     await acked;
     return;
   }
 }
 
-/** The CPU seconds, wall seconds and peak megabytes of one run, summed over the nodes. */
+/** The figures of one run, in the order of `COLUMNS`. Those of the nodes are summed. */
 async function measure(run: Case["run"], size: number, program: SelfCommand): Promise<number[]> {
   const nodes = Number(flags.nodes);
   await using cluster = await LocalCluster.start({ nodes, ...allocateAddresses(nodes), program });
   await using client = await connect(cluster.servers);
   const usage = () => processUsage(cluster.nodes.map(({ pid }) => pid!))!;
-  const before = usage();
+  const clientSeconds = () => processUsage([Deno.pid])!.cpuSeconds;
+  const [before, clientBefore] = [usage(), clientSeconds()];
   const startedMs = performance.now();
   await run(client, size, cluster.servers);
   const { cpuSeconds, memoryPeakBytes } = usage();
   const wallSeconds = (performance.now() - startedMs) / 1_000;
-  return [cpuSeconds - before.cpuSeconds, wallSeconds, memoryPeakBytes / 1e6];
+  const nodeSeconds = cpuSeconds - before.cpuSeconds;
+  return [
+    nodeSeconds,
+    wallSeconds,
+    memoryPeakBytes / 1e6,
+    size / wallSeconds,
+    nodeSeconds * 1e6 / size,
+    clientSeconds() - clientBefore,
+  ];
 }
 
 async function chooseProgram(path: string | undefined): Promise<SelfCommand> {
@@ -226,11 +313,11 @@ async function chooseProgram(path: string | undefined): Promise<SelfCommand> {
 }
 
 function printRow(name: string, cells: readonly string[]): void {
-  console.log(name.padEnd(14) + cells.map((cell) => cell.padStart(11)).join(""));
+  console.log(name.padEnd(14) + cells.map((cell) => cell.padStart(13)).join(""));
 }
 
 function printFigures(name: string, size: number, figures: readonly number[]): void {
-  printRow(name, [String(size), ...figures.map((figure, i) => figure.toFixed(i < 2 ? 2 : 0))]);
+  printRow(name, [String(size), ...figures.map((figure, i) => figure.toFixed(COLUMNS[i]![1]))]);
 }
 
 if (import.meta.main) {
@@ -240,7 +327,7 @@ if (import.meta.main) {
     throw new Error(`Unknown case "${unknown}". The cases are: ${Object.keys(CASES).join(", ")}`);
   }
   const program = await chooseProgram(flags.program);
-  printRow("case", ["size", "CPU s", "wall s", "peak MB"]);
+  printRow("case", ["size", ...COLUMNS.map(([title]) => title)]);
   for (const name of names) {
     const rows: number[][] = [];
     const { sizes, run, baseline } = CASES[name]!;
