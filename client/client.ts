@@ -677,10 +677,11 @@ export class Client implements AsyncDisposable {
    * Creates a job batch: a group of jobs, and a completion job that runs once when they have all
    * finished.
    *
-   * @param options The completion job, the rule for failed members, and the expiry.
-   * @returns The batch. Add its members, and then seal it.
+   * @param options The completion job, deduplication key, rule for failed members, and expiry.
+   * @returns The batch. Unless it is a `duplicate`, add its members, and then seal it.
    * @throws {FlowMQError} with code `limitReached` when the shard has too many batches.
-   * @throws {RequestTimeoutError} when the request times out. If the batch was created, it expires.
+   * @throws {RequestTimeoutError} when the request times out. If the batch was created, it expires,
+   *   unless a retry with the same `unique` key replaces it.
    *
    * @example Usage
    * ```ts ignore
@@ -690,8 +691,8 @@ export class Client implements AsyncDisposable {
    * ```
    */
   async createBatch(options: CreateBatchOptions): Promise<JobBatch> {
-    const ticket = await createBatch(this.#core, options);
-    return new JobBatch(this.#core, (name) => this.queue(name), ticket, true);
+    const created = await createBatch(this.#core, options);
+    return new JobBatch(this.#core, (name) => this.queue(name), created, true);
   }
 
   /**
@@ -702,7 +703,7 @@ export class Client implements AsyncDisposable {
    * @throws {TypeError} when the string is not a ticket.
    */
   openBatch(ticket: string): JobBatch {
-    return new JobBatch(this.#core, (name) => this.queue(name), ticket, false);
+    return new JobBatch(this.#core, (name) => this.queue(name), { ticket, isUnique: false }, false);
   }
 
   /**

@@ -7,12 +7,17 @@
 import { batchIdOfTicket } from "../queue/format/job_batch.ts";
 import { showValue } from "../runtime/realms.ts";
 import { untilAborted } from "../runtime/waiting.ts";
-import { argumentRangeError, ErrorCode } from "../wire/mod.ts";
+import { argumentRangeError, argumentTypeError, ErrorCode } from "../wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
 import { checkOptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
-import { type BatchStatus, sealBatch } from "./batches/batch_requests.ts";
+import {
+  type BatchStatus,
+  type CreatedBatch,
+  findBatch,
+  sealBatch,
+} from "./batches/batch_requests.ts";
 import { membershipOf } from "./publish/batch_membership.ts";
 import type { Receipt } from "./publish/completions.ts";
 import type { PublishMessageOptions } from "./publish/publisher.ts";
@@ -33,7 +38,13 @@ export interface SealOptions extends WaitOptions {
 export class JobBatch {
   /** The id of the batch, and of its completion job. */
   readonly id: string;
+  /**
+   * Whether `createBatch()` found a sealed or finished batch with its `unique` key, and created
+   * nothing. Such a batch accepts no members, and has no ticket.
+   */
+  readonly duplicate: boolean;
   readonly #ticket: string;
+  readonly #isUnique: boolean;
   readonly #core: ClientCore;
   readonly #queueOf: (name: string) => Queue<unknown, MessageBody>;
   readonly #isCreator: boolean;
@@ -54,18 +65,26 @@ export class JobBatch {
   constructor(
     core: ClientCore,
     queueOf: (name: string) => Queue<unknown, MessageBody>,
-    ticket: string,
+    batch: CreatedBatch,
     isCreator: boolean,
   ) {
-    this.id = batchIdOfTicket(membershipOf(ticket ?? "")!.ticket);
-    this.#ticket = ticket;
+    const isDuplicate = "duplicateOf" in batch;
+    this.#ticket = isDuplicate ? "" : membershipOf(batch.ticket ?? "")!.ticket;
+    this.id = isDuplicate ? batch.duplicateOf : batchIdOfTicket(this.#ticket);
+    this.duplicate = isDuplicate;
+    this.#isUnique = !isDuplicate && batch.isUnique;
     this.#core = core;
     this.#queueOf = queueOf;
     this.#isCreator = isCreator;
   }
 
-  /** A secret with which another process can add members and seal the batch. */
+  /**
+   * A secret with which another process can add members and seal the batch.
+   *
+   * @throws {FlowMQError} with code `batchSealed` for a `duplicate`.
+   */
   get ticket(): string {
+    if (this.duplicate) throw this.#duplicateError();
     return this.#ticket;
   }
 
@@ -76,20 +95,33 @@ export class JobBatch {
    * @param body The body, as for `Queue.publish()`.
    * @param options The message properties, timeout and abort signal.
    * @returns The receipt of the job.
-   * @throws {FlowMQError} with code `batchSealed` after `seal()`, and the errors of
-   *   `Queue.publish()`.
+   * @throws {FlowMQError} with code `batchSealed` after `seal()` or for a `duplicate`, and the
+   *   errors of `Queue.publish()`.
+   * @throws {TypeError} when the batch has a `unique` key, and that of the job lacks the batch id.
    */
   add<Body = MessageBody>(
     queue: string | Pick<Queue<unknown, Body>, "publish">,
     body: NoInfer<Body>,
     options: Omit<PublishMessageOptions, "batchTicket"> = {},
   ): Promise<Receipt> {
+    if (this.duplicate) return Promise.reject(this.#duplicateError());
     if (this.#isSealing) {
       const message = `Cannot add to batch ${this.id} after seal(). A member can add jobs with ` +
         "ack({ publish: [{ queue, body, joinBatch: true }] })";
       return Promise.reject(new FlowMQError(message, { code: ErrorCode.batchSealed }));
     }
     const properties = { ...options, batchTicket: this.#ticket };
+    const { unique, debounceMs } = properties;
+    const isDeduplicated = typeof unique === "string" && debounceMs === undefined;
+    if (this.#isUnique && isDeduplicated && !unique.includes(this.id)) {
+      return Promise.reject(argumentTypeError(
+        `Cannot add a job with deduplication key ${
+          showValue(unique)
+        } to batch ${this.id}: after a ` +
+          "retry, it could be skipped for a job of the replaced batch, which is then canceled. " +
+          "Include batch.id in the key",
+      ));
+    }
     const published = typeof queue === "string"
       ? this.#queueOf(queue).publish(body as MessageBody, properties)
       : queue.publish(body, properties);
@@ -111,7 +143,7 @@ export class JobBatch {
    * @returns The status. The batch may have finished already.
    * @throws {FlowMQError} with code `batchInDoubt` when an `add()` may or may not have stored its
    *   job: cancel the batch, or let it expire. If a pending `add()` fails otherwise, its error is
-   *   thrown and the batch stays open.
+   *   thrown and the batch stays open. With code `batchSealed` when a newer batch has replaced it.
    */
   async seal(options: SealOptions = {}): Promise<BatchStatus> {
     checkOptionNames<SealOptions>("seal a batch", options, ["count", ...waitOptionNames], [
@@ -124,6 +156,7 @@ export class JobBatch {
           `have published: current value is ${showValue(count)}`,
       );
     }
+    if (this.duplicate) return await findBatch(this.#core, this.id, waitOf(options));
     this.#isSealing = true;
     if (this.#pending > 0) {
       this.#lateFailure = undefined;
@@ -150,6 +183,14 @@ export class JobBatch {
     this.#settled();
     return receipt;
   };
+
+  #duplicateError(): FlowMQError {
+    return new FlowMQError(
+      `Cannot add to batch ${this.id}: it already had this deduplication key, and is sealed or has ` +
+        "finished. Check batch.duplicate after createBatch()",
+      { code: ErrorCode.batchSealed },
+    );
+  }
 
   #settled(): void {
     if (--this.#pending === 0) { for (const resolve of this.#whenIdle.splice(0)) resolve(); }

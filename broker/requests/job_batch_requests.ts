@@ -12,6 +12,7 @@ import {
   COMMAND_BOUNDS,
   encodeCreateBatch,
   encodeHeaders,
+  encodeUtf8,
   measureMessage,
   type RequestOf,
 } from "../../wire/mod.ts";
@@ -24,17 +25,27 @@ const PAGE_BATCHES_MAX = 1_000;
 export function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
   const { link, frame, shard, host } = call;
   if (rejectBeforeUpgrade(call)) return;
-  const { partitionId, token, priority, body, headers } = request;
+  const { partitionId, token, unique, priority, body, headers } = request;
   if (parseTicket(`${token}:q/0/0`)?.token !== token || priority > COMMAND_BOUNDS.priorityMax) {
     return call.reject(
       "invalidArgument",
       "A batch needs a 32-digit token, and a priority of 0 to 9",
     );
   }
+  const identity = shard.machine.identity(partitionId);
+  const { uniqueBytesMax } = COMMAND_BOUNDS;
+  const isKeyInvalid = unique !== undefined &&
+    (unique === "" || encodeUtf8(unique).length > uniqueBytesMax || (identity?.number ?? 0) > 0);
+  if (isKeyInvalid) {
+    return call.reject(
+      "invalidArgument",
+      `A batch with a deduplication key must be in partition 0, and the key must be 1 to ${uniqueBytesMax} bytes`,
+    );
+  }
   const bytesMax = Math.min(
     COMMAND_BOUNDS.batchCompletionBytesMax,
     host.limits.messageBytesMax,
-    shard.machine.identity(partitionId)?.settings.messageBytesMax || Infinity,
+    identity?.settings.messageBytesMax || Infinity,
   );
   const bytes = measureMessage(body, undefined, encodeHeaders(headers), bytesMax);
   if (bytes > bytesMax) {
@@ -119,6 +130,6 @@ function rejectBeforeUpgrade({ link, frame, shard }: ShardCall): boolean {
 }
 
 function respondWithBatch(call: ShardCall, { reply }: Applied): void {
-  if (reply.kind === "jobBatch") call.respond({ kind: "batchReply", batch: reply.batch });
+  if (reply.kind === "jobBatch") call.respond({ ...reply, kind: "batchReply" });
   else call.rejectWithReply(reply);
 }

@@ -51,6 +51,13 @@ export interface CreateBatchOptions extends WaitOptions {
   /** The job that runs once when the batch has completed, failed, expired or was canceled. */
   readonly completion: BatchCompletion;
   /**
+   * A deduplication key, which makes a retry safe. If a batch of the completion queue has this key
+   * and is still open, the new batch replaces it: its members are canceled, and its completion job
+   * never runs. If it is sealed or has finished, it is returned with `duplicate: true`.
+   * @default {none}
+   */
+  readonly unique?: string | undefined;
+  /**
    * With `"continue"`, a failed member is counted. With `"cancel"`, the first one fails the batch
    * and cancels the other members.
    * @default {"continue"}
@@ -77,13 +84,20 @@ export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
   readonly id: string;
 }
 
+/** The result of `createBatch()`. A duplicate has no ticket, because it accepts no members. */
+export type CreatedBatch =
+  | { readonly ticket: string; readonly isUnique: boolean }
+  | { readonly duplicateOf: string };
+
 const EXPIRY_MS = 7 * 24 * 60 * 60 * 1_000;
 
 /** The interval between two reads while waiting, which doubles up to the maximum. */
 const POLL_MS = { first: 10, max: 500 };
 
-/** Creates a batch, and returns its ticket. */
-export async function createBatch(core: ClientCore, options: CreateBatchOptions): Promise<string> {
+export async function createBatch(
+  core: ClientCore,
+  options: CreateBatchOptions,
+): Promise<CreatedBatch> {
   const { tracing } = core;
   if (tracing === undefined || typeof options?.completion?.queue !== "string") {
     return await create(core, options);
@@ -99,12 +113,12 @@ export async function createBatch(core: ClientCore, options: CreateBatchOptions)
   });
 }
 
-async function create(core: ClientCore, options: CreateBatchOptions): Promise<string> {
-  const { completion, onFailure = "continue", expiresInMs = EXPIRY_MS } = options ?? {};
+async function create(core: ClientCore, options: CreateBatchOptions): Promise<CreatedBatch> {
+  const { completion, unique, onFailure = "continue", expiresInMs = EXPIRY_MS } = options ?? {};
   if (typeof completion?.queue !== "string") {
     throw argumentTypeError("Cannot create a batch without a completion job: set completion.queue");
   }
-  const names = ["completion", "onFailure", "expiresInMs"] as const;
+  const names = ["completion", "unique", "onFailure", "expiresInMs"] as const;
   checkOptionNames<CreateBatchOptions>(
     "create a batch",
     options,
@@ -129,7 +143,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<st
       `expiresInMs must be at most ${batchExpiryMsMax}: current value is ${expiresInMs}`,
     );
   }
-  encodeProperties({ priority }, core.runtime.clock);
+  encodeProperties({ priority, unique }, core.runtime.clock);
   const encoded = encodeBody(given);
   const body = typeof encoded === "string" ? encodeUtf8(encoded) : encoded;
   if (body.length > batchCompletionBytesMax) {
@@ -137,15 +151,24 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<st
   }
   const token = randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2);
   const message = { body, headers: checkHeaders(headers), priority };
-  const rules = { token, onFailure, expiresInMs: Math.ceil(expiresInMs) };
+  const isUnique = unique !== undefined;
+  const rules = {
+    token,
+    ...(isUnique ? { unique } : {}),
+    onFailure,
+    expiresInMs: Math.ceil(expiresInMs),
+  };
   const wait = waitOf(options);
   return await withFreshQueue(core, queue, async () => {
     const { partitions } = await core.queues.findOrCreate(queue, wait);
-    const { id, shard, number } =
-      partitions[Math.floor(core.runtime.random() * partitions.length)]!;
+    // All keys are in partition 0, so they stay in place when partitions are added.
+    const partition = isUnique ? 0 : Math.floor(core.runtime.random() * partitions.length);
+    const { id, shard } = partitionOf({ name: queue, partitions }, partition);
     const request = { kind: "createBatch", partitionId: id, ...rules, ...message } as const;
-    const { batch } = await core.shards.request("create a batch", request, wait, shard);
-    return formatTicket({ token, queue, partition: number, offset: batch.offset });
+    const { batch, duplicate } = await core.shards.request("create a batch", request, wait, shard);
+    const place = { queue, partition, offset: batch.offset };
+    if (duplicate) return { duplicateOf: formatMessageId(place) };
+    return { ticket: formatTicket({ token, ...place }), isUnique };
   });
 }
 

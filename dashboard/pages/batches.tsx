@@ -163,6 +163,8 @@ const STATE_DESCRIPTIONS: { readonly [State in Batch["state"]]: string } = {
   canceled: "The batch was canceled, and so are its unfinished members.",
   expired: "The batch did not finish in time. Its unfinished members keep running.",
   removed: "The completion job was removed, and never runs. Unfinished members keep running.",
+  replaced:
+    "A newer batch with the same key replaced it before it was sealed. Its members are canceled, and its completion job never runs.",
 };
 
 function BatchPage(place: Place) {

@@ -49,18 +49,17 @@ export class Jobs {
     const store = this.#store;
     await this.#client.queue("uploads", { schema: AlbumJob }).work(async (job, signal) => {
       const { album } = job.value;
+      // A retry replaces the batch of an attempt that failed before seal().
       const batch = await this.#client.createBatch({
         completion: { queue: "albums", body: { album } },
+        unique: `album-${album}`,
         expiresInMs: HOUR_MS,
       });
-      // Each attempt creates a new batch. Record it before it has members, so that a retry finds
-      // and cancels it. A batch that was never recorded is empty, and expires.
+      if (batch.duplicate) return;
       signal.throwIfAborted();
-      store.sql`INSERT INTO batches (album, id) VALUES (${album}, ${batch.id})`;
-      const [isCurrent] = store.sql`UPDATE albums SET batch = ${batch.id}
-        WHERE id = ${album} AND state = 'processing' RETURNING id`;
-      await this.#cancelObsoleteBatches(album);
-      if (!isCurrent) return;
+      const [row] = store.sql<Album>`UPDATE albums SET batch = ${batch.id}
+        WHERE id = ${album} RETURNING *`;
+      if (row!.state === "canceled") return await this.cancel(album);
 
       const photos = store.photos(album).map(({ id }) => id);
       const receipts = await Promise.all(
@@ -98,15 +97,14 @@ export class Jobs {
     }, { concurrency: 4 });
   }
 
-  /** The completion job. It runs for every batch, including canceled and expired ones. */
+  /** The completion job. It also runs if the batch was canceled or has expired. */
   async finishAlbums(): Promise<void> {
     const store = this.#store;
     await this.#client.queue("albums", { schema: AlbumJob }).work(async (job) => {
       const { state, succeeded, failed } = await this.#client.batch(job.batchId!);
       const [album] = store.sql<Album>`UPDATE albums SET state = ${state}
-        WHERE id = ${job.value.album} AND batch = ${job.batchId!} AND state <> 'canceled'
-        RETURNING *`;
-      if (!album) return; // The user canceled the album, or a retry replaced this batch.
+        WHERE id = ${job.value.album} AND state <> 'canceled' RETURNING *`;
+      if (!album) return; // The user canceled the album.
 
       for (const photo of store.photos(album.id)) {
         store.sql`UPDATE photos SET caption = ${await this.caption(photo)} WHERE id = ${photo.id}`;
@@ -136,9 +134,9 @@ export class Jobs {
 
   /** Cancels an album, even if its batch does not exist yet. A finished album is not changed. */
   async cancel(album: number): Promise<void> {
-    this.#store.sql`UPDATE albums SET state = 'canceled'
-      WHERE id = ${album} AND state = 'processing'`;
-    await this.#cancelObsoleteBatches(album);
+    const [row] = this.#store.sql<Album>`UPDATE albums SET state = 'canceled'
+      WHERE id = ${album} AND state IN ('processing', 'canceled') RETURNING *`;
+    if (row?.batch) await this.#client.cancelBatch(row.batch);
   }
 
   /** Describes a photo by the result, error, progress or state of its job. */
@@ -154,12 +152,5 @@ export class Jobs {
     if (album.batch === null) return 0;
     const { total, pending } = await this.#client.batch(album.batch);
     return total === 0 ? 0 : Math.round(100 * (total - pending) / total);
-  }
-
-  async #cancelObsoleteBatches(album: number): Promise<void> {
-    const obsolete = this.#store.sql<{ id: string }>`
-      SELECT batches.id FROM batches JOIN albums ON albums.id = album
-      WHERE album = ${album} AND (batches.id IS NOT batch OR state = 'canceled')`;
-    for (const { id } of obsolete) await this.#client.cancelBatch(id);
   }
 }

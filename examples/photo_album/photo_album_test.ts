@@ -101,17 +101,17 @@ for (const hasBatch of [true, false]) {
   });
 }
 
-Deno.test("a retried upload job cancels the batch of its failed attempt", async () => {
+Deno.test("a retried upload job replaces the batch of its failed attempt", async () => {
   await using app = await startApp();
   // Fail the first attempt after it has added its members, but before it seals the batch.
   app.store.sql`CREATE TRIGGER fault BEFORE UPDATE OF job ON photos
-    WHEN new.id = 2 AND (SELECT count(*) FROM batches) = 1
+    WHEN new.id = 2 AND (SELECT batch FROM albums) = 'albums/0/0'
     BEGIN SELECT raise(FAIL, 'injected fault'); END`;
   void app.jobs.work();
   await app.upload("Trip", [photo(), photo()]);
 
   await app.broker.advance(2 * 3_600_000);
-  assertEquals(await app.batchStates(), ["canceled", "completed"]);
+  assertEquals(await app.batchStates(), ["completed", "replaced"]);
   assertEquals(await app.notifications(), [
     { title: "Trip", state: "completed", succeeded: 2, failed: 0 },
   ]);

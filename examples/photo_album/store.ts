@@ -32,7 +32,6 @@ const SCHEMA = `
     thumbnail BLOB, original BLOB NOT NULL
   );
   CREATE INDEX IF NOT EXISTS photos_by_album ON photos (album);
-  CREATE TABLE IF NOT EXISTS batches (album INTEGER, id TEXT, PRIMARY KEY (album, id));
   CREATE TABLE IF NOT EXISTS banner (id INTEGER PRIMARY KEY, image BLOB NOT NULL);
   CREATE TABLE IF NOT EXISTS notifications (id TEXT PRIMARY KEY, text TEXT NOT NULL);
 

@@ -9,6 +9,7 @@ import { COMMAND_BOUNDS, priorityMax } from "../../wire/format/limits.ts";
 import { jobBatchInfo } from "../../wire/messages/job_batch_messages.ts";
 import {
   annotate,
+  boolean,
   fieldsOf,
   named,
   positive,
@@ -61,6 +62,11 @@ export const batchOperations = [
       "bodyBase64?": text,
       "headers?": shapes.headers,
       "priority?": annotate(uint, { maximum: priorityMax }),
+      "unique?": annotate(
+        text,
+        "A deduplication key. An open batch with this key is replaced: its members are canceled, " +
+          "and its completion job never runs.",
+      ),
       "onFailure?": annotate(
         word("continue", "cancel"),
         "Whether a failed member is counted (the default), or fails the batch and cancels the rest.",
@@ -71,16 +77,21 @@ export const batchOperations = [
       }),
     }),
     answers: {
+      200: jsonResponseSpec("A sealed or finished batch has this key. Nothing was created", {
+        id,
+        duplicate: boolean,
+      }),
       201: jsonResponseSpec("The batch was created", {
         id,
         ticket: annotate(text, "The secret that adds members and seals the batch."),
       }),
     },
     async handle({ client, path: { queue }, body, wait, warn }) {
-      const { onFailure, expiresInMs, ...job } = withDecodedBody(body, warn);
-      const options = { completion: { queue, ...job }, onFailure, expiresInMs, ...wait };
-      const { id, ticket } = await client.createBatch(options);
-      return json({ id, ticket }, 201);
+      const { unique, onFailure, expiresInMs, ...job } = withDecodedBody(body, warn);
+      const options = { completion: { queue, ...job }, unique, onFailure, expiresInMs, ...wait };
+      const created = await client.createBatch(options);
+      const { id, duplicate } = created;
+      return duplicate ? json({ id, duplicate }) : json({ id, ticket: created.ticket }, 201);
     },
   }),
   operation({

@@ -164,6 +164,18 @@ export class JobBatchesModel {
     ];
   }
 
+  withUnique(unique: string | undefined): BatchModel | undefined {
+    if (unique === undefined) return undefined;
+    return this.batches.find(({ command, state }) =>
+      command.unique === unique && state !== "replaced"
+    );
+  }
+
+  replace(batch: BatchModel): void {
+    this.#close(batch, "replaced");
+    this.#owner.cancel(batch.message.offset);
+  }
+
   open(message: ModelMessage, command: CommandOf<"createBatch">, expiresAtMs: number): ModelReply {
     const createdAtMs = this.#dateMs;
     this.batches.push({ message, command, createdAtMs, expiresAtMs, reports: [], state: "open" });
@@ -194,14 +206,16 @@ export class JobBatchesModel {
         this.#finishIfDone(batch);
       }
       const state = batch?.state ?? "removed";
-      const cancels = state === "canceled" || state === "failed";
+      const cancels = state === "canceled" || state === "failed" || state === "replaced";
       const verdict = !isFinished(state) ? "count" : cancels ? "cancel" : "release";
       return { kind: "batchVerdict", verdict };
     }
     if (batch === undefined) return refused("batchNotFound");
     if (command.kind === "cancelBatch") {
       if (isRunning) this.#finish(batch, "canceled");
-    } else if ((batch.sealedCount ?? command.count) !== command.count) {
+    } else if (
+      batch.state === "replaced" || (batch.sealedCount ?? command.count) !== command.count
+    ) {
       return refused("batchSealed");
     } else if (batch.state === "open") {
       if (command.count < this.#sum(batch, (counts) => counts[0]!)) {

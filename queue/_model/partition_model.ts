@@ -341,7 +341,13 @@ export class PartitionModel {
     const known = jobBatches.batches.find((one) => one.command.token === command.token);
     if (known !== undefined) return jobBatches.replyWith(known);
     if (this.isDeadLetterPartition) return refused("invalidArgument");
-    if (this.isFull) return refused("queueFull");
+    const earlier = jobBatches.withUnique(command.unique);
+    if (earlier !== undefined && earlier.state !== "open") {
+      return { kind: "jobBatch", batch: jobBatches.infoOf(earlier), duplicate: true };
+    }
+    const needsCapacity = earlier === undefined || !this.fits(0, command.bytes);
+    if (this.isFull && needsCapacity) return refused("queueFull");
+    if (earlier !== undefined) jobBatches.replace(earlier);
     const atMs = Math.max(0, this.#shard.nowMs + this.#shard.calendarAheadMs + command.expiresInMs);
     const at = () => ({ atMs, priority: command.priority, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
     this.settings = { ...settings, ttlMs: 0, retroactiveTtl: true };

@@ -28,6 +28,7 @@ export class JobBatch {
   readonly onFailure: BatchFailureRule;
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
+  unique: string | undefined;
   state: JobBatchState;
   finishedAtMs: number | undefined;
   reason: string | undefined;
@@ -44,6 +45,7 @@ export class JobBatch {
     this.onFailure = saved.onFailure;
     this.createdAtMs = saved.createdAtMs;
     this.expiresAtMs = saved.expiresAtMs;
+    this.unique = saved.unique;
     this.state = saved.state;
     this.finishedAtMs = saved.finishedAtMs;
     this.reason = saved.reason;
@@ -59,7 +61,7 @@ export class JobBatch {
   /** Only a request or the failure rule cancels members. An expiry or a limit never discards work. */
   get verdict(): MemberVerdict {
     if (!this.isFinished) return "count";
-    const cancels = this.state === "canceled" ||
+    const cancels = this.state === "canceled" || this.state === "replaced" ||
       (this.state === "failed" && this.reason === undefined);
     return cancels ? "cancel" : "release";
   }
@@ -106,10 +108,11 @@ export class JobBatch {
 
   capture(): JobBatchSnapshot {
     const { offset, token, state, onFailure, createdAtMs, expiresAtMs } = this;
-    const { finishedAtMs, reason, sealedCount, dropAtMs } = this;
+    const { unique, finishedAtMs, reason, sealedCount, dropAtMs } = this;
     return {
       offset,
       token,
+      ...(unique === undefined ? {} : { unique }),
       state,
       onFailure,
       createdAtMs,

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { BatchFailureRule, JobBatchPart, SourceReport } from "../format/job_batch.ts";
+import type { JobBatchPart, JobBatchSnapshot, SourceReport } from "../format/job_batch.ts";
 import type { Messages } from "../messages/messages.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -38,11 +38,13 @@ export class JobBatches {
   readonly members: BatchMembers;
   /** The finished batches whose sources do not have their verdict yet. */
   readonly unannounced = new Set<JobBatch>();
+  readonly #partition: MembersOwner;
   readonly #messages: Messages;
   readonly #clock: Clock;
   /** By offset, ascending. */
   readonly #batches = new Map<number, JobBatch>();
   readonly #byToken = new Map<string, JobBatch>();
+  readonly #byUnique = new Map<string, JobBatch>();
   /** The batches whose completion jobs are live. */
   readonly #live = new Map<number, JobBatch>();
   /** The other batches, by when they are dropped. */
@@ -51,6 +53,7 @@ export class JobBatches {
 
   constructor(partition: MembersOwner, messages: Messages, clock: Clock) {
     this.members = new BatchMembers(partition, messages);
+    this.#partition = partition;
     this.#messages = messages;
     this.#clock = clock;
   }
@@ -82,16 +85,28 @@ export class JobBatches {
     return this.#byToken.get(token);
   }
 
+  withUnique(unique: string): JobBatch | undefined {
+    return this.#byUnique.get(unique);
+  }
+
   /** Whether a message is the completion job of a batch that has not finished. */
   isHeld(offset: number): boolean {
     return this.#live.get(offset)?.isFinished === false;
   }
 
   /** Attaches a batch to a message that is delayed until `expiresAtMs`. */
-  open(offset: number, token: string, onFailure: BatchFailureRule, expiresAtMs: number): JobBatch {
-    const times = { createdAtMs: this.#dateMs, expiresAtMs };
+  open(
+    fields: Pick<JobBatchSnapshot, "offset" | "token" | "unique" | "onFailure" | "expiresAtMs">,
+  ): JobBatch {
     const counts = new MemberCounts().encode();
-    return this.#put(new JobBatch({ offset, token, state: "open", onFailure, ...times, counts }));
+    return this.#put(new JobBatch({ ...fields, state: "open", createdAtMs: this.#dateMs, counts }));
+  }
+
+  /** Finishes an open batch without running its completion job, and frees its key. */
+  replace(batch: JobBatch): void {
+    this.#close(batch, "replaced");
+    this.#freeKey(batch);
+    this.#partition.cancel(batch.offset);
   }
 
   seal(batch: JobBatch, count: number): void {
@@ -154,6 +169,7 @@ export class JobBatches {
     this.#retained.delete(batch.offset);
     this.#batches.delete(batch.offset);
     this.#byToken.delete(batch.token);
+    this.#freeKey(batch);
   }
 
   capture(): JobBatchPart[] {
@@ -210,9 +226,15 @@ export class JobBatches {
   #put(batch: JobBatch): JobBatch {
     this.#batches.set(batch.offset, batch);
     this.#byToken.set(batch.token, batch);
+    if (batch.unique !== undefined) this.#byUnique.set(batch.unique, batch);
     if (batch.dropAtMs === undefined) this.#live.set(batch.offset, batch);
     else this.#retained.set(batch.offset, batch.dropAtMs);
     return batch;
+  }
+
+  #freeKey(batch: JobBatch): void {
+    if (batch.unique !== undefined) this.#byUnique.delete(batch.unique);
+    batch.unique = undefined;
   }
 
   #finishIfDone(batch: JobBatch): void {

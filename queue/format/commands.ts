@@ -247,6 +247,8 @@ export interface CreateBatchCommand {
   readonly partitionId: number;
   /** The secret of the batch. It also identifies a retry. */
   readonly token: string;
+  /** The deduplication key. An open batch with this key is replaced, and any other is returned. */
+  readonly unique?: string;
   readonly onFailure: BatchFailureRule;
   readonly expiresInMs: number;
   /** Bytes of the completion job, for the statistics. */

@@ -27,6 +27,7 @@ export const JOB_BATCH_STATES = [
   "canceled",
   "expired",
   "removed",
+  "replaced",
 ] as const satisfies readonly JobBatchState[];
 
 /** The state of a job batch. `open` and `sealed` batches are running. The other states are final. */
@@ -37,7 +38,8 @@ export type JobBatchState =
   | "failed"
   | "canceled"
   | "expired"
-  | "removed";
+  | "removed"
+  | "replaced";
 
 /** What a partition does with its members of a batch: keep counting, cancel them, or stop counting. */
 export type MemberVerdict = "count" | "cancel" | "release";
@@ -53,6 +55,7 @@ export interface JobBatchInfo {
    * - `failed`: a member failed under `onFailure: "cancel"`, or see `reason`.
    * - `canceled`, `expired`: it ended early.
    * - `removed`: its completion job was removed, purged or canceled.
+   * - `replaced`: it was still open when another batch was created with its `unique` key.
    */
   readonly state: JobBatchState;
   /** Whether a failed member is counted, or fails the batch. */
@@ -149,6 +152,8 @@ export type MemberLabels = Pick<MessageLabels, "headersOf">;
 export interface JobBatchSnapshot {
   readonly offset: number;
   readonly token: string;
+  /** Its deduplication key, unless it was replaced. */
+  readonly unique?: string;
   readonly state: JobBatchState;
   readonly onFailure: BatchFailureRule;
   readonly createdAtMs: number;

@@ -197,7 +197,8 @@ export type Reply =
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }
   | { readonly kind: "redrive"; readonly redrive: Redrive }
-  | { readonly kind: "jobBatch"; readonly batch: JobBatchInfo }
+  /** With `duplicate`, nothing was created, and `batch` is the one that has the key. */
+  | { readonly kind: "jobBatch"; readonly batch: JobBatchInfo; readonly duplicate?: true }
   | { readonly kind: "batchVerdict"; readonly verdict: MemberVerdict }
   | { readonly kind: "user"; readonly user: UserRecord }
   /** The revision of the users that the shard has now. */

@@ -100,7 +100,7 @@ function create(
   tables: ShardTables,
   partition: Partition,
   meta: CommandMeta,
-  { token, onFailure, expiresInMs, bytes, priority }: CreateBatchCommand,
+  { token, unique, onFailure, expiresInMs, bytes, priority }: CreateBatchCommand,
 ): Reply {
   const known = partition.jobBatches?.withToken(token);
   if (known !== undefined) return replyWith(known);
@@ -118,9 +118,16 @@ function create(
       `Queue "${queueName}" is a dead-letter or reply queue: choose another for the completion job`,
     );
   }
-  if (partition.isFull) return queueFull(partition.identity);
+  const earlier = unique === undefined ? undefined : partition.jobBatches?.withUnique(unique);
+  if (earlier !== undefined && earlier.state !== "open") {
+    return { kind: "jobBatch", batch: earlier.info(), duplicate: true };
+  }
+  // A replacement takes the place of the earlier completion job, but may be larger.
+  if (partition.isFull && (earlier === undefined || !partition.fits(0, bytes))) {
+    return queueFull(partition.identity);
+  }
   const { jobBatches: index, limits } = tables;
-  if (index.usage.live >= limits.batches) {
+  if (earlier === undefined && index.usage.live >= limits.batches) {
     return limitReached("batches with a pending completion job in a shard", limits.batches);
   }
   if (index.usage.retained >= limits.batchRecords) {
@@ -129,9 +136,17 @@ function create(
     if (largest.jobBatches!.retainedCount > 0) largest.jobBatches!.dropOldest();
     tables.touch(largest);
   }
+  if (earlier !== undefined) partition.jobBatches!.replace(earlier);
   const expiresAtMs = Math.max(0, tables.calendarMs + expiresInMs);
   const offset = partition.publishHeld(bytes, meta.index, { atMs: expiresAtMs, priority });
-  return replyWith(partition.ensureJobBatches().open(offset, token, onFailure, expiresAtMs));
+  const fields = {
+    offset,
+    token,
+    ...(unique === undefined ? {} : { unique }),
+    onFailure,
+    expiresAtMs,
+  };
+  return replyWith(partition.ensureJobBatches().open(fields));
 }
 
 function seal(partition: Partition, batch: JobBatch, count: number): Reply {
@@ -142,6 +157,14 @@ function seal(partition: Partition, batch: JobBatch, count: number): Reply {
     return refused(
       "batchSealed",
       `Batch ${id} is sealed with ${sealedCount} members, not ${count}`,
+    );
+  }
+  // Success would let a handler ack its job, although the replacement may never be sealed.
+  if (batch.state === "replaced") {
+    return refused(
+      "batchSealed",
+      `Cannot seal batch ${id}: a newer batch with the same deduplication key has replaced it. ` +
+        "Start again by creating the batch",
     );
   }
   if (batch.state !== "open") return replyWith(batch);

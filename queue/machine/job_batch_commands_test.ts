@@ -19,7 +19,7 @@ function shard(limits: Partial<MachineLimits> = {}, level = FEATURE_LEVEL) {
   const apply = (command: Command, timestampMs = 1_000): string => {
     const reply = machine.apply({ index: machine.appliedIndex + 1, term: 1, timestampMs }, command);
     machine.checkInvariants();
-    if (reply.kind === "jobBatch") return reply.batch.state;
+    if (reply.kind === "jobBatch") return reply.duplicate ? "duplicate" : reply.batch.state;
     if (reply.kind === "batchVerdict") return reply.verdict;
     return reply.kind === "refused" ? reply.reason : reply.kind;
   };
@@ -34,6 +34,8 @@ function shard(limits: Partial<MachineLimits> = {}, level = FEATURE_LEVEL) {
     apply,
     create: (number: number) =>
       apply({ kind: "createBatch", partitionId, token: tokenOf(number), ...rules }),
+    createUnique: (number: number) =>
+      apply({ kind: "createBatch", partitionId, token: tokenOf(number), unique: "key", ...rules }),
     seal: (count: number) => apply({ kind: "sealBatch", ...first, count }),
     report: (source: string, counts: number[]) =>
       apply({ kind: "reportBatch", ...first, source, queue: "q", partition: 0, counts }),
@@ -71,6 +73,21 @@ Deno.test("a shard limits its batches, and drops finished ones by number and by 
   apply({ kind: "purgePartition", partitionId });
   apply({ kind: "tick" }, 8 * 86_400_000);
   assertEquals([machine.jobBatches.isEmpty, machine.nextDeadlineMs()], [true, undefined]);
+});
+
+Deno.test("a key replaces an open batch even at the limit, and lasts as long as its record", () => {
+  const { machine, apply, create, createUnique, seal, report } = shard({ batches: 1 });
+  // The last request is a late retry of the first, and must not replace the second.
+  assertEquals([0, 1, 1, 0].map(createUnique), ["open", "open", "open", "replaced"]);
+  assertEquals([seal(0), report("late", [1, 0, 0, 0, 0])], ["batchSealed", "cancel"]);
+  apply({ kind: "sealBatch", partitionId, offset: 1, token: tokenOf(1), count: 1 });
+  assertEquals([createUnique(2), create(2)], ["duplicate", "limitReached"]);
+  apply({ kind: "purgePartition", partitionId });
+  apply({ kind: "tick" }, 6 * 86_400_000);
+  assertEquals([createUnique(3), create(4)], ["duplicate", "open"]);
+  apply({ kind: "purgePartition", partitionId });
+  apply({ kind: "tick" }, 8 * 86_400_000);
+  assertEquals([machine.jobBatches.isEmpty, createUnique(5)], [false, "open"]);
 });
 
 Deno.test("too many sources reject a publish, or fail a batch without canceling its members", () => {

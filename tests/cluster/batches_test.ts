@@ -171,6 +171,35 @@ Deno.test("job batches", async (t) => {
     await take(client, "grown-done", 1, (job) => assertEquals(job.batchId, batch.id));
   });
 
+  await t.step("a key survives added partitions and a move, and reveals no ticket", async () => {
+    const create = () => client.createBatch({ completion: { queue: "keyed" }, unique: "é" });
+    const first = await create();
+    await client.editQueue("keyed", { partitions: 8 });
+    const second = await create();
+    await assertCode(first.seal(), ErrorCode.batchSealed);
+    await assertRejects(
+      () => second.add("keyed-parts", "", { unique: "u" }),
+      TypeError,
+      "batch.id",
+    );
+    await second.add("keyed-parts", "", { unique: `${second.id}:u` });
+    await second.seal();
+    const third = await create();
+    assertEquals([third.id, third.duplicate, second.duplicate], [second.id, true, false]);
+    assertThrows(() => third.ticket, FlowMQError, "batch.duplicate");
+    await assertCode(third.add("keyed-parts", ""), ErrorCode.batchSealed);
+    assertEquals(summaryOf(await third.seal()), "sealed, 1 pending");
+    await assertRejects(() => client.createBatch({ completion, unique: "" }), RangeError);
+
+    const options = { completion: { queue: "moved" }, unique: "k" };
+    const { id } = await (await client.createBatch(options)).seal();
+    const moved = client.queue("moved");
+    const { shard } = (await moved.info()).partitions[0]!;
+    await moved.move({ shards: [1 - shard] });
+    assertEquals((await moved.info()).partitions[0]!.shard, 1 - shard);
+    assertEquals((await client.createBatch(options)).id, id);
+  });
+
   await t.step("only readers of members see the ticket", async () => {
     const batch = await client.createBatch({ completion: { queue: "secret" } });
     const token = batch.ticket.split(":")[0]!;
@@ -196,6 +225,7 @@ Deno.test("job batches", async (t) => {
     await using producer = await connect(cluster.server(), { token });
     await assertCode(producer.batch(ticket), ErrorCode.permissionDenied);
     await checkJoinable(producer, ticket, {});
+    await assertCode(producer.createBatch({ completion, unique: "k" }), ErrorCode.permissionDenied);
   });
 });
 
@@ -221,6 +251,12 @@ Deno.test("a batch is created, joined, sealed and read over HTTP", async () => {
   assertEquals([batch.id, batch.ticket], [id, undefined]);
   assert(Date.parse(batch.finishedAt) > 0);
   assertEquals((await ask("GET /v1/queues/done/batches/0/9")).status, 404);
+
+  const create = () => ask("POST /v1/queues/done/batches", { unique: "k" });
+  assertEquals([(await create()).status, (await create()).status], [201, 201]);
+  assertEquals((await ask("GET /v1/queues/done/batches/0/1")).state, "replaced");
+  await ask("POST /v1/queues/done/batches/0/2:cancel");
+  assertEquals(await create(), { status: 200, id: "done/0/2", duplicate: true });
 });
 
 Deno.test("the job features name the required version until the upgrade is finalized", async () => {

@@ -95,7 +95,7 @@ Deno.test("a restored job batch completes once, and a restored copy does not aff
     return [state, total, succeeded];
   };
   const inner = await client.createBatch({ completion: { queue: "jobs" } });
-  const outer = await client.createBatch({ completion: { queue: "done" } });
+  const outer = await client.createBatch({ completion: { queue: "done" }, unique: "k" });
   for (const batch of [inner, inner, outer]) await batch.add("jobs", "");
   await Promise.all([inner.seal(), outer.seal()]);
   await ackOne("jobs");
@@ -112,6 +112,10 @@ Deno.test("a restored job batch completes once, and a restored copy does not aff
   await ackOne("jobs");
   assertEquals(await finish(inner.id), ["completed", 2, 2]);
   assertEquals((await client.batch(outer.id)).state, "sealed");
+  assertEquals(
+    (await client.createBatch({ completion: { queue: "done" }, unique: "k" })).id,
+    outer.id,
+  );
   await ackOne("jobs");
   await ackOne("jobs");
   assertEquals(await finish(outer.id), ["completed", 1, 1]);

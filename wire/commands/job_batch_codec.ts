@@ -5,9 +5,11 @@
  * ```text
  *  0  the command header, see command_header.ts
  * 16  u64 expiresInMs
- * 24  u64 onFailure (0 continue, 1 cancel)
+ * 24  u32 onFailure (0 continue, 1 cancel)
+ * 28  u32 bytes of the deduplication key, 0 without one
  * 32  as a publish command, with the message
  *     the token, as 32 hex digits
+ *     the deduplication key
  * ```
  *
  * @module
@@ -23,7 +25,7 @@ import {
   renameTicket,
 } from "../../queue/format/job_batch.ts";
 import type { TransferTarget } from "../../queue/format/transfer.ts";
-import { concatBytes, decodeUtf8, encodeUtf8, readU64 } from "../format/bytes.ts";
+import { concatBytes, decodeUtf8, encodeUtf8, readU32, readU64 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { commandHeaderBytes, commandPartitionId } from "./command_header.ts";
 import { encodeMessageOptions } from "./message_options.ts";
@@ -43,16 +45,17 @@ export function encodeCreateBatch(
   body: Uint8Array,
   headers: MessageHeaders,
 ): Uint8Array {
-  const { partitionId, token, onFailure, expiresInMs, priority } = head;
+  const { partitionId, token, unique = "", onFailure, expiresInMs, priority } = head;
+  const key = encodeUtf8(unique);
   const batch = new PublishBatch(new PublishArena());
   const marked = { ...withoutBatchHeaders(headers), [JobBatchHeader.completion]: "" };
   batch.add(body, undefined, encodeHeaders(marked), encodeMessageOptions({ priority }));
-  const baseSequence = onFailure === "cancel" ? 1 : 0;
+  const baseSequence = (onFailure === "cancel" ? 1 : 0) + key.length * 2 ** 32;
   const publish = batch.encodeCommand(
     { shard: 0, partitionId, sessionId: expiresInMs, baseSequence },
   );
   publish[0] = COMMANDS.createBatch.code;
-  return concatBytes([publish, encodeUtf8(token)]);
+  return concatBytes([publish, encodeUtf8(token), key]);
 }
 
 /**
@@ -61,7 +64,8 @@ export function encodeCreateBatch(
  * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
-  const publish = bytes.subarray(0, Math.max(0, bytes.length - BATCH_TOKEN_LENGTH));
+  const keyAt = bytes.length - readU32(bytes, commandHeaderBytes + 12);
+  const publish = bytes.subarray(0, Math.max(0, keyAt - BATCH_TOKEN_LENGTH));
   const isValid = publish.length > publishTableOffset && publishCount(publish) === 1 &&
     publishAreaBytes(publish) > 0;
   if (!isValid) {
@@ -70,8 +74,9 @@ export function decodeCreateBatch(bytes: Uint8Array): CreateBatchCommand {
   return {
     kind: "createBatch",
     partitionId: commandPartitionId(bytes),
-    token: decodeUtf8(bytes.subarray(publish.length)),
-    onFailure: readU64(bytes, commandHeaderBytes + 8) === 1 ? "cancel" : "continue",
+    token: decodeUtf8(bytes.subarray(publish.length, keyAt)),
+    ...(keyAt === bytes.length ? {} : { unique: decodeUtf8(bytes.subarray(keyAt)) }),
+    onFailure: readU32(bytes, commandHeaderBytes + 8) === 1 ? "cancel" : "continue",
     expiresInMs: readU64(bytes, commandHeaderBytes),
     bytes: publishAreaBytes(publish),
     priority: publishDetails(publish)?.at(0).priority ?? 0,

@@ -53,6 +53,8 @@ export const jobBatchRequests = {
       partitionId: u32,
       /** 32 random lowercase hex digits. */
       token: text,
+      /** The deduplication key. Only for partition 0 of a queue. */
+      "unique?": text,
       onFailure: failureRule,
       expiresInMs: uint,
       body: bytes,
@@ -77,6 +79,6 @@ export const jobBatchRequests = {
 } as const;
 
 export const jobBatchReplies = {
-  batchReply: [175, { batch: jobBatchInfo }],
+  batchReply: [175, { batch: jobBatchInfo, "duplicate?": boolean }],
   batchList: [176, { batches: [jobBatchInfo], "nextOffset?": uint }],
 } as const;

@@ -15,6 +15,7 @@ import {
   headersFlag,
   integerFlag,
   switchFlag,
+  textFlag,
 } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
@@ -64,6 +65,9 @@ const batchCreate = clusterCommand({
     "flowmq batch seal. The ticket is a secret: it ends with the batch id, which is not.",
     "The completion job runs once, also if the batch fails, expires or is canceled. Its id is the " +
     "batch id.",
+    "With --unique, a script can be rerun after a crash. An open batch with that key is replaced: " +
+    "its members are canceled, and its completion job never runs. If the batch with that key is " +
+    "sealed or has finished, no batch is created and no ticket is printed.",
   ],
   positionals: [
     { name: "QUEUE", help: "The queue of the completion job. It is created if it does not exist." },
@@ -72,6 +76,7 @@ const batchCreate = clusterCommand({
   flags: {
     header: headersFlag({ short: "H", help: "A header of the completion job." }),
     priority: priorityFlag,
+    unique: textFlag({ help: "Deduplication key: keep one batch with this key in the queue." }),
     onFailure: choiceFlag(["continue", "cancel"], {
       help: "Whether a failed member is counted, or fails the batch and cancels the others.",
       defaultText: "continue",
@@ -90,11 +95,17 @@ const batchCreate = clusterCommand({
   },
 
   async answer({ flags, positionals: [queue, body] }, withCluster, terminal) {
-    const { header, priority, onFailure, expiresIn: expiresInMs } = flags;
+    const { header, priority, unique, onFailure, expiresIn: expiresInMs } = flags;
     const completion = { queue: queue!, body, headers: collectHeaders(header, terminal), priority };
-    const { id, ticket } = await withCluster((client) =>
-      client.createBatch({ completion, onFailure, expiresInMs })
+    const batch = await withCluster((client) =>
+      client.createBatch({ completion, unique, onFailure, expiresInMs })
     );
+    const { id, duplicate } = batch;
+    if (duplicate) {
+      const note = `batch ${id} has this key, and is sealed or has finished: created nothing`;
+      return { json: { id, duplicate }, text: [], textNotes: [note] };
+    }
+    const { ticket } = batch;
     return { json: { id, ticket }, text: ticket, textNotes: [`created batch ${id}`] };
   },
 });
@@ -127,7 +138,9 @@ const batchGet = clusterCommand({
   name: "batch get",
   summary: "Show the state and counts of a batch",
   synonyms: ["batch info", "batch status"],
-  description: ["The state is open, sealed, completed, failed, canceled, expired or removed."],
+  description: [
+    "The state is open, sealed, completed, failed, canceled, expired, removed or replaced.",
+  ],
   positionals: [batchArgument],
   examples: { "flowmq batch get albums/0/17": "Show the progress of a batch." },
 

@@ -18,6 +18,13 @@ Deno.test("flowmq batch creates, seals, awaits, lists and cancels batches", asyn
     assertEquals((await call("batch wait albums/0/1")).code, ExitCode.failed);
     assertMatch((await call("batch ls albums")).stdout, /0\/0 +completed[^]*0\/1 +canceled/);
     assertEquals((await call("batch get albums/0/2")).code, ExitCode.notFound);
+
+    const create = () => call("batch create albums --unique k");
+    await create();
+    await call(`batch seal ${(await create()).stdout.trim()} --count 0`);
+    const { code, stdout } = await create();
+    assertEquals([code, stdout], [ExitCode.ok, ""]);
+    assertMatch((await call("batch ls albums")).stdout, /0\/2 +replaced[^]*0\/3 +completed/);
   });
 });
 
