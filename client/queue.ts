@@ -394,7 +394,7 @@ export class Queue<
     leaseId: string,
     value: unknown,
     options: WaitOptions = {},
-  ): Promise<SettleResult["status"]> {
+  ): Promise<Exclude<SettleResult["status"], "gone">> {
     return await reportLeaseProgress(this.#host.core, this.name, leaseId, value, options);
   }
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { hasFeature, type Reply, SettleOperation } from "../../queue/mod.ts";
+import { hasFeature, jobSettingsOf, type Reply, SettleOperation } from "../../queue/mod.ts";
 import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../wire/mod.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -89,7 +89,34 @@ function sendReceived(
   const deliveries = builder.finish().subarray(frameHeaderBytes);
   const { receiveWaitMs: waitMs = 0 } = shard.machine.identity(partitionId)?.settings ?? {};
   const wait = sent === 0 && waitMs > 0 ? { waitMs } : {};
-  call.respond({ kind: "received", endsAtMs: shard.dateOf(endsAtMs), deliveries, ...wait });
+  const lastAttempts = lastAttemptsOf(shard, partitionId, messages);
+  const last = lastAttempts && { lastAttempts };
+  call.respond({
+    kind: "received",
+    endsAtMs: shard.dateOf(endsAtMs),
+    deliveries,
+    ...wait,
+    ...last,
+  });
+}
+
+/** The offsets of the messages that one more failure would dead-letter, if there are any. */
+function lastAttemptsOf(
+  { machine }: Shard,
+  partitionId: number,
+  messages: Received["messages"],
+): number[] | undefined {
+  const identity = machine.identity(partitionId);
+  if (identity === undefined || messages.length === 0) return undefined;
+  const { maxDeliveries } = jobSettingsOf(identity.queueName, identity.settings);
+  if (maxDeliveries === 0) return undefined;
+  let offsets: number[] | undefined;
+  for (const { offset, deliveryCount } of messages) {
+    if (deliveryCount < maxDeliveries) continue;
+    const releases = machine.partition(partitionId)?.releasesOf(offset) ?? 0;
+    if (deliveryCount - releases >= maxDeliveries) (offsets ??= []).push(offset);
+  }
+  return offsets;
 }
 
 /** Long poll: responds when one of the partitions has messages. */

@@ -621,6 +621,12 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   ) {
     return rejectUnsupported(link, frame, shard, "jobBatches");
   }
+  if (
+    !hasFeature(shard.machine.level, "sessionlessAckPublish") &&
+    publishSessionId(frame.payload) === 0
+  ) {
+    return rejectUnsupported(link, frame, shard, "sessionlessAckPublish");
+  }
   if (publishesWithResults(frame.payload) && rejectResults(link, frame, shard)) return;
   proposeSettle(link, frame, shard);
 }

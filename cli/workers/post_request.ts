@@ -5,7 +5,7 @@
  */
 
 import type { Delivery } from "../../mod.ts";
-import { deliveryHeaders } from "../../http/api/message_headers.ts";
+import { deliveryHeaders, jobHeaders } from "../../http/api/message_headers.ts";
 import { httpLimits } from "../../http/common/limits.ts";
 import { version } from "../../broker/common/version.ts";
 import { RequestHeader } from "../../wire/mod.ts";
@@ -48,8 +48,7 @@ export function requestHeaders(
   return {
     "user-agent": `flowmq/${version}`,
     ...headers,
-    "flowmq-job-id": encodeURI(job.jobId),
-    "flowmq-last-attempt": `${job.isLastAttempt}`,
+    ...jobHeaders(job),
     ...Object.fromEntries(endpoint.headers),
     ...webhookHeaders(id, Date.now(), job.body, endpoint.signingKeys),
   };

@@ -38,6 +38,7 @@ export type ShellMessage = Pick<
   Delivery,
   | "id"
   | "jobId"
+  | "batchId"
   | "isLastAttempt"
   | "queue"
   | "key"
@@ -180,6 +181,7 @@ function variablesOf(
     MESSAGE_QUEUE: queue,
     MESSAGE_ID: id,
     MESSAGE_JOB_ID: job.jobId,
+    MESSAGE_BATCH_ID: job.batchId ?? "",
     MESSAGE_KEY: key,
     MESSAGE_HEADERS: JSON.stringify(headers),
     MESSAGE_DELIVERY_COUNT: `${deliveryCount}`,

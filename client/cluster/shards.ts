@@ -174,6 +174,7 @@ const PREVALIDATED: ReadonlySet<ClientRequest["kind"]> = new Set([
   "awaitMessages",
   "endWait",
   "settle",
+  "settleAndPublish",
 ]);
 
 function namesPartition(request: ClientRequest): boolean {

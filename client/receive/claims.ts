@@ -145,10 +145,11 @@ export class Claims {
   #read(
     { id, number }: PartitionInfo,
     { manner: flags }: ClaimOptions,
-    { endsAtMs, deliveries }: ReplyTo<"receive">,
+    { endsAtMs, deliveries, lastAttempts }: ReplyTo<"receive">,
   ): LeasedMessage[] {
     const memory = new MessageMemory(deliveries);
     const messages: LeasedMessage[] = [];
+    const last = lastAttempts && new Set(lastAttempts);
     visitDeliveries(deliveries, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
       const place = {
         queue: this.#queue,
@@ -159,6 +160,7 @@ export class Claims {
         index,
         publishedAtMs,
         leaseEndsAtMs: endsAtMs,
+        isLastAttempt: last?.has(offset) ?? false,
         isShared: flags.shared === true,
       };
       messages.push(new LeasedMessage(id, place, memory, start, end));

@@ -19,7 +19,7 @@ export async function reportLeaseProgress(
   leaseId: string,
   value: unknown,
   options: WaitOptions,
-): Promise<SettleResult["status"]> {
+): Promise<Exclude<SettleResult["status"], "gone">> {
   const { partitionId, offset, deliveryCount, isShared } = checkLeaseId(leaseId);
   const isOwn = ({ id }: { readonly id: number }) => id === partitionId;
   const partition = (await core.queues.find(queue, options)).partitions.find(isOwn) ??

@@ -20,6 +20,7 @@ import {
   SettleOperation,
   SettleStatus,
   SHARED_CONSUMER_ID,
+  type TypedRequest,
 } from "../../wire/mod.ts";
 import { untilAborted } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -45,6 +46,14 @@ import { type LeaseIdParts, parseLeaseId } from "./lease_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { checkResultSize, encodeResult, validateResult } from "../typed/job_result.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
+import type { PreparedMessages } from "../consume/ack_publish_group.ts";
+import type { MessageToQueue } from "../consume/delivery.ts";
+import type { MessageBody } from "../typed/message_body.ts";
+import {
+  encodeLeaseAckPublish,
+  explainUnsupported,
+  prepareLeaseMessages,
+} from "./lease_ack_publish.ts";
 import { RESULT_BYTES_SOFT } from "../consume/settler.ts";
 
 /** An operation on a message that `Queue.receive()` has leased. */
@@ -79,6 +88,11 @@ export interface LeaseSettle {
    * bytes are stored unchanged, anything else as JSON.
    */
   readonly answer?: unknown;
+  /**
+   * For an ack: messages to publish atomically with it, up to 1,024 messages and 8 MiB. They are
+   * published only if the status is `ok`.
+   */
+  readonly publish?: readonly MessageToQueue<MessageBody>[] | undefined;
 }
 
 /** The result of one `LeaseSettle`. */
@@ -89,9 +103,11 @@ export interface SettleResult extends AckResult {
    * `leaseLost`: the lease had expired, and the message is being redelivered or is leased to
    * another receiver; or the operation was to extend or requeue a message that is gone. A shared
    * lease is lost only while the message has a non-shared lease, or other messages with its key are
-   * leased. `canceled`: the message was canceled with `Client.cancelJob()`.
+   * leased. `canceled`: the message was canceled with `Client.cancelJob()`. `gone`, only for an ack
+   * with `publish`: the message had already been acked, dead-lettered or removed. An earlier try of
+   * this ack may have done that, and published the messages.
    */
-  readonly status: "ok" | "leaseLost" | "canceled";
+  readonly status: "ok" | "leaseLost" | "canceled" | "gone";
 }
 
 /** A validated `LeaseSettle`. */
@@ -157,8 +173,16 @@ export class LeaseSettler {
         timeoutMs,
       })
       : undefined;
+    const outgoing = settles.some(({ publish }) => publish?.length)
+      ? await untilAborted(
+        this.#messagesOf(settles, checkedSettles, partitions, { ...options, timeoutMs }),
+        signal,
+      )
+      : undefined;
     const results = checkedSettles.map((checked, at) =>
-      this.#add(checked, partitions[at]!, timeoutMs, answers?.[at])
+      outgoing?.[at] === undefined
+        ? this.#add(checked, partitions[at]!, timeoutMs, answers?.[at])
+        : this.#ackAndPublish(checked, partitions[at]!, timeoutMs, outgoing[at], answers?.[at])
     );
     return await untilAborted(Promise.all(results), signal);
   }
@@ -223,6 +247,40 @@ export class LeaseSettler {
     return results;
   }
 
+  /** Prepares the messages of each ack. One at a time, because each may read its acked message. */
+  async #messagesOf(
+    settles: readonly LeaseSettle[],
+    checked: readonly CheckedSettle[],
+    partitions: readonly PartitionInfo[],
+    wait: WaitOptions,
+  ): Promise<(PreparedMessages | undefined)[]> {
+    const prepared: (PreparedMessages | undefined)[] = [];
+    for (const [at, { publish }] of settles.entries()) {
+      if (!publish?.length) continue;
+      const { offset } = checked[at]!.place;
+      const place = { queue: this.#queue, partition: partitions[at]!.number, offset };
+      prepared[at] = await prepareLeaseMessages(this.#core, place, publish, wait);
+    }
+    return prepared;
+  }
+
+  async #ackAndPublish(
+    { leaseId, place }: CheckedSettle,
+    partition: PartitionInfo,
+    timeoutMs: number,
+    messages: PreparedMessages,
+    result: Uint8Array | undefined,
+  ): Promise<SettleResult> {
+    const command = encodeLeaseAckPublish(partition, place, messages, result);
+    const { term, index, statuses } = await this.#request(
+      { kind: "settleAndPublish", command },
+      partition,
+      timeoutMs,
+    ).catch((error) => Promise.reject(explainUnsupported(error)));
+    const status = statusName(statuses[0]);
+    return { leaseId, status, partition: partition.number, offset: place.offset, term, index };
+  }
+
   async #add(
     checked: CheckedSettle,
     partition: PartitionInfo,
@@ -259,8 +317,7 @@ export class LeaseSettler {
     if (result.length > 0) batch.results.push(result);
     batch.resultBytes += result.length;
     const { term, index, statuses } = await batch.outcome.promise;
-    const lost = statuses[at] === SettleStatus.canceled ? "canceled" : "leaseLost";
-    const status = statuses[at] === SettleStatus.ok ? "ok" : lost;
+    const status = statusName(statuses[at]);
     return { leaseId, status, partition: partition.number, offset, term, index };
   }
 
@@ -276,53 +333,65 @@ export class LeaseSettler {
     let isRepeated = false;
     const repeats = () => isRepeated = true;
     try {
-      let settled: Settled;
-      try {
-        settled = await this.#request(batch, partition.shard, repeats);
-      } catch (error) {
-        if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-        // The partition may have moved, so look up its shard and retry there.
-        const { partitions } = await this.#core.queues.refresh(this.#queue, { timeoutMs });
-        const shard = partitions.find(({ id }) => id === partition.id)?.shard;
-        if (shard === undefined || shard === partition.shard) throw error;
-        settled = await this.#request(batch, shard, repeats);
-      }
+      const request = { kind: "settle", command: commandOf(batch) } as const;
+      const settled = await this.#request(request, partition, timeoutMs, repeats);
       const isDone = isRepeated && !isIdempotent(operation);
       const { term, index, statuses } = settled;
       const unlessLost = (status: number) =>
         status === SettleStatus.leaseLost ? SettleStatus.ok : status;
       outcome.resolve({ term, index, statuses: isDone ? statuses.map(unlessLost) : statuses });
     } catch (error) {
-      // The size limit for results was lowered.
-      if (hasCode(error, ErrorCode.messageTooLarge)) this.#core.queues.evict(this.#queue);
       outcome.reject(error);
     }
   }
 
-  #request(
-    { word: checked, partition, offsets, deliveryCounts, results, timeoutMs }: Batch,
-    shard: number,
-    doubted: () => void,
+  /** @param retriedInDoubt Called before the retry of an attempt that may have taken effect. */
+  async #request(
+    request: TypedRequest<"settle" | "settleAndPublish">,
+    partition: PartitionInfo,
+    timeoutMs: number,
+    retriedInDoubt: () => void = () => {},
   ): Promise<Settled> {
-    const { place: { isShared }, operation, options } = checked;
-    const command = encodeSettle({
-      kind: "settle",
-      sessionId: 0,
-      consumerId: isShared ? SHARED_CONSUMER_ID : 0,
-      partitionId: partition.id,
-      operation,
-      offsets,
-      deliveryCounts,
-      ...options,
-      ...(results.length === 0 ? {} : { results }),
-    });
-    const moved = () => this.#core.queues.evict(this.#queue);
-    const request = { kind: "settle", command } as const;
-    return this.#core.shards.request(this.#what, request, { timeoutMs }, shard, {
-      retriedInDoubt: doubted,
-      moved,
-    });
+    const { queues, shards } = this.#core;
+    const events = { retriedInDoubt, moved: () => queues.evict(this.#queue) };
+    const send = (shard: number) =>
+      shards.request(this.#what, request, { timeoutMs }, shard, events);
+    try {
+      return await send(partition.shard).catch(async (error) => {
+        if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
+        // The partition may have moved, so look up its shard and retry there.
+        const { partitions } = await queues.refresh(this.#queue, { timeoutMs });
+        const shard = partitions.find(({ id }) => id === partition.id)?.shard;
+        if (shard === undefined || shard === partition.shard) throw error;
+        return await send(shard);
+      });
+    } catch (error) {
+      // The size limit for results was lowered.
+      if (hasCode(error, ErrorCode.messageTooLarge)) queues.evict(this.#queue);
+      throw error;
+    }
   }
+}
+
+function commandOf({ word, partition, offsets, deliveryCounts, results }: Batch): Uint8Array {
+  const { place: { isShared }, operation, options } = word;
+  return encodeSettle({
+    kind: "settle",
+    sessionId: 0,
+    consumerId: isShared ? SHARED_CONSUMER_ID : 0,
+    partitionId: partition.id,
+    operation,
+    offsets,
+    deliveryCounts,
+    ...options,
+    ...(results.length === 0 ? {} : { results }),
+  });
+}
+
+function statusName(status: number | undefined): SettleResult["status"] {
+  if (status === SettleStatus.ok) return "ok";
+  if (status === SettleStatus.gone) return "gone";
+  return status === SettleStatus.canceled ? "canceled" : "leaseLost";
 }
 
 const operations: ReadonlyMap<unknown, SettleOperation> = new Map(
@@ -364,6 +433,14 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
   const { nack, reject, extend, return: release } = SettleOperation;
   if (settle.answer !== undefined && operation !== SettleOperation.ack) {
     throw argumentTypeError(`Cannot ${name} a message with an answer: only an ack has a result`);
+  }
+  if (settle.publish !== undefined && operation !== SettleOperation.ack) {
+    throw argumentTypeError(`Cannot ${name} a message with publish: only an ack can publish`);
+  }
+  if (settle.publish !== undefined && !Array.isArray(settle.publish)) {
+    throw argumentTypeError(
+      "Cannot publish with an ack: the publish option must be an array of messages",
+    );
   }
   const requeues = operation === nack || operation === release;
   const options = {

@@ -20,6 +20,7 @@ export type LeasedMessageFields =
     | "index"
     | "publishedAtMs"
     | "leaseEndsAtMs"
+    | "isLastAttempt"
   >
   & Pick<LeaseIdParts, "isShared">;
 
@@ -38,6 +39,11 @@ export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
   readonly leaseId: string;
   /** The delivery attempt, starting at 1. */
   readonly deliveryCount: number;
+  /**
+   * Whether the message is dead-lettered if this attempt fails. Releases do not count as attempts.
+   * Always `false` if the queue has no `maxDeliveries`, or the node is older than 0.4.0.
+   */
+  readonly isLastAttempt: boolean;
   /**
    * When the lease expires unless extended, on the leader's clock, in milliseconds since the epoch.
    */
@@ -67,6 +73,7 @@ export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
     this.partition = place.partition;
     this.offset = offset;
     this.deliveryCount = deliveryCount;
+    this.isLastAttempt = place.isLastAttempt;
     this.leaseId = formatLeaseId({ partitionId, offset, deliveryCount, isShared });
     this.leaseEndsAtMs = place.leaseEndsAtMs;
     this.term = place.term;

@@ -22,6 +22,9 @@ const PLAIN = /^[!-~]([ -~]*[!-~])?$/;
  */
 const TOTAL_BYTES_MAX = 24 * 1024;
 
+/** More than the longest queue name with a partition and an offset. */
+const BATCH_ID_LENGTH_MAX = 300;
+
 /**
  * Extracts the message headers from a request and merges in `others`, which take precedence.
  * Returns `undefined` if there are none.
@@ -90,6 +93,19 @@ export function deliveryHeaders(
     ...(key === undefined ? {} : { "flowmq-key": encodeURIComponent(key) }),
     "flowmq-delivery-count": String(deliveryCount),
     "flowmq-published-at": publishedAt.toISOString(),
+  };
+}
+
+/** The headers that describe a delivered message as a job. */
+export function jobHeaders(
+  { jobId, batchId, isLastAttempt }: Pick<Delivery, "jobId" | "batchId" | "isLastAttempt">,
+): Record<string, string> {
+  // The batch id comes from a message header, so it may be any text.
+  const hasBatch = batchId !== undefined && batchId.length <= BATCH_ID_LENGTH_MAX;
+  return {
+    "flowmq-job-id": encodeURI(jobId),
+    ...(hasBatch ? { "flowmq-batch-id": encodeURI(batchId.toWellFormed()) } : {}),
+    "flowmq-last-attempt": `${isLastAttempt}`,
   };
 }
 

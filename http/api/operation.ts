@@ -108,6 +108,8 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   readonly query?: Q;
   /** Its JSON body. A request may omit the body if no field is required. */
   readonly json?: JsonBody<B>;
+  /** The size limit of that body. @default {httpLimits.jsonBytesMax} */
+  readonly jsonBytesMax?: number;
   /**
    * Makes an unexpected request body an error instead of a warning. Set for operations that delete
    * data, where the ignored body may hold a filter.
@@ -146,7 +148,7 @@ export function operation<
   Q extends Parameters = Record<never, never>,
   B = undefined,
 >(
-  { query, json, handle: answer, rejectsBody = false, ...spec }: OperationSpec<
+  { query, json, jsonBytesMax, handle: answer, rejectsBody = false, ...spec }: OperationSpec<
     Method,
     Path,
     Q,
@@ -171,7 +173,9 @@ export function operation<
       const { warn } = warnings;
       const query = readQuery(request.url, parameters, warn);
       const shared = await host.clientFor(request);
-      const body = json === undefined ? undefined : await readJson(request, json.shape, warn);
+      const body = json === undefined
+        ? undefined
+        : await readJson(request, json.shape, warn, jsonBytesMax);
       if (json === undefined && spec.requestBody === undefined && await hasContent(request)) {
         const detail = `${route} takes no request body. Its query parameters are ` +
           Object.keys(parameters).join(", ");
@@ -254,9 +258,14 @@ async function hasContent(request: HttpRequest): Promise<boolean> {
   return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
 }
 
-async function readJson(request: HttpRequest, shape: Shape, warn: Warn): Promise<unknown> {
+async function readJson(
+  request: HttpRequest,
+  shape: Shape,
+  warn: Warn,
+  bytesMax: number = httpLimits.jsonBytesMax,
+): Promise<unknown> {
   const text = decodeText(
-    await readBytes(request, httpLimits.jsonBytesMax),
+    await readBytes(request, bytesMax),
     () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
   );
   const validator = validatorOf(shape);

@@ -5,11 +5,11 @@
  */
 
 import type { LeasedMessage, LeaseSettle, SettleResult } from "../../client/mod.ts";
-import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
+import { COMMAND_BOUNDS } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { deliveryJson } from "../common/json_forms.ts";
-import { deliveryHeaders } from "./message_headers.ts";
+import { deliveryHeaders, jobHeaders } from "./message_headers.ts";
 import {
   json,
   jsonBody,
@@ -23,7 +23,6 @@ import { releaseIfUnsent } from "../common/unsent_messages.ts";
 import { booleanParameter, duration, integerParameter, text, texts } from "./parameters.ts";
 import {
   annotate,
-  positive,
   record,
   type Serializable,
   text as string,
@@ -32,7 +31,7 @@ import {
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
-import { anyJson } from "../common/job_json.ts";
+import { readSettle, settleJson } from "./settle_body.ts";
 
 const tag = "Messages";
 
@@ -42,6 +41,7 @@ const leaseMax = COMMAND_BOUNDS.looseLeaseMsMax;
 function messageResponse(message: LeasedMessage, warn: Warn): Response {
   const headers = {
     ...deliveryHeaders(message, warn),
+    ...jobHeaders(message),
     "flowmq-lease": message.leaseId,
     "flowmq-lease-ends-at": new Date(message.leaseEndsAtMs).toISOString(),
   };
@@ -49,9 +49,9 @@ function messageResponse(message: LeasedMessage, warn: Warn): Response {
 }
 
 function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
-  const { id, jobId, leaseId, leaseEndsAtMs } = message;
+  const { id, jobId, batchId, isLastAttempt, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
-  return { id, leaseId, leaseEndsAt, jobId, ...deliveryJson(message) };
+  return { id, leaseId, leaseEndsAt, jobId, batchId, isLastAttempt, ...deliveryJson(message) };
 }
 
 /** The response to a receiver that no longer has its lease. */
@@ -66,21 +66,6 @@ export function lostLeaseResponse(isCanceled: boolean): ReturnType<typeof reject
   );
 }
 
-/** Decodes the binary result of a settle in a request body. */
-function withAnswer(
-  { answerBase64, ...settle }: LeaseSettle & { readonly answerBase64?: string },
-): LeaseSettle {
-  if (answerBase64 === undefined) return settle;
-  if (settle.answer !== undefined) {
-    throw new RequestError("Pass either answer or answerBase64, not both");
-  }
-  try {
-    return { ...settle, answer: Uint8Array.fromBase64(answerBase64) };
-  } catch {
-    throw new RequestError(`The answerBase64 of lease ${settle.leaseId} is not valid Base64`);
-  }
-}
-
 /** The operations that each option of a settle applies to. */
 const SETTLE_OPTIONS = [
   ["delay", ["nack", "release"]],
@@ -91,9 +76,10 @@ const SETTLE_OPTIONS = [
 const settleResult = record<SettleResult>({
   leaseId: string,
   status: annotate(
-    word("ok", "leaseLost", "canceled"),
+    word("ok", "leaseLost", "canceled", "gone"),
     "leaseLost: the message will be redelivered or is leased to another receiver, or it no longer exists " +
-      "and the operation needs it. canceled: the job was canceled.",
+      "and the operation needs it. canceled: the job was canceled. gone: an ack with publish " +
+      "found its message already settled, possibly by an earlier try of the same ack.",
   ),
   partition: uint,
   offset: uint,
@@ -145,6 +131,10 @@ export const receivingOperations = [
           "FlowMQ-Id": "The message id, such as orders/0/17, percent-encoded.",
           "FlowMQ-Key": "The message key, percent-encoded.",
           "FlowMQ-Delivery-Count": "The number of deliveries, including this one.",
+          "FlowMQ-Last-Attempt": "true if a failure dead-letters the message, otherwise false.",
+          "FlowMQ-Job-Id":
+            "The job id, percent-encoded. It differs from the message id after a redrive.",
+          "FlowMQ-Batch-Id": "The id of the message's job batch, if any, percent-encoded.",
           "FlowMQ-Published-At": "When the message was published.",
           "FlowMQ-Headers": "Message headers that are not sent as HTTP headers, as JSON.",
         },
@@ -188,22 +178,15 @@ export const receivingOperations = [
       reason: text("For nack, reject and release: a human-readable reason."),
       lease: duration("For extend: the new lease duration, measured from now.", leaseMax),
     },
-    json: jsonBody([annotate({
-      leaseId: string,
-      operation: word("ack", "nack", "reject", "extend", "release"),
-      "delayMs?": annotate(uint, { maximum: messageTimeMsMax }),
-      "reason?": string,
-      "leaseMs?": annotate(positive, { maximum: leaseMax }),
-      "answer?": annotate(anyJson, "For an ack: the job's result, if the queue has a resultTtlMs."),
-      "answerBase64?": annotate(string, "Instead of answer: a binary result."),
-    }, { additionalProperties: false })], { maxItems: httpLimits.messagesMax }),
+    json: jsonBody([settleJson], { maxItems: httpLimits.messagesMax }),
+    jsonBytesMax: httpLimits.settleBytesMax,
     isBodyOptional: true,
     answers: {
       200: jsonResponseSpec(
         "One result per lease: those in the query first, then those in the body",
         { results: [settleResult] },
       ),
-      409: problemResponseSpec("All of the leases were lost"),
+      409: problemResponseSpec("All of the leases were lost, or their messages are gone"),
     },
     async handle({ client, path, query, body, wait, warn }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;
@@ -225,7 +208,7 @@ export const receivingOperations = [
         ...(query.release ?? []).map((leaseId) => {
           return { leaseId, operation: "release" as const, delayMs, reason };
         }),
-        ...body.map(withAnswer),
+        ...body.map(readSettle),
       ];
       if (settles.length === 0) {
         throw new RequestError("No leases to settle. Pass a lease id, as in ?ack=12.4051.1");
@@ -236,6 +219,14 @@ export const receivingOperations = [
       if (lost < results.length) {
         if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);
         return json({ results });
+      }
+      if (results.every(({ status }) => status === "gone")) {
+        return rejectionResponse(
+          409,
+          "messageGone",
+          "The message was already acked, dead-lettered or removed. If an earlier try of this " +
+            "request acked it, its messages were published then",
+        );
       }
       return lostLeaseResponse(results.every(({ status }) => status === "canceled"));
     },

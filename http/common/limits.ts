@@ -7,6 +7,8 @@
 export const httpLimits = {
   /** The maximum size of a request body that is not a message. */
   jsonBytesMax: 256 * 1024,
+  /** The same for a settle request: a result of 1 MiB fits in Base64, or as escaped non-ASCII text. */
+  settleBytesMax: 4 * 1024 * 1024,
   /** The most messages that one request can receive, peek or settle. */
   messagesMax: 1_000,
   /** The maximum long-poll time, which is below typical proxy timeouts. */

@@ -30,6 +30,7 @@ const fields: readonly (keyof Delivery)[] = [
 const metadata: ReadonlySet<string> = new Set([
   ...["id", "queue", "partition", "offset", "term", "index", "state", "deliveryCount"],
   ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId", "jobId"],
+  ...["batchId", "isLastAttempt"],
   ...["message", "reason", "deliveries", "died", "published", "detail", "stack"],
 ]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [

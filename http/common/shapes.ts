@@ -135,6 +135,8 @@ export type Leased = TypeOf<typeof leased>;
 export const leased = named("Leased", {
   id: text,
   jobId: annotate(text, "The id of its job. It differs from id after a redrive."),
+  "batchId?": annotate(text, "The job batch of which it is a member or the completion job."),
+  isLastAttempt: annotate(boolean, "Whether it is dead-lettered if this attempt fails."),
   leaseId: text,
   leaseEndsAt: timestamp,
   ...delivery,

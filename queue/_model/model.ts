@@ -476,17 +476,20 @@ export class Model implements ModelShard {
   #settleAndPublish(meta: CommandMeta, command: SettleAndPublishCommand): ModelReply {
     const { sessionId, consumerId, partitionId, offsets, deliveryCounts, targets } = command;
     const session = this.sessions.find(sessionId);
-    if (session === undefined) return refused("sessionNotFound");
+    const isSessionless = sessionId === 0 && this.level >= 3;
+    if (session === undefined && !isSessionless) return refused("sessionNotFound");
     if (command.sequence < command.answeredBelow) return refused("invalidArgument");
-    session.answeredBelow = Math.max(session.answeredBelow, command.answeredBelow);
-    const isKnown = session.settled.has(command.sequence) &&
+    if (session) session.answeredBelow = Math.max(session.answeredBelow, command.answeredBelow);
+    const isKnown = session?.settled.has(command.sequence) &&
       command.sequence >= session.answeredBelow;
     if (isKnown) return { kind: "settled", statuses: offsets.map(() => 0) };
     const partition = this.#partition(partitionId);
     if (partition === undefined) return refused("partitionNotFound");
     const consumer = partition.consumers.find(sessionId, consumerId);
     const statuses = offsets.map((offset, at) =>
-      partition.isHeld(consumer, offset, deliveryCounts[at]!)
+      isSessionless
+        ? partition.sessionlessAckStatus(consumerId, offset, deliveryCounts[at]!)
+        : partition.isHeld(consumer, offset, deliveryCounts[at]!)
         ? 2
         : partition.cancellations.find(offset)
         ? 3
@@ -503,6 +506,10 @@ export class Model implements ModelShard {
         const as = isMember ? { as: "member" } as const : comesBack;
         this.outbox.put({ target, entryIndex: this.index, position, ...as });
       }
+    }
+    if (session === undefined) {
+      const acks = { ...command, kind: "settle", operation: 0 } as const;
+      return { kind: "settled", statuses: partition.settleSessionless(acks) };
     }
     for (const offset of offsets) partition.ack(partition.messages[offset]!);
     session.settled.add(command.sequence);

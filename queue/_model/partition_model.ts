@@ -438,23 +438,34 @@ export class PartitionModel {
    */
   settleSessionless(command: SettleCommand): number[] {
     const { consumerId, operation, offsets, deliveryCounts } = command;
-    const { sharedHolder } = this.consumers;
     return offsets.map((offset, at) => {
       const message = this.messages[offset];
       if (message === undefined) return 1;
       if (this.cancellations.find(offset)) return 3;
       if (!isLive(message) || isParked(message)) return operation === 0 || operation === 3 ? 0 : 1;
       const { state, deliveryCount: newest, holder } = message;
-      const deliveryCount = deliveryCounts[at]!;
-      const isTheirs = consumerId === 1
-        ? deliveryCount > 0 && deliveryCount <= newest &&
-          (state !== "leased" || holder === sharedHolder)
-        : state === "leased" && holder!.sessionId === 0 && deliveryCount === newest;
-      if (!isTheirs) return 1;
+      if (!this.#ownsSessionless(consumerId, message, deliveryCounts[at]!)) return 1;
       if (state !== "leased") return this.#settleWaiting(message, command);
       const one = { ...command, offsets: [offset], deliveryCounts: [newest] };
       return this.settle(holder, one)[0]!;
     });
+  }
+
+  #ownsSessionless(consumerId: number, message: ModelMessage, deliveryCount: number): boolean {
+    const { state, deliveryCount: newest, holder } = message;
+    return consumerId === 1
+      ? deliveryCount > 0 && deliveryCount <= newest &&
+        (state !== "leased" || holder === this.consumers.sharedHolder)
+      : state === "leased" && holder!.sessionId === 0 && deliveryCount === newest;
+  }
+
+  /** The status of a sessionless ack that publishes, before it applies: 2 if it can. */
+  sessionlessAckStatus(consumerId: number, offset: number, deliveryCount: number): number {
+    const message = this.messages[offset];
+    if (message === undefined) return 1;
+    if (this.cancellations.find(offset)) return 3;
+    if (!isLive(message) || isParked(message)) return 4;
+    return this.#ownsSessionless(consumerId, message, deliveryCount) ? 2 : 1;
   }
 
   #settleWaiting(

@@ -176,6 +176,7 @@ const settleSessionless = fc.record({
     4 as const,
   ),
   shared: fc.boolean(),
+  publishes: fc.boolean(),
   delayMs: fc.constantFrom(undefined, 0, 70),
   leaseMs: fc.constantFrom(undefined, 1, 90, 1_000),
   words: fc.array(

@@ -48,6 +48,8 @@ export type Step =
   /** A settle of sessionless leases. */
   | {
     kind: "settleSessionless";
+    /** Makes an ack publish a message. */
+    publishes?: boolean;
     partitionId: number;
     /** Use shared leases, on leased or waiting messages. */
     shared: boolean;
@@ -302,6 +304,19 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         return message.state === "leased" && message.holder!.sessionId === 0;
       });
       const words = pickDeliveries(held ?? [], step.words);
+      if (operation === 0 && step.publishes) {
+        return {
+          kind: "settleAndPublish",
+          sessionId: 0,
+          consumerId: shared ? 1 : 0,
+          partitionId,
+          offsets: words.offsets.slice(0, 1),
+          deliveryCounts: words.deliveryCounts.slice(0, 1),
+          sequence: 0,
+          answeredBelow: 0,
+          targets: [{ queue: "next", partition: 0 }],
+        };
+      }
       const givesBack = operation === 1 || operation === 4;
       return {
         kind: "settle",

@@ -163,6 +163,8 @@ export const SettleStatus = {
   notDone: 2,
   /** Not applied, because the message was canceled. Older clients treat it as `leaseLost`. */
   canceled: 3,
+  /** For a sessionless ack that publishes: not applied, because the message has already ended. */
+  gone: 4,
 } as const;
 export type SettleStatus = (typeof SettleStatus)[keyof typeof SettleStatus];
 
@@ -172,6 +174,7 @@ export type SettleStatus = (typeof SettleStatus)[keyof typeof SettleStatus];
  */
 export interface SettleAndPublishCommand {
   readonly kind: "settleAndPublish";
+  /** 0 for sessionless leases, which have no sequence numbers. Needs `sessionlessAckPublish`. */
   readonly sessionId: number;
   readonly consumerId: number;
   readonly partitionId: number;

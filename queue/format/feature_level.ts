@@ -127,6 +127,8 @@ export const FEATURES = {
   jobRecords: 3,
   /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */
   debounce: 3,
+  /** The ack of a sessionless lease can publish messages (`outbox_commands.ts`). */
+  sessionlessAckPublish: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

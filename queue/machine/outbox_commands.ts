@@ -28,7 +28,7 @@ import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
  *
  * It is exactly-once because the ack ends the leases, so a retry cannot apply again. The session
  * keeps the sequence number until the client has the response, so that a retry reports success
- * instead of lost leases.
+ * instead of lost leases. Without a session, a retry reports that the messages are gone.
  */
 export function settleAndPublish(
   tables: ShardTables,
@@ -37,21 +37,27 @@ export function settleAndPublish(
 ): Reply {
   const { sessionId, consumerId, partitionId, offsets, deliveryCounts, targets } = command;
   const session = tables.sessions.get(sessionId);
-  if (session === undefined) return sessionNotFound(sessionId);
+  const isSessionless = sessionId === 0 && hasFeature(tables.level, "sessionlessAckPublish");
+  if (session === undefined && !isSessionless) return sessionNotFound(sessionId);
   const problem = problemOf(command);
   if (problem !== undefined) return refused("invalidArgument", problem);
-  const { settles } = session;
-  settles.raiseFloor(command.answeredBelow);
+  const settles = session?.settles;
+  settles?.raiseFloor(command.answeredBelow);
   const statuses = new Uint8Array(offsets.length);
-  if (settles.has(command.sequence)) return { kind: "settled", statuses };
+  if (settles?.has(command.sequence)) return { kind: "settled", statuses };
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
-  const consumer = session.consumer(consumerId, partitionId);
-  let isLost = consumer === undefined;
+  const consumer = session?.consumer(consumerId, partitionId);
+  let isLost = false;
   for (let at = 0; at < offsets.length; at++) {
-    const isHeld = consumer !== undefined &&
-      partition.isHeld(consumer, offsets[at]!, deliveryCounts[at]!);
-    statuses[at] = isHeld ? SettleStatus.notDone : partition.lostStatus(offsets[at]!);
+    const offset = offsets[at]!;
+    const isHeld = isSessionless
+      ? partition.canAckSessionless(consumerId, offset, deliveryCounts[at]!)
+      : consumer !== undefined && partition.isHeld(consumer, offset, deliveryCounts[at]!);
+    const status = isHeld ? SettleStatus.notDone : partition.lostStatus(offset);
+    const isGone = isSessionless && status === SettleStatus.leaseLost &&
+      partition.isSettled(offset);
+    statuses[at] = isGone ? SettleStatus.gone : status;
     isLost ||= !isHeld;
   }
   if (isLost) return { kind: "settled", statuses };
@@ -77,13 +83,14 @@ export function settleAndPublish(
       outbox.post(target, meta.index, position, members?.has(position) ? "member" : as)
     );
   }
-  settles.add(command.sequence);
+  settles?.add(command.sequence);
   tables.touch(partition);
   return {
     kind: "settled",
     statuses: partition.settle(
       consumer,
       {
+        ...isSessionless && { sessionId, consumerId },
         operation: SettleOperation.ack,
         offsets,
         deliveryCounts,

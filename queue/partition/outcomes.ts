@@ -278,18 +278,27 @@ export class Outcomes {
     const { consumerId, operation } = request;
     const isFinal = operation === SettleOperation.ack || operation === SettleOperation.reject;
     if (this.isSettled(offset)) return isFinal;
+    if (!this.ownsSessionless(consumerId, offset, deliveryCount)) return false;
+    const { sharedHolder } = messages.leases;
+    const lease = messages.leaseOf(offset);
+    const holder = lease === NO_SLOT ? undefined : messages.leases.holderAt(lease);
+    const newest = messages.deliveryCountOf(offset);
+    if (holder === undefined && !isFinal) return this.#settleWaiting(offset, request, nowMs);
+    this.settle(offset, holder ?? sharedHolder, newest, request, nowMs, result);
+    return true;
+  }
+
+  /** Whether a sessionless lease is valid for a message that is not settled. */
+  ownsSessionless(consumerId: number | undefined, offset: number, deliveryCount: number): boolean {
+    const messages = this.#messages;
     if (offset >= messages.nextOffset) return false;
     const { sharedHolder } = messages.leases;
     const lease = messages.leaseOf(offset);
     const holder = lease === NO_SLOT ? undefined : messages.leases.holderAt(lease);
     const newest = messages.deliveryCountOf(offset);
-    const isOwner = consumerId === SHARED_CONSUMER_ID
+    return consumerId === SHARED_CONSUMER_ID
       ? deliveryCount > 0 && deliveryCount <= newest && (holder ?? sharedHolder) === sharedHolder
       : deliveryCount === newest && holder?.sessionId === 0;
-    if (!isOwner) return false;
-    if (holder === undefined && !isFinal) return this.#settleWaiting(offset, request, nowMs);
-    this.settle(offset, holder ?? sharedHolder, newest, request, nowMs, result);
-    return true;
   }
 
   /**

@@ -477,6 +477,12 @@ export class Partition {
       deliveryCount <= newest;
   }
 
+  /** Whether a sessionless ack would end this message now. */
+  canAckSessionless(consumerId: number, offset: number, deliveryCount: number): boolean {
+    return this.lostStatus(offset) !== SettleStatus.canceled && !this.isSettled(offset) &&
+      this.#outcomes.ownsSessionless(consumerId, offset, deliveryCount);
+  }
+
   /** Whether a message can no longer be delivered. */
   isSettled(offset: number): boolean {
     return this.#outcomes.isSettled(offset);

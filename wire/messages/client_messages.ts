@@ -135,16 +135,14 @@ export const ReplyType = { ...PackedReplyType, ...replyTable.types } as const;
 /** Frame types of server pushes. */
 export const PushType = { deliver: 200, ...pushTable.types } as const;
 
-interface SettleRequest {
-  readonly kind: "settle";
-  readonly command: Uint8Array;
-}
+type SettleRequest =
+  | { readonly kind: "settle"; readonly command: Uint8Array }
+  | { readonly kind: "settleAndPublish"; readonly command: Uint8Array };
 
 /** Any client request. Commands are not validated yet. */
 export type ClientRequest =
   | { readonly kind: "publish"; readonly command: Uint8Array }
   | SettleRequest
-  | { readonly kind: "settleAndPublish"; readonly command: Uint8Array }
   | MessageOf<typeof requests>;
 
 /** Any broker reply. */
@@ -163,7 +161,7 @@ export type RequestOf<K extends ClientRequest["kind"]> = Extract<ClientRequest, 
 export type ReplyOf<K extends ServerReply["kind"]> = Extract<ServerReply, { kind: K }>;
 
 /** The name of a request that is a CBOR map, or of a settle. */
-export type RequestKind = keyof typeof requests | "settle";
+export type RequestKind = keyof typeof requests | SettleRequest["kind"];
 
 /** A request in a form that lets TypeScript infer `K`. */
 export type TypedRequest<K extends RequestKind> =
@@ -177,7 +175,7 @@ export type ReplyTo<K extends RequestKind> = K extends keyof typeof requests
 
 /** The name of the reply to a request. */
 export function replyKindOf(kind: RequestKind): keyof typeof replies | "settled" {
-  return kind === "settle" ? "settled" : requests[kind][2];
+  return kind === "settle" || kind === "settleAndPublish" ? "settled" : requests[kind][2];
 }
 
 /** Whether a request is read-only. */

@@ -54,6 +54,8 @@ export const receiveReplies = {
     deliveries: bytes,
     /** In an empty reply: the queue's default long-poll time, if it has one. */
     "waitMs?": uint,
+    /** Since 0.4.0: the offsets of the messages that are dead-lettered if this attempt fails. */
+    "lastAttempts?": [uint],
   }],
   /** The partitions that have messages, longest-awaited first; empty on timeout. */
   messagesAwaited: [155, { partitions: [uint] }],

@@ -13,7 +13,7 @@ import {
   type LeaseSettle,
   type SettleResult,
 } from "../../../client/mod.ts";
-import { nameOfMessage } from "../model/message_name.ts";
+import { nameInBody, nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import type { Application } from "./workload.ts";
 
@@ -22,6 +22,7 @@ export interface OpenLease {
   readonly queue: string;
   readonly leaseId: string;
   readonly seen: SeenDelivery;
+  readonly batchId: string | undefined;
 }
 
 /** Receives from random queues and settles open leases. */
@@ -63,7 +64,7 @@ function see(application: Application, queue: string, message: LeasedMessage): O
   const id = nameOfMessage(message.text(), message.headers);
   const seen = { id, partition, offset, term, index, deliveryCount };
   application.workload.cluster.queueChecker.delivered(queue, application.lifeName, seen);
-  return { queue, leaseId, seen };
+  return { queue, leaseId, seen, batchId: message.batchId };
 }
 
 /** Takes leases of one queue from the shared pool and settles most of them. */
@@ -77,6 +78,8 @@ async function settleSome(application: Application, client: Client): Promise<voi
   workload.openLeases = openLeases.filter((one) => !taken.includes(one));
   const settles: LeaseSettle[] = [];
   const own: OpenLease[] = [];
+  /** The ids of the messages that acks publish, by position. */
+  const forwarded = new Map<number, string>();
   for (const lease of taken) {
     const { leaseId } = lease;
     if (!diligent && random.chance(settings.forgetChance)) continue;
@@ -94,6 +97,13 @@ async function settleSome(application: Application, client: Client): Promise<voi
         leaseMs: Math.round(random.magnitude(1, 5_000)),
       });
       workload.openLeases.push(lease);
+    } else if (!diligent && !lease.seen.id.includes(">") && random.chance(settings.forwardChance)) {
+      const target = random.pick(settings.queues).name;
+      const id = queueChecker.newId(`${nameInBody(lease.seen.id)}>0/${target}/${leaseId}`);
+      forwarded.set(settles.length, id);
+      const joinBatch = lease.batchId !== undefined;
+      const publish = [{ queue: target, body: `${id} `, create: false, joinBatch }];
+      settles.push({ leaseId, operation: "ack", publish });
     } else settles.push({ leaseId, operation: "ack" });
     // Sometimes keep a lease in the pool, so that it is settled twice, as when two processes share
     // it.
@@ -108,8 +118,15 @@ async function settleSome(application: Application, client: Client): Promise<voi
   for (const [at, { status }] of results.entries()) {
     const { operation } = settles[at]!;
     counters.add(`client: settled without a session: ${operation} ${status}`);
+    const id = forwarded.get(at);
+    // After `gone`, an earlier try may have published it.
+    if (id !== undefined && status !== "ok" && status !== "gone") queueChecker.notForwarded(id);
     if (operation !== "ack" || status !== "ok") continue;
-    queueChecker.acked(queue, application.lifeName, own[at]!.seen);
+    const { seen, batchId } = own[at]!;
+    queueChecker.acked(queue, application.lifeName, seen);
+    if (id === undefined) continue;
+    queueChecker.forwarded(id);
+    if (batchId !== undefined) queueChecker.joined(queue, seen, batchId, id);
   }
 }
 

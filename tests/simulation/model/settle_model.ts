@@ -142,14 +142,16 @@ export class SettleModel {
       command.answeredBelow,
     );
     answered.set(sessionId, answeredBelow);
-    if (posts.has(name)) {
+    if (command.sessionId > 0 && posts.has(name)) {
       if (!isOk && sequence >= answeredBelow) {
         this.#host.violated("a retried ack gets the same response", entry, name);
       }
       return this.#host.count("queue: acks that publish repeated");
     }
     const partition = this.#host.partition(entry, command.partitionId);
-    const isHeld = command.offsets.every((_, i) => holdsOf(partition, command, i) !== undefined);
+    const isShared = command.sessionId === 0 && command.consumerId === SHARED_CONSUMER_ID;
+    const leasedOf = isShared ? sharedOf : holdsOf;
+    const isHeld = command.offsets.every((_, i) => leasedOf(partition, command, i) !== undefined);
     if (isOk !== isHeld) {
       const what = `${command.offsets} of ${partition.queue} got ${reply.statuses}`;
       this.#host.violated("only the lease holder can ack and publish", entry, what);
@@ -242,7 +244,7 @@ const endings: ReadonlySet<SettleOperation> = new Set([
  */
 function sharedOf(
   { sharedHolder, messages }: ModelPartition,
-  { offsets, deliveryCounts }: SettleCommand,
+  { offsets, deliveryCounts }: SettleCommand | SettleAndPublishCommand,
   at: number,
 ): ModelMessage | undefined {
   const message = messages[offsets[at]!];

@@ -1,0 +1,143 @@
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { type Client, connect, ErrorCode, FlowMQError, type LeaseSettle } from "../../mod.ts";
+import { HttpNode } from "./http_port.ts";
+import { sqs } from "./sqs_client.ts";
+
+/** The next messages of a queue, as text. */
+async function textsOf(client: Client, queue: string, count: number): Promise<string[]> {
+  const texts: string[] = [];
+  while (texts.length < count) {
+    const messages = await client.queue(queue).receive({ max: 100, waitMs: 20_000 });
+    assert(messages.length > 0);
+    texts.push(...messages.map((message) => message.text()));
+  }
+  return texts;
+}
+
+Deno.test("jobs with sessionless leases", async (t) => {
+  await using node = await HttpNode.start({ shards: 2 });
+  await using client = await node.cluster.connect();
+  const lease = async (queue: string, options = {}) =>
+    (await client.queue(queue).receive({ waitMs: 20_000, ...options }))[0]!;
+  const ack = (leaseId: string, queue: string, body: string): LeaseSettle => {
+    return { leaseId, operation: "ack", publish: [{ queue, body }] };
+  };
+  const settle = async (queue: string, ...settles: LeaseSettle[]) =>
+    (await client.queue(queue).settle(settles)).map(({ status }) => status);
+
+  await t.step("an ack publishes once, and only with its lease", async () => {
+    await client.queue("in").publishBatch(["a", "b", "c"].map((body) => ({ body })));
+    const [a, b, c] = await client.queue("in").receive({ max: 3 });
+    const twice = [ack(a!.leaseId, "out", "a"), ack(a!.leaseId, "out", "a again")];
+    assertEquals(await settle("in", ...twice), ["ok", "gone"]);
+    await client.cancelJob(b!.id);
+    await settle("in", { leaseId: c!.leaseId, operation: "release" });
+    const late = [ack(b!.leaseId, "out", "b"), ack(c!.leaseId, "out", "stale")];
+    assertEquals(await settle("in", ...late), ["canceled", "leaseLost"]);
+
+    const { leaseId } = await lease("in", { shared: true });
+    const nack = { ...ack(leaseId, "out", "nack"), operation: "nack" } as const;
+    await assertRejects(() => settle("in", nack), TypeError, "only an ack");
+    const publish = [{ queue: "missing", body: "", create: false }];
+    const missing = { leaseId, operation: "ack", publish } as const;
+    const error = await assertRejects(
+      () => settle("in", { leaseId, operation: "ack" }, missing),
+      FlowMQError,
+    );
+    assertEquals(error.code, ErrorCode.queueNotFound);
+    // A shared lease stays valid while the message waits.
+    await settle("in", { leaseId, operation: "release" });
+    assertEquals(await settle("in", ack(leaseId, "out", "c")), ["ok"]);
+    assertEquals(await textsOf(client, "out", 2), ["a", "c"]);
+  });
+
+  await t.step("an HTTP ack adds members to its batch, and stores its result", async () => {
+    await client.createQueue("folders", { resultTtlMs: 60_000, maxDeliveries: 1 });
+    const batch = await client.createBatch({ completion: { queue: "done", body: "" } });
+    const { id } = await batch.add("folders", "photos");
+    await batch.seal();
+    const response = await node.ask("POST /v1/queues/folders/messages:receive");
+    await response.body!.cancel();
+    const header = (name: string) => response.headers.get(`flowmq-${name}`);
+    assertEquals(["job-id", "batch-id", "last-attempt"].map(header), [id, batch.id, "true"]);
+    const request = (...publish: object[]) =>
+      node.json("POST /v1/queues/folders/messages:settle", {
+        body: [{ leaseId: header("lease"), operation: "ack", answer: 2, publish }],
+      });
+    assertStringIncludes(`${(await request({ queue: "files" }))["detail"]}`, "publish[0]");
+    const publish = [
+      { queue: "files", body: "member", key: "k", joinBatch: true },
+      { queue: "out", bodyBase64: "b3RoZXI=" },
+    ];
+    assert("results" in await request(...publish));
+    const { status, name } = await request(...publish);
+    assertEquals([status, name], [409, "messageGone"]);
+    assertEquals(await client.waitForJob(id), 2);
+    assertEquals(await textsOf(client, "out", 1), ["other"]);
+
+    const { messages } = await node.json("POST /v1/queues/files/messages:receive?max=9&wait=20s");
+    const [{ leaseId, key, batchId, isLastAttempt }] = messages as [Record<string, string>];
+    assertEquals<unknown>([key, batchId, isLastAttempt], ["k", batch.id, false]);
+    assertEquals((await client.batch(batch.id)).state, "sealed");
+    await settle("files", { leaseId: leaseId!, operation: "ack" });
+    const { state, succeeded, total } = await client.waitForBatch(batch.id, { timeoutMs: 20_000 });
+    assertEquals([state, succeeded, total], ["completed", 2, 2]);
+  });
+
+  await t.step("a release is not an attempt, and a dead letter has no last attempt", async () => {
+    await client.createQueue("flaky", { maxDeliveries: 2 });
+    await client.ensureQueue("flaky.dead");
+    await client.queue("flaky").publish("job");
+    const seen: boolean[] = [];
+    for (const operation of ["release", "nack", "nack"] as const) {
+      const { leaseId, isLastAttempt } = await lease("flaky");
+      seen.push(isLastAttempt);
+      await settle("flaky", { leaseId, operation, delayMs: 0 });
+    }
+    assertEquals([...seen, (await lease("flaky.dead")).isLastAttempt], [false, false, true, false]);
+  });
+
+  await t.step("an HTTP result can have the queue's maximum size", async () => {
+    await client.createQueue("large", { resultTtlMs: 60_000, resultBytesMax: 1 << 20 });
+    const { id } = await client.queue("large").publish("job");
+    const { leaseId } = await lease("large");
+    const request = (bytes: number) =>
+      node.json("POST /v1/queues/large/messages:settle", {
+        body: [{ leaseId, operation: "ack", answerBase64: new Uint8Array(bytes).toBase64() }],
+      });
+    const { status, detail } = await request((1 << 20) + 1);
+    assertEquals(status, 413);
+    assertStringIncludes(`${detail}`, "resultBytesMax");
+    assert("results" in await request(1 << 20));
+    assertEquals((await client.waitForJob(id) as Uint8Array).length, 1 << 20);
+  });
+
+  await t.step("an SQS MessageId has the offset, and a delete stores no result", async () => {
+    const { QueueUrl } = await sqs(node.url, "CreateQueue", { QueueName: "aws" });
+    await client.ensureQueue("aws", { resultTtlMs: 60_000 });
+    await client.queue("aws").publishBatch(
+      Array.from({ length: 17 }, () => ({ body: "", delayMs: 60_000 })),
+    );
+    const { MessageId } = await sqs(node.url, "SendMessage", { QueueUrl, MessageBody: "job" });
+    const offset = parseInt(`${MessageId}`.replaceAll("-", "").slice(-15), 16);
+    await sqs(node.url, "DeleteMessage", { QueueUrl, ReceiptHandle: (await lease("aws")).leaseId });
+    const { state, hasResult } = await client.job(`aws/0/${offset}`);
+    assertEquals([offset, state, hasResult], [17, "completed", false]);
+  });
+
+  await t.step("an ack needs permission to publish to each queue", async () => {
+    await client.queue("in").publish("d");
+    const { leaseId } = await lease("in");
+    const { token: admins } = await client.users.add("admin", ["admin"]);
+    await using admin = await connect(node.cluster.server(), { token: admins });
+    const { token } = await admin.users.add("worker", ["consume=in", "publish=out"]);
+    const request = (queue: string) =>
+      node.json("POST /v1/queues/in/messages:settle", {
+        headers: { authorization: `Bearer ${token}` },
+        body: [{ leaseId, operation: "ack", publish: [{ queue, body: "d", joinBatch: true }] }],
+      });
+    assertEquals((await request("files"))["status"], 403);
+    assert("results" in await request("out"));
+  });
+  assertEquals(node.errors, []);
+});
