@@ -82,7 +82,12 @@ function BatchList({ queue }: { queue: string }) {
     { unfinished: onlyUnfinished ? "true" : undefined },
     { everyMs: listRefreshMs },
   );
-  const batches = useMemo(() => value?.batches.toReversed(), [value]);
+  const [typed, setTyped] = useState("");
+  const search = typed.trim();
+  const batches = useMemo(
+    () => value?.batches.filter(({ id }) => `/${id}`.endsWith(`/${search}`) || !search).reverse(),
+    [value, search],
+  );
   return (
     <section aria-label="Batches" class="batches">
       <div class="tools">
@@ -98,10 +103,23 @@ function BatchList({ queue }: { queue: string }) {
             </button>
           ))}
         </span>
+        <input
+          type="search"
+          value={typed}
+          placeholder="Find by id, such as 0/17"
+          aria-label="Find a batch by id"
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
+        {value !== undefined && (
+          <span class="hint">{pluralize(value.batches.length, "batch", "batches")}</span>
+        )}
       </div>
       <ErrorMessage error={error} />
       {batches?.length === 0 && (
-        <p class="nothing">No {onlyUnfinished && "unfinished "}batches complete in {queue}.</p>
+        <p class="nothing">
+          No {onlyUnfinished && "unfinished "}batches{" "}
+          {search ? `have the id ${search}` : "complete"} in {queue}.
+        </p>
       )}
       {batches !== undefined && batches.length > 0 && (
         <VirtualTable

@@ -89,6 +89,20 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     assertEquals((await client.batches("albums", { limit: 1 })).map(({ id }) => id), [batch.id]);
   });
 
+  await t.step("a long list is complete and searchable", async () => {
+    const create = () => client.createBatch({ completion: { queue: "many" } });
+    await Promise.all(Array.from({ length: 100 }, create));
+    await open("many/batches");
+    const link = (name: string) => page.getByRole("link", { name, exact: true });
+    await link("0/99").waitFor();
+    await page.getByText("100 batches").waitFor();
+    await page.keyboard.press("End");
+    await link("0/0").waitFor();
+    await page.getByLabel("Find a batch by id").fill("many/0/50");
+    await link("0/50").click();
+    await page.getByRole("heading", { name: "Batch many/0/50" }).waitFor();
+  });
+
   await t.step("a missing record is explained", async () => {
     await client.cancelJob(batch.id);
     await open("albums/messages/0/0");
