@@ -54,6 +54,7 @@ const constants = new Set([
   "FEATURES",
   "hasFeature",
   "isPendingJob",
+  "isNearlyFull",
   "LEVEL_VERSIONS",
   "EntryKind",
   "SHARED_CONSUMER_ID",

@@ -33,7 +33,7 @@ import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
 import type { LastBackups, SnapshotPart } from "../format/machine_snapshot.ts";
 import type { JobMemory } from "../format/job_memory.ts";
-import { measureJobMemory } from "../partition/job_memory.ts";
+import { measureJobMemory } from "./job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
 import type { PartitionFlow } from "../partition/message_view.ts";
 import type { Outbox } from "../tables/outbox.ts";
