@@ -38,10 +38,9 @@ export async function bundleTesting(folder: string): Promise<void> {
     const source = await runProgram(Deno.execPath(), ["bundle", "--quiet", "--no-lock", ...args]);
     // Node 20 cannot parse `using`, and `deno bundle` has no target option.
     const options = { target: "node20", minifySyntax: true, minifyIdentifiers: true };
-    await Deno.writeTextFile(
-      `${folder}/${output}`,
-      (await esbuild.transform(source, options)).code,
-    );
+    const { code } = await esbuild.transform(source, options);
+    // Tree shaking leaves imports of unused built-in modules, which take time to load.
+    await Deno.writeTextFile(`${folder}/${output}`, code.replace(/^import "node:\w+";\n/gm, ""));
   };
   await bundle("testing.js", "--platform=deno", `--external=${CLIENT}`, "testing/mod.ts");
   await bundle("testing-polyfills.cjs", "--platform=browser", "--format=iife", polyfillsSource);
