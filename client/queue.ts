@@ -223,6 +223,7 @@ export class Queue<
    * @throws {RequestTimeoutError} when no reply arrives in time. `maybeApplied` is true if a worker
    *   may have received the request.
    * @throws {RequestFailedError} when a worker rejects the request, or its retries are exhausted.
+   * @throws {JobCanceledError} when the request's job is canceled.
    * @throws {FlowMQError} with code `unknownRequest` while a node is older than 0.3.0.
    * @throws The same errors as {@linkcode publish}, when the request cannot be published.
    *

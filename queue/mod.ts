@@ -118,7 +118,12 @@ export type { PartitionView } from "./partition/partition_view.ts";
 export { Tally } from "./partition/tally.ts";
 export type * from "./format/member_list.ts";
 export type * from "./format/queue_info.ts";
-export { deadLetterQueueOf, isDeadLetterQueue, sourceQueueOf } from "./format/queue_name.ts";
+export {
+  deadLetterQueueOf,
+  isDeadLetterQueue,
+  queueNameProblem,
+  sourceQueueOf,
+} from "./format/queue_name.ts";
 export { areReplyQueueSettings, isReplyQueue } from "./format/reply_queue.ts";
 export type { Duplicate, ProducerPosition, Reply } from "./format/replies.ts";
 export type * from "./format/redrive.ts";

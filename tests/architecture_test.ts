@@ -47,6 +47,7 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
  * format that another folder defines.
  */
 const constants = new Set([
+  "CANCELED_REQUEST",
   "CANCELLATION_BOUNDS",
   "COMMAND_BOUNDS",
   "COMMANDS",

@@ -9,6 +9,7 @@ import {
   type Departure,
   type IncomingPage,
   type IncomingQuery,
+  isCanceledRequest,
   type MessageBounds,
   messageBoundsIn,
   PublishArena,
@@ -90,6 +91,7 @@ export function departureOf(
     if (death?.offset !== offset || death.partition !== number || death.queue !== queueName) {
       continue;
     }
+    if (isCanceledRequest(death)) continue;
     const { reason, detail } = death;
     const obstacle = shard.reconcilers.outbox.failureTo(target);
     return {

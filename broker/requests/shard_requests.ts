@@ -88,6 +88,7 @@ import {
   type ServingHost,
   ShardCall,
 } from "./shard_call.ts";
+import { cancelJob } from "./cancel_requests.ts";
 import { findJob, reportProgress } from "./job_requests.ts";
 import { changeBatch, createBatch, findBatch, listBatches } from "./job_batch_requests.ts";
 
@@ -245,15 +246,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     call.propose(request);
   },
 
-  cancelJob(call, request) {
-    if (!hasFeature(call.shard.machine.level, "cancellations")) {
-      return rejectUnsupported(call.link, call.frame, call.shard, "cancellations");
-    }
-    call.propose(request, ({ reply }) => {
-      if (reply.kind !== "cancellation") return call.rejectWithReply(reply);
-      call.respond(reply);
-    });
-  },
+  cancelJob,
 
   peek: handleInspection,
   findMessage: handleInspection,

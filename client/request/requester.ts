@@ -12,12 +12,19 @@
  * @module
  */
 
-import { ErrorCode, parseDeadLetterHeaders, ReplyHeader, RequestHeader } from "../../wire/mod.ts";
+import {
+  ErrorCode,
+  isCanceledRequest,
+  parseDeadLetterHeaders,
+  ReplyHeader,
+  RequestHeader,
+} from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { signalOf } from "../common/deadline.ts";
 import { ClientClosedError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs } from "../common/options.ts";
@@ -296,7 +303,10 @@ export class Requester implements ClientPart {
     if (messageId !== undefined && messageId !== formatMessageId(one.place!)) return;
     if (death?.reason === "expired") return this.#timeOut(id, undefined);
     this.#end(id);
-    if (death !== undefined) return one.reject(new RequestFailedError(death));
+    if (death !== undefined) {
+      if (isCanceledRequest(death)) return one.reject(new JobCanceledError(messageId!));
+      return one.reject(new RequestFailedError(death));
+    }
     delivery.readValueWith(replyValueOf);
     one.resolve(delivery);
   }

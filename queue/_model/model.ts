@@ -283,7 +283,7 @@ export class Model implements ModelShard {
         if (partition === undefined) return refused("partitionNotFound");
         const message = partition.messages[command.offset];
         if (message === undefined) return refused("messageNotFound");
-        if (command.kind === "cancelJob") return partition.cancelJob(message, command.token);
+        if (command.kind === "cancelJob") return partition.cancelJob(message, command);
         if (!isLive(message)) return refused("messageGone");
         if (!isWaiting(message)) return refused("messageLeased");
         if (command.kind === "promoteMessage") return partition.promote(message);

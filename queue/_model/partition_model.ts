@@ -5,6 +5,7 @@
  * @module
  */
 
+import { CANCELED_REQUEST } from "../format/cancellation.ts";
 import type {
   CommandMeta,
   CommandOf,
@@ -567,7 +568,14 @@ export class PartitionModel {
     return outcome;
   }
 
-  cancelJob({ offset }: ModelMessage, token: number): ModelReply {
+  cancelJob(message: ModelMessage, { token, replyTo }: CommandOf<"cancelJob">): ModelReply {
+    const { offset, entryIndex, position } = message;
+    const { outbox, nowMs: atMs } = this.#shard;
+    if (replyTo !== undefined && isLive(message) && outbox.takesDeadLetter(replyTo)) {
+      const place = { queue: this.queueName, partition: this.number, offset };
+      const death = { ...place, ...CANCELED_REQUEST, atMs };
+      outbox.put({ target: { queue: replyTo, partition: 0 }, entryIndex, position, death });
+    }
     const earlier = this.cancellations.find(offset);
     const isRetry = token !== 0 && earlier?.token === token;
     const outcome = this.cancel(offset, token) ??

@@ -18,7 +18,7 @@ import {
   settings,
   tags,
 } from "./random_settings.ts";
-import { feedPartitionsOf, publishDetails, type Step } from "./step_commands.ts";
+import { feedPartitionsOf, publishDetails, REPLY_QUEUE, type Step } from "./step_commands.ts";
 
 const passMs = fc.oneof(
   { weight: 6, arbitrary: fc.integer({ min: 0, max: 20 }) },
@@ -315,7 +315,8 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
       partitionId: knownPartition,
       offset: fc.oneof(fc.nat(4), fc.nat(30)),
       token: fc.nat(2),
-    })),
+      replyTo: fc.constant(REPLY_QUEUE),
+    }, { requiredKeys: ["kind", "partitionId", "offset", "token"] })),
   },
   {
     weight: 10,

@@ -27,3 +27,13 @@ export interface CancelReply {
   /** With `finished`: the record of a recent cancellation may have been evicted. */
   readonly isUncertain?: true;
 }
+
+/**
+ * Marks the dead letter that notifies the requester of a canceled request. A worker cannot reject a
+ * message that was never delivered. Clients before 0.4.0 would take a new reason for a reply.
+ */
+export const CANCELED_REQUEST = {
+  reason: "rejected",
+  deliveryCount: 0,
+  detail: "The job was canceled",
+} as const;

@@ -107,7 +107,13 @@ export const COMMANDS = {
     code: 135,
     from: ["client"],
     level: FEATURES.cancellations,
-    fields: { partitionId: "uint", offset: "uint", token: "uint" },
+    fields: {
+      partitionId: "uint",
+      offset: "uint",
+      token: "uint",
+      /** The reply queue, if the message is a request. The leader reads it from the message. */
+      replyTo: "text?",
+    },
   },
   /** Store the progress of leased jobs. Idempotent. */
   reportProgress: {

@@ -5,6 +5,7 @@
  */
 
 import type { CancelReply } from "../format/cancellation.ts";
+import type { CommandOf } from "../format/commands.ts";
 import { CanceledStage } from "../partition/cancellations.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
@@ -13,11 +14,10 @@ import type { ShardTables } from "./shard_tables.ts";
 export function cancelJob(
   tables: ShardTables,
   partition: Partition,
-  offset: number,
-  token: number,
+  { offset, token, replyTo }: CommandOf<"cancelJob">,
 ): CancelReply {
   const kind = "cancellation";
-  const outcome = partition.cancel(offset, token);
+  const outcome = partition.cancel(offset, token, replyTo);
   if (outcome !== undefined) {
     tables.touch(partition);
     return { kind, outcome };

@@ -188,7 +188,7 @@ export function changeMessage(
       `Message ${id} not found: the next published message gets offset ${nextOffset}`,
     );
   }
-  if (command.kind === "cancelJob") return cancelJob(tables, partition, offset, command.token);
+  if (command.kind === "cancelJob") return cancelJob(tables, partition, command);
   if (partition.isLeased(offset)) {
     return refused(
       "messageLeased",

@@ -17,6 +17,7 @@
 import { type SettleCommand, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
 import { backoffMs } from "../messages/backoff.ts";
 import { Cancellations } from "./cancellations.ts";
+import { CANCELED_REQUEST } from "../format/cancellation.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { Copies } from "./copies.ts";
 import { HistoryEventKind } from "./history_events.ts";
@@ -385,6 +386,20 @@ export class Outcomes {
     const deliveryCount = this.#messages.deliveryCountOf(offset);
     if (this.#deadLetter(offset, deliveryCount, "rejected", detail, nowMs, stack)) return;
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount);
+  }
+
+  /**
+   * Sends a request that is being canceled to its reply queue. If the outbox has no capacity, the
+   * cancellation still succeeds, and the requester times out.
+   */
+  notifyRequester(offset: number, replyTo: string, atMs: number): void {
+    if (!this.#outbox.admitsDeadLetter(replyTo)) return;
+    const { queueName: queue, number: partition } = this.#partition.identity;
+    const { batches } = this.#ranges;
+    batches.locate(offset);
+    const { entryIndex, position } = batches;
+    const place = { queue, partition, offset, entryIndex, position };
+    this.#outbox.deadLetter({ ...place, ...CANCELED_REQUEST, atMs }, replyTo);
   }
 
   /** Discards or dead-letters a waiting message whose TTL has passed. */

@@ -549,8 +549,9 @@ export class Partition {
    * or `undefined` if it is not live. The caller must touch the partition.
    *
    * @param token Identifies the request, so that its retry can get the same reply.
+   * @param replyTo The reply queue to notify, if the message is a request.
    */
-  cancel(offset: number, token = 0): "waiting" | "running" | undefined {
+  cancel(offset: number, token = 0, replyTo?: string): "waiting" | "running" | undefined {
     if (!this.#messages.has(offset)) return undefined;
     const holder = this.#holderOf(offset);
     // A reserved poison candidate is leased, but its consumer has not received it.
@@ -561,6 +562,7 @@ export class Partition {
       this.#shard.effects.canceled.push({ sessionId, consumerId, partitionId, offset });
     }
     this.#recordCancellation(offset, isRunning, token);
+    if (replyTo !== undefined) this.#outcomes.notifyRequester(offset, replyTo, this.#shard.nowMs);
     this.#revoke(offset, "canceled");
     this.freeEnded();
     return isRunning ? "running" : "waiting";

@@ -71,3 +71,24 @@ Deno.test("a redriven job is canceled by its original id, and its waiter gets Jo
   assertEquals([state, hasResult], ["canceled", false]);
   assertEquals(await client.cancelJob(id), "alreadyCanceled");
 });
+
+Deno.test("a canceled request rejects with JobCanceledError, and is not dead-lettered", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await using admin = await cluster.connect();
+  await admin.createQueue("prices");
+  const queue = admin.queue("prices");
+  for (const [offset, outcome] of ["canceledWaiting", "canceledRunning"].entries()) {
+    const request = client.queue("prices").request("table", { timeoutMs: 20_000 });
+    const rejected = assertRejects(() => request, JobCanceledError);
+    const id = `prices/0/${offset}`;
+    await until(
+      "the request is stored",
+      async () => (await admin.message(id)).state === "ready",
+    );
+    if (outcome === "canceledRunning") await queue.receive();
+    assertEquals(await admin.cancelJob(id), outcome);
+    assertEquals((await rejected).jobId, id);
+  }
+  assertEquals(await queue.deadLetters(), []);
+});

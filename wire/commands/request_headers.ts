@@ -4,7 +4,9 @@
  * @module
  */
 
+import { CANCELED_REQUEST } from "../../queue/format/cancellation.ts";
 import { isReplyQueue } from "../../queue/format/reply_queue.ts";
+import type { DeadLetterRecord } from "../../queue/format/transfer.ts";
 import type { MessageHeaders } from "./message_record.ts";
 export { isReplyQueue, replyQueueOf } from "../../queue/format/reply_queue.ts";
 
@@ -59,4 +61,12 @@ export function withoutRequestHeaders(headers: MessageHeaders): MessageHeaders {
   if (headers?.[RequestHeader.replyTo] === undefined) return headers;
   const { [RequestHeader.replyTo]: _replyTo, [RequestHeader.id]: _id, ...others } = headers;
   return others;
+}
+
+/** Whether a dead letter reports the cancellation of a request. */
+export function isCanceledRequest(
+  { reason, deliveryCount, detail }: Pick<DeadLetterRecord, keyof typeof CANCELED_REQUEST>,
+): boolean {
+  return reason === CANCELED_REQUEST.reason && deliveryCount === CANCELED_REQUEST.deliveryCount &&
+    detail === CANCELED_REQUEST.detail;
 }
