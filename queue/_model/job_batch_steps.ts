@@ -14,7 +14,7 @@ import {
   parseTicket,
 } from "../format/job_batch.ts";
 import type { Model } from "./model.ts";
-import { manyDetails } from "./random_details.ts";
+import { burstDetails, manyDetails } from "./random_details.ts";
 import type { Step } from "./step_commands.ts";
 
 const ACTIONS = {
@@ -52,7 +52,7 @@ export const jobBatchStep: fc.Arbitrary<JobBatchStep> = fc.record({
   pick: fc.nat(20),
   count: fc.integer({ min: 1, max: 4 }),
   isOdd: fc.constantFrom(false, false, false, false, true),
-  details: fc.oneof(fc.constant(undefined), manyDetails),
+  details: fc.oneof(fc.constant(undefined), manyDetails, burstDetails),
   passMs: fc.constantFrom(0, 0, 0, 20),
 });
 

@@ -7,6 +7,15 @@
 import fc from "fast-check";
 import type { MessageDetails } from "../format/commands.ts";
 
+const debouncedDetails: fc.Arbitrary<MessageDetails> = fc.record({
+  unique: fc.constantFrom("u", "v"),
+  debounceMs: fc.constantFrom(10, 60),
+  debounceMaxMs: fc.constantFrom(60, 150),
+  ttlMs: fc.constantFrom(150, 600),
+  priority: fc.integer({ min: 0, max: 9 }),
+  key: fc.constantFrom("a", "b"),
+}, { requiredKeys: ["unique", "debounceMs"] });
+
 /** The options of one message, possibly none. */
 const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
   fc.constant({}),
@@ -30,13 +39,7 @@ const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
     delayMs: fc.constantFrom(30, 200),
     ttlMs: fc.constantFrom(150, 600),
   }, { requiredKeys: ["unique", "uniqueUntil"] }),
-  fc.record({
-    unique: fc.constantFrom("u", "v"),
-    debounceMs: fc.constantFrom(10, 60),
-    debounceMaxMs: fc.constantFrom(60, 150),
-    ttlMs: fc.constantFrom(150, 600),
-    key: fc.constantFrom("a", "b"),
-  }, { requiredKeys: ["unique", "debounceMs"] }),
+  debouncedDetails,
   fc.record({ key: fc.constantFrom("a", "b") }),
 );
 /** The options of a batch. Most batches have none. */
@@ -44,6 +47,8 @@ export const manyDetails = fc.oneof(
   { weight: 2, arbitrary: fc.constant(undefined) },
   { weight: 1, arbitrary: fc.array(messageDetails, { minLength: 5, maxLength: 5 }) },
 );
+/** The options of a batch whose messages replace each other. */
+export const burstDetails = fc.array(debouncedDetails, { minLength: 5, maxLength: 5 });
 /** The options that a schedule can set. */
 export const scheduledDetails: fc.Arbitrary<MessageDetails> = fc.record({
   ttlMs: fc.constantFrom(20, 600),
