@@ -5,7 +5,7 @@
  */
 
 import { JSON_TYPE } from "../../client/consume/reply.ts";
-import { parseLossless } from "../../http/common/job_json.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
 import { concat } from "../terminal/std.ts";
 import type { JobOutput } from "./job_output.ts";
 

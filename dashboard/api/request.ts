@@ -56,6 +56,8 @@ export interface RequestOptions {
   readonly body?: BodyInit;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
+  /** Parses the response in place of `JSON.parse()`. */
+  readonly parse?: ((json: string) => unknown) | undefined;
 }
 
 /** A method and a path, as in `GET /v1/queues`, whose response is a `Result`. */
@@ -143,7 +145,7 @@ export async function fetchJson<T>(target: Endpoint<T>, options?: RequestOptions
   const response = await send(target, options);
   if (response.status === 204) return undefined as T;
   try {
-    return await response.json();
+    return (options?.parse ?? JSON.parse)(await response.text());
   } catch (error) {
     if (options?.signal?.aborted) throw error;
     throw new ApiError("The response was cut off", 0, "connectionLost", !target.startsWith("GET "));

@@ -7,6 +7,7 @@
 import { useMemo } from "preact/hooks";
 import { isPendingJob } from "../../queue/format/job_status.ts";
 import type { Job } from "../../http/common/job_json.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
 import { type ApiError, endpoint, fetchJson } from "../api/request.ts";
 import { BodyView } from "../components/body_view.tsx";
 import { ConfirmButton } from "../components/buttons.tsx";
@@ -42,7 +43,7 @@ export function useJob(place: Place): Resource<Job> {
       ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/job", place)
       : undefined,
     {},
-    { everyMs: refreshMs },
+    { everyMs: refreshMs, parse: parseLossless },
   );
   const { value: _, ...withoutStatus } = job;
   return isAbsent(job.error) ? withoutStatus : job;

@@ -36,10 +36,10 @@ export interface Freshness<T> {
 export function useResource<T>(
   what: Endpoint<T> | undefined,
   query: RequestOptions["query"] = {},
-  { stamp, everyMs }: Freshness<NoInfer<T>> = {},
+  { stamp, everyMs, parse }: Freshness<NoInfer<T>> & Pick<RequestOptions, "parse"> = {},
 ): Resource<T> {
   const loader = useMemo(
-    () => new ResourceLoader<T>(what, query, everyMs),
+    () => new ResourceLoader<T>(what, { query, parse }, everyMs),
     [what, JSON.stringify(query), everyMs],
   );
   useEffect(() => () => loader.close(), [loader]);
@@ -50,7 +50,7 @@ export function useResource<T>(
 class ResourceLoader<T> {
   readonly resource: Signal<Resource<T>>;
   readonly #endpoint: Endpoint<T> | undefined;
-  readonly #query: RequestOptions["query"];
+  readonly #options: RequestOptions;
   readonly #everyMs: Freshness<T>["everyMs"];
   readonly #closed = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -60,11 +60,11 @@ class ResourceLoader<T> {
 
   constructor(
     what: Endpoint<T> | undefined,
-    query: RequestOptions["query"],
+    options: RequestOptions,
     everyMs: Freshness<T>["everyMs"],
   ) {
     this.#endpoint = what;
-    this.#query = query;
+    this.#options = options;
     this.#everyMs = everyMs;
     this.resource = signal({ reload: () => this.#load() });
   }
@@ -96,7 +96,7 @@ class ResourceLoader<T> {
     const { signal } = this.#closed;
     const { reload } = this.resource.value;
     try {
-      const value = await fetchJson(this.#endpoint, { query: this.#query ?? {}, signal });
+      const value = await fetchJson(this.#endpoint, { ...this.#options, signal });
       this.resource.value = { value, reload };
     } catch (error) {
       if (signal.aborted) return;

@@ -7,6 +7,7 @@
 import type { JobStatus } from "../../client/mod.ts";
 import { decodeResult } from "../../client/typed/job_result.ts";
 import { JOB_STATES } from "../../queue/format/job_status.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
 import { DEATH_REASONS } from "../../wire/mod.ts";
 import {
   annotate,
@@ -41,15 +42,6 @@ export const jobShape = named("Job", {
   "dueAt?": timestamp,
   "finishedAt?": timestamp,
 });
-
-/** Parses JSON so that it serializes to the same numbers, even 64-bit ids. */
-export function parseLossless(json: string): unknown {
-  const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
-  return JSON.parse(json, (_name, value, context?: { source: string }) => {
-    const isRounded = typeof value === "number" && `${value}` !== context!.source;
-    return isRounded ? rawJSON(context!.source) : value;
-  });
-}
 
 /** Decodes a result for `JSON.stringify()`, without rounding its numbers. */
 export function losslessResult(result: Uint8Array): unknown {

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
 import { until } from "../waiting.ts";
 import { seriousFindings } from "./accessibility.ts";
 import { TestBrowser } from "./browser.ts";
@@ -52,6 +53,15 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     assertEquals(await button("Cancel job").count(), 0);
     assertEquals(await page.getByRole("link", { name: "Batches" }).count(), 0);
     await checkLayout();
+  });
+
+  await t.step("a result keeps its 64-bit integers", async () => {
+    await client.createQueue("ids", { resultTtlMs: 3_600_000 });
+    await client.queue("ids").publish("next");
+    await client.queue("ids").work(() => parseLossless("[12345678901234567891]"), { maxJobs: 1 });
+    await open("ids/messages/0/0");
+    const shown = await page.getByLabel("Result as JSON").textContent();
+    assertEquals(shown, "[\n  12345678901234567891\n]");
   });
 
   await t.step("a redriven job is canceled by its original id", async () => {
