@@ -72,6 +72,7 @@ export function jobBatchCommand(
       kind: "createBatch",
       partitionId,
       token,
+      ...(count > 2 ? {} : { unique: `key ${count}` }),
       onFailure,
       expiresInMs,
       bytes: 5,
