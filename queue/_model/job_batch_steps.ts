@@ -143,17 +143,19 @@ export function jobBatchCommand(
 
 /** Acks a leased member, and adds members with it. */
 function ackWithChildren({ pick, count, isOdd }: JobBatchStep, model: Model): Command | undefined {
-  const leased = model.partitions.flatMap(({ jobBatches }) => jobBatches.sources)
-    .flatMap(({ ticket, members }) => members.map((member) => ({ ticket, ...member })))
-    .filter(({ message }) => message.state === "leased" && message.holder!.sessionId !== 0);
+  const leased = model.partitions.flatMap(({ id: partitionId, jobBatches }) =>
+    jobBatches.sources.flatMap(({ ticket, members }) =>
+      members.map((member) => ({ partitionId, ticket, ...member }))
+    )
+  ).filter(({ message }) => message.state === "leased");
   const parent = leased[pick % leased.length];
   if (parent === undefined) return undefined;
   const { holder, offset, deliveryCount } = parent.message;
-  const { sessionId, consumerId, partitionId } = holder!;
+  const { sessionId, consumerId } = holder!;
   const ack = {
     sessionId,
     consumerId,
-    partitionId,
+    partitionId: parent.partitionId,
     offsets: [offset],
     deliveryCounts: [deliveryCount],
   };
