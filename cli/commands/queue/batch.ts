@@ -56,6 +56,17 @@ function outputOf(batch: BatchStatus): CommandOutput {
   };
 }
 
+/** The output of a seal or cancel that came after the batch had ended in another way. */
+function tooLate(verb: string, batch: BatchStatus): CommandOutput {
+  const { id, state, reason } = batch;
+  // A batch that fails with a reason has hit a limit, which cancels nothing.
+  const keepsMembers = state === "expired" || state === "removed" ||
+    (state === "failed" && reason !== undefined);
+  const members = keepsMembers ? "; any unfinished members keep running" : "";
+  const note = `could not ${verb} batch ${id}: it has already ended (${state})${members}`;
+  return { ...outputOf(batch), notes: [note], exitCode: ExitCode.refused };
+}
+
 const batchCreate = clusterCommand({
   name: "batch create",
   summary: "Create a job batch, whose completion job runs when its members have finished",
@@ -117,6 +128,7 @@ const batchSeal = clusterCommand({
   description: [
     "The batch completes when this many members, and all jobs that they add, have finished. With " +
     "too low a count, it can complete early. With too high a count, it expires.",
+    "If the batch has already ended without completing, the exit code is 5.",
   ],
   positionals: [{ name: "TICKET", help: "The output of flowmq batch create." }],
   flags: {
@@ -130,7 +142,9 @@ const batchSeal = clusterCommand({
   async answer({ flags: { count }, positionals: [ticket] }, withCluster) {
     checkTicket(ticket!);
     if (count === undefined) throw new UsageError("--count is required: the number of members");
-    return outputOf(await withCluster((client) => client.openBatch(ticket!).seal({ count })));
+    const status = await withCluster((client) => client.openBatch(ticket!).seal({ count }));
+    const isSealed = status.state === "sealed" || status.state === "completed";
+    return isSealed ? outputOf(status) : tooLate("seal", status);
   },
 });
 
@@ -203,14 +217,15 @@ const batchCancel = clusterCommand({
   summary: "Cancel a batch and its waiting and running members",
   synonyms: ["batch stop", "batch abort"],
   description: [
-    "The completion job runs. A batch that has already finished is reported, but is not an error.",
+    "The completion job runs. If the batch has already ended in another way, the exit code is 5.",
   ],
   positionals: [batchArgument],
   examples: { "flowmq batch cancel albums/0/17": "Cancel a batch." },
 
   async answer({ positionals: [batch] }, withCluster) {
     const id = checkBatch(batch!);
-    return outputOf(await withCluster((client) => client.cancelBatch(id)));
+    const status = await withCluster((client) => client.cancelBatch(id));
+    return status.state === "canceled" ? outputOf(status) : tooLate("cancel", status);
   },
 });
 

@@ -65,3 +65,33 @@ Deno.test("a copy of a member that is restored without its batch is an ordinary 
     })
   );
 });
+
+Deno.test("seal and cancel fail if the batch has ended in another way, and can be repeated", async () => {
+  await withNode(async (call) => {
+    const create = async (flags = "") => (await call(`batch create albums${flags}`)).stdout.trim();
+    const [completed, canceled, removed] = [await create(), await create(), await create()];
+    const expired = await create(" --expires-in 1ms");
+    await call(`batch wait ${expired}`);
+    await call(`batch seal ${removed} --count 1`);
+    await call("msg rm albums/0/2");
+    const { ok, refused } = ExitCode;
+    const steps = [
+      [`seal ${completed} --count 0`, ok],
+      [`seal ${completed} --count 0`, ok],
+      [`cancel ${completed}`, refused],
+      [`cancel ${canceled}`, ok],
+      [`cancel ${canceled}`, ok],
+      [`seal ${canceled} --count 0`, refused],
+      [`seal ${expired} --count 0`, refused],
+      [`cancel ${expired}`, refused],
+    ] as const;
+    for (const [command, code] of steps) {
+      assertEquals((await call(`batch ${command}`)).code, code, command);
+    }
+    const { stderr } = await call(`batch cancel ${removed} --json`);
+    assertMatch(
+      stderr.join(),
+      /could not cancel .*\(removed\); any unfinished members keep running/,
+    );
+  });
+});
