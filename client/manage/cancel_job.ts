@@ -20,7 +20,8 @@ import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
  * - `canceledWaiting`: this call canceled it while it was ready, delayed or waiting for a retry.
  * - `canceledRunning`: this call canceled it while it was leased. Its handler may still be running.
  * - `alreadyCanceled`: another call canceled it, recently or according to its job record.
- * - `finished`: it had already left the queue, for example because it was acked or dead-lettered.
+ * - `finished`: it had already left the queue, for example because it was acked or dead-lettered,
+ *   or replaced by a debounced job, which is not canceled.
  * - `unknown`: it has left the queue, but a response was lost, and the cluster no longer has a
  *   record of whether this call canceled it.
  */

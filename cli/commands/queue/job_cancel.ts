@@ -4,10 +4,11 @@
  * @module
  */
 
-import type { Cancellation } from "../../../mod.ts";
+import { hasCode } from "../../../client/common/errors.ts";
+import { type Cancellation, type Client, ErrorCode } from "../../../mod.ts";
 import { messageIdArgument } from "../../flags/common_arguments.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { forEachMessageId } from "./msg_change.ts";
+import { forEachMessageId, type ResultDetails } from "./msg_change.ts";
 
 const cancellationMessages: Readonly<Record<Cancellation, (id: string) => string>> = {
   canceledWaiting: (id) => `canceled ${id}, which was waiting`,
@@ -16,6 +17,26 @@ const cancellationMessages: Readonly<Record<Cancellation, (id: string) => string
   finished: (id) => `${id} was not canceled: it has already finished`,
   unknown: (id) => `${id} has ended: a response was lost, so this command may have canceled it`,
 };
+
+/** Names the debounced job that replaced a finished one, because that job may still run. */
+async function replacementOf(
+  client: Client,
+  id: string,
+  cancellation: Cancellation,
+): Promise<ResultDetails | undefined> {
+  if (cancellation !== "finished") return undefined;
+  try {
+    const { replacedBy } = await client.job(id);
+    if (replacedBy === undefined) return undefined;
+    const sentence =
+      `${id} was not canceled: it was replaced by ${replacedBy}, so cancel that job instead`;
+    return { sentence, fields: { replacedBy } };
+  } catch (error) {
+    const { noJobRecords, jobRecordExpired, permissionDenied } = ErrorCode;
+    if (hasCode(error, noJobRecords, jobRecordExpired, permissionDenied)) return undefined;
+    throw error;
+  }
+}
 
 export const jobCancel = clusterCommand({
   name: "job cancel",
@@ -26,6 +47,7 @@ export const jobCancel = clusterCommand({
     "the signal of its handler aborts. A job that has already finished is reported, but is not " +
     "an error. With --json, cancellation is canceledWaiting, canceledRunning, alreadyCanceled, " +
     "finished, or unknown if a response was lost.",
+    "If the queue keeps job records, the output names the replacement of a debounced job (replacedBy).",
     "Several ids are processed independently, and the exit code is that of the first error.",
   ],
   positionals: [{ ...messageIdArgument, repeats: true }],
@@ -36,5 +58,6 @@ export const jobCancel = clusterCommand({
     "cancellation",
     cancellationMessages,
     (client, id) => client.cancelJob(id),
+    replacementOf,
   ),
 });

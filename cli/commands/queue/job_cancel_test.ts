@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
@@ -13,5 +13,18 @@ Deno.test("flowmq job cancel reports what it found for each id", async () => {
     ]);
     const again = await call("job cancel videos/0/1 --json");
     assertEquals(JSON.parse(again.stdout), { id: "videos/0/1", cancellation: "alreadyCanceled" });
+  });
+});
+
+Deno.test("flowmq job cancel names the replacement of a debounced job", async () => {
+  await withNode(async (call) => {
+    await call("queue add docs --result-ttl 1h");
+    for (const body of ["first", "second"]) await call(`pub docs ${body} --unique u --debounce 1h`);
+    assertMatch((await call("job cancel docs/0/0")).stdout, /not canceled: .* by docs\/0\/1/);
+    assertEquals(JSON.parse((await call("job cancel docs/0/0 --json")).stdout), {
+      id: "docs/0/0",
+      cancellation: "finished",
+      replacedBy: "docs/0/1",
+    });
   });
 });

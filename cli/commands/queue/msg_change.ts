@@ -76,12 +76,19 @@ const msgPromote = clusterCommand({
   ),
 });
 
+/** A more specific sentence for a result, and further fields for `--json`. */
+export interface ResultDetails {
+  readonly sentence: string;
+  readonly fields: object;
+}
+
 /** Applies `change` to each id and prints its result. An error for one message does not stop the others. */
 export function forEachMessageId<Result extends string>(
   verb: string,
   field: string,
   sentences: Readonly<Record<Result, (id: string) => string>>,
   change: (client: Client, id: string) => Promise<Result>,
+  detailsOf?: (client: Client, id: string, result: Result) => Promise<ResultDetails | undefined>,
 ): Parameters<typeof clusterCommand>[0]["answer"] {
   return async ({ flags: { json }, positionals }, withCluster, { stdout, stderr }) => {
     const ids = positionals.map(checkMessageId);
@@ -90,7 +97,9 @@ export function forEachMessageId<Result extends string>(
       for (const id of ids) {
         try {
           const result = await change(client, id);
-          stdout.line(json ? JSON.stringify({ id, [field]: result }) : sentences[result](id));
+          const { sentence = sentences[result](id), fields } =
+            await detailsOf?.(client, id, result) ?? {};
+          stdout.line(json ? JSON.stringify({ id, [field]: result, ...fields }) : sentence);
         } catch (error) {
           const { line, exitCode } = describeError(error);
           // If the cluster is unreachable, the remaining ids would fail too.
