@@ -34,7 +34,7 @@ export function encodeResult(job: { readonly id: string }, value: unknown): Uint
   if (value === undefined) return NO_VALUE;
   let body: string | Uint8Array;
   try {
-    body = encodeBody(value);
+    body = encodeBody(value, "result");
   } catch (error) {
     throw notSerializable(`the result of job ${job.id}`, error);
   }
@@ -98,7 +98,7 @@ export function validateResult<Result>(
 export function encodeProgress(job: { readonly id: string }, value: unknown): string {
   let text: string;
   try {
-    text = toJson(value);
+    text = toJson(value, "progress");
   } catch (error) {
     throw notSerializable(`the progress of job ${job.id}`, error);
   }
@@ -110,7 +110,12 @@ export function encodeProgress(job: { readonly id: string }, value: unknown): st
   );
 }
 
-function notSerializable(what: string, cause: unknown): TypeError {
-  const problem = (cause as Error).message.replace("Cannot publish a body that", "it");
-  return argumentTypeError(`Cannot store ${what}: ${problem}`, { cause });
+function notSerializable(what: string, error: unknown): TypeError {
+  // This replaces the error instead of wrapping it, because a failure reason includes all causes.
+  const { message, cause } = error as Error;
+  const problem = message.replace("Cannot publish a body that", "it");
+  return argumentTypeError(
+    `Cannot store ${what}: ${problem}`,
+    cause === undefined ? {} : { cause },
+  );
 }

@@ -22,13 +22,16 @@ export type MessageBody =
   // deno-lint-ignore no-explicit-any
   | { readonly [name: string]: any; readonly then?: never };
 
+/** What a warning calls a value. */
+type ValueRole = "body" | "result" | "progress";
+
 /**
  * Encodes a body as a string or bytes.
  *
  * @throws {TypeError} when the body is not JSON-serializable.
  */
-export function encodeBody(body: unknown): string | Uint8Array {
-  return typeof body === "string" || isBytes(body) ? body : toJson(body);
+export function encodeBody(body: unknown, role?: ValueRole): string | Uint8Array {
+  return typeof body === "string" || isBytes(body) ? body : toJson(body, role);
 }
 
 /**
@@ -37,7 +40,7 @@ export function encodeBody(body: unknown): string | Uint8Array {
  * @throws {TypeError} when the value is not JSON-serializable. That includes a `Map` or a promise,
  *   which `JSON.stringify()` would silently turn into `{}`.
  */
-export function toJson(value: unknown): string {
+export function toJson(value: unknown, role: ValueRole = "body"): string {
   let text: string | undefined;
   try {
     text = JSON.stringify(value);
@@ -56,7 +59,7 @@ export function toJson(value: unknown): string {
       );
     }
   }
-  if (mayInspect(text.length)) warnOfLoss(value);
+  if (mayInspect(text.length)) warnOfLoss(value, role);
   return text;
 }
 
@@ -72,7 +75,7 @@ const DEPTH_MAX = 64;
 
 const IDENTIFIER = /^[A-Za-z_$][\w$]{0,39}$/;
 
-function warnOfLoss(body: unknown): void {
+function warnOfLoss(body: unknown, role: ValueRole): void {
   let loss: Loss | undefined;
   try {
     loss = findLoss(body, 0);
@@ -86,9 +89,10 @@ function warnOfLoss(body: unknown): void {
   const path = loss.path.map((name) =>
     typeof name === "number" ? `[${name}]` : IDENTIFIER.test(name) ? `.${name}` : "[…]"
   ).join("");
+  const verb = role === "body" ? "publishes" : "stores";
   warnOnce(
-    `JSON loses ${loss.kind}`,
-    `publishes JSON that loses data: body${path} is ${loss.kind}.`,
+    `JSON of a ${role} loses ${loss.kind}`,
+    `${verb} JSON that loses data: ${role}${path} is ${loss.kind}.`,
   );
 }
 
@@ -125,7 +129,7 @@ const FIXES: Readonly<Record<string, string>> = {
   Set: "Convert it with [...set]",
   Map: "Convert it with Object.fromEntries()",
   Promise: "Await it",
-  Error: "Publish its message",
+  Error: "Use its message",
 };
 
 function lostKindOf(value: object): string | undefined {
