@@ -40,6 +40,13 @@ const PLAIN_FIELDS = [
   "replace",
 ] as const;
 
+const TRANSIENT: ReadonlySet<string> = new Set([
+  "notLeader",
+  "noLeader",
+  "overloaded",
+  "shuttingDown",
+]);
+
 const DENIALS: ReadonlySet<string> = new Set(["permissionDenied", "loginRequired", "loginFailed"]);
 
 /**
@@ -97,13 +104,12 @@ export function outcomeOf(reply: ServerReply): AuditOutcome {
 }
 
 /**
- * Whether a request changed nothing and needs no audit line: it was redirected to the leader, or it
- * tried to create a queue that exists.
+ * Whether a request changed nothing and needs no audit line: it got a transient error that the
+ * client retries, or it tried to create a queue that exists.
  */
 export function isNoAction(request: ClientRequest, reply: ServerReply): boolean {
   if (reply.kind === "queueReply") return request.kind === "createQueue" && !reply.created;
-  return reply.kind === "error" && !reply.maybeApplied &&
-    (reply.name === "notLeader" || reply.name === "noLeader");
+  return reply.kind === "error" && !reply.maybeApplied && TRANSIENT.has(reply.name);
 }
 
 /**

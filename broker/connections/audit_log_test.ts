@@ -66,6 +66,15 @@ Deno.test("publishes pass through, and redirects to the leader are not logged", 
   assertEquals(lines, []);
 });
 
+Deno.test("a transient error is logged only if the action may have taken effect", () => {
+  const { send, outcomes } = setUp();
+  for (const name of ["overloaded", "shuttingDown"] as const) {
+    rejectRequest(...send(DELETE), name, "");
+    rejectRequest(...send(DELETE), name, "", true);
+  }
+  assertEquals(outcomes(), ["unknown", "unknown"]);
+});
+
 Deno.test("a reused correlation ID cannot forge the outcome", () => {
   const { send, outcomes } = setUp();
   const deletion = send(DELETE);
