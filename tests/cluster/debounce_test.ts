@@ -73,3 +73,14 @@ Deno.test("a waiter learns what replaced its job, and a batch does not wait for 
   await waiting;
   assertEquals((await client.queue("done").receive({ waitMs: 10_000 })).length, 1);
 });
+
+Deno.test("a released job is not replaced, although it is ready", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const queue = client.queue("docs");
+  await queue.publish("first", { unique: "u", debounceMs: 1 });
+  const [message] = await queue.receive({ waitMs: 10_000 });
+  await queue.settle([{ leaseId: message!.leaseId, operation: "release" }]);
+  await queue.publish("second", HOUR);
+  assertEquals((await queue.receive()).map((one) => one.text()), ["first"]);
+});
