@@ -208,7 +208,9 @@ function explainLease({ id, deliveryCount, lease }: PeekedMessage, nowMs: number
   return because(
     "leased",
     id,
-    `is leased to ${nameOf(consumer)}${times} since ${at(sinceMs, nowMs)}, ` +
+    `is leased to ${nameOf(consumer)}${times}, last delivered or extended at ${
+      at(sinceMs, nowMs)
+    }, ` +
       `until ${at(endsAtMs, nowMs)}${disconnectionNote(consumer, nowMs)}`,
   );
 }
@@ -242,8 +244,8 @@ function explainBlock(
   return because(
     "keyLeased",
     id,
-    `is ready, but ${other} has the same key and is leased to ${nameOf(consumer)} ` +
-      `since ${at(sinceMs, nowMs)}${disconnectionNote(consumer, nowMs)}`,
+    `is ready, but ${other} has the same key and is leased to ${nameOf(consumer)}, ` +
+      `last delivered or extended at ${at(sinceMs, nowMs)}${disconnectionNote(consumer, nowMs)}`,
   );
 }
 

@@ -82,7 +82,7 @@ Deno.test("a leased message", () => {
     explained({ state: "leased", deliveryCount: 1, lease: { consumer: mailer, ...times } }),
     [
       "leased",
-      "orders/0/17 is leased to mailer (10.0.0.1:4000) since 2026-01-01T11:59:48.000Z (12.0 s ago), " +
+      "orders/0/17 is leased to mailer (10.0.0.1:4000), last delivered or extended at 2026-01-01T11:59:48.000Z (12.0 s ago), " +
       "until 2026-01-01T12:00:18.000Z (in 18.0 s)",
     ],
   );
@@ -90,7 +90,7 @@ Deno.test("a leased message", () => {
     explained({ state: "leased", deliveryCount: 3, lease: { consumer: away, ...times } }),
     [
       "leased",
-      "orders/0/17 is leased to printer (delivery 3) since 2026-01-01T11:59:48.000Z (12.0 s ago), " +
+      "orders/0/17 is leased to printer (delivery 3), last delivered or extended at 2026-01-01T11:59:48.000Z (12.0 s ago), " +
       "until 2026-01-01T12:00:18.000Z (in 18.0 s); that consumer is disconnected, and " +
       "its session expires at " +
       "2026-01-01T12:00:08.000Z (in 8.0 s)",
@@ -118,7 +118,7 @@ Deno.test("a ready message that waits for others of its key", () => {
   assertEquals(explained({ block: leased }, idle), [
     "keyLeased",
     "orders/0/17 is ready, but orders/0/12 has the same key and is leased to " +
-    "mailer (10.0.0.1:4000) since 2026-01-01T11:59:48.000Z (12.0 s ago)",
+    "mailer (10.0.0.1:4000), last delivered or extended at 2026-01-01T11:59:48.000Z (12.0 s ago)",
   ]);
   assertEquals(
     explained({ block: { by: "returned", offset: 12, untilMs: nowMs + 500 } }, idle),
@@ -147,7 +147,7 @@ Deno.test("a ready message that waits for others of its key", () => {
   assertEquals(explained({ block: { ...leased, lease: { consumer, ...times } } }), [
     "keyLeased",
     "orders/0/17 is ready, but orders/0/12 has the same key and is leased to " +
-    "a receiver without a session since 2026-01-01T11:59:48.000Z (12.0 s ago)",
+    "a receiver without a session, last delivered or extended at 2026-01-01T11:59:48.000Z (12.0 s ago)",
   ]);
 });
 
