@@ -10,6 +10,7 @@ import {
   MessageTooLargeError,
   QueueNotFoundError,
 } from "../../client/common/errors.ts";
+import { isUpgradeDeferred } from "../../client/common/upgrade_error.ts";
 import {
   CorruptFileError,
   CorruptRecordError,
@@ -92,6 +93,7 @@ export const maybeAppliedNote = "; the request may still have been applied";
 function describeClientError(error: FlowMQError): ErrorDescription {
   const [exitCode, advice = ""] = exitCodesByError[error.code] ?? [ExitCode.failed];
   const message = lowerFirst(error.message);
+  if (isUpgradeDeferred(error)) return { line: message, exitCode: ExitCode.refused };
   if (error instanceof QueueNotFoundError && message.startsWith("queue ")) {
     const name = JSON.stringify(error.queue);
     const line =

@@ -27,6 +27,7 @@ import {
   RequestTimeoutError,
   withMaybeApplied,
 } from "../common/errors.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
 import type { KeepAlive } from "./keep_alive.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
@@ -159,10 +160,7 @@ function specificErrorOf(what: string, request: ClientRequest, error: FlowMQErro
     return new QueueNotFoundError(request.name, { maybeApplied, cause: error });
   }
   if (code !== ErrorCode.unknownRequest) return error;
-  const version = versionFor(request.kind);
-  const message = `Cannot ${what} until all nodes run FlowMQ ${version} or later ` +
-    "(flowmq cluster status shows what blocks the upgrade)";
-  return new FlowMQError(message, { code, maybeApplied, cause: error });
+  return upgradeError(what, versionFor(request.kind), error);
 }
 
 /**

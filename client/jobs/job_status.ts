@@ -270,8 +270,9 @@ async function statusOf<Result>(
   if (state === "unrecorded") {
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", place);
     throw new FlowMQError(
-      `Job ${id} has finished, but has no record: records expire after the queue's resultTtlMs ` +
-        `of ${found.resultTtlMs} ms, and a discarded duplicate never has one`,
+      `Job ${id} has finished, but has no record: the record expired after the queue's ` +
+        `resultTtlMs of ${found.resultTtlMs} ms, the job finished before the queue kept records, ` +
+        "or it was a discarded duplicate",
       { code: ErrorCode.jobRecordExpired },
     );
   }

@@ -15,6 +15,7 @@ import {
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, FlowMQError, hasCode } from "../common/errors.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
@@ -238,8 +239,7 @@ export class Users {
       return { user, accessKeyId: accessKeyId! };
     } catch (error) {
       if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
-      const message = "Cannot create an SQS access key until all nodes run FlowMQ 0.3.0 or later";
-      throw new FlowMQError(message, { code: error.code, cause: error });
+      throw upgradeError("create an SQS access key", "0.3.0", error);
     }
   }
 

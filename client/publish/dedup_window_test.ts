@@ -110,7 +110,7 @@ Deno.test("with an older node, messages with a deduplication window fail, and th
   const error = assertRejects(
     () => queue.publish("timed", { unique: "u", uniqueForMs: 1_000 }),
     FlowMQError,
-    "all nodes are reachable",
+    "until all nodes run FlowMQ 0.3.0",
   );
   const after = queue.publish("after");
   await runMicrotasks();

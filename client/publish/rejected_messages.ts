@@ -5,7 +5,8 @@
  */
 
 import { ErrorCode, type PublishBatch } from "../../wire/mod.ts";
-import { FlowMQError, MessageTooLargeError } from "../common/errors.ts";
+import { type FlowMQError, MessageTooLargeError } from "../common/errors.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
 
 /** Returns the error for one message of a batch, or `undefined` if it is valid. */
 export type ErrorOfMessage = (messages: PublishBatch, at: number) => FlowMQError | undefined;
@@ -20,19 +21,14 @@ export function largerThan(bytesMax: number, queue: string): ErrorOfMessage {
 
 /** Fails messages with `uniqueForMs` or `uniqueUntil`, when some node does not support them. */
 export function unsupportedDedupWindow(cause: FlowMQError): ErrorOfMessage {
-  const error = new FlowMQError(
-    "Cannot publish with uniqueForMs or uniqueUntil until all nodes are reachable and run " +
-      "FlowMQ 0.3.0 or later",
-    { code: ErrorCode.unknownRequest, cause },
-  );
+  const error = upgradeError("publish with uniqueForMs or uniqueUntil", "0.3.0", cause);
   return (messages, at) => messages.dedupWindowAt(at) === undefined ? undefined : error;
 }
 
 /** Fails debounced messages, when some node or their queue does not support them. */
 export function unsupportedDebounce(cause: FlowMQError): ErrorOfMessage {
-  const error = cause.code !== ErrorCode.unknownRequest ? cause : new FlowMQError(
-    "Cannot publish with debounceMs until all nodes are reachable and run FlowMQ 0.4.0 or later",
-    { code: ErrorCode.unknownRequest, cause },
-  );
+  const error = cause.code !== ErrorCode.unknownRequest
+    ? cause
+    : upgradeError("publish with debounceMs", "0.4.0", cause);
   return (messages, at) => messages.dedupWindowAt(at)?.debounceMs === undefined ? undefined : error;
 }

@@ -18,7 +18,8 @@ import {
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
-import { FlowMQError, hasCode } from "../common/errors.ts";
+import { hasCode } from "../common/errors.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import type { PreparedMessages } from "../consume/ack_publish_group.ts";
@@ -85,12 +86,6 @@ export function encodeLeaseAckPublish(
 
 /** Explains the rejection by a cluster that is not upgraded. Older nodes look for session 0. */
 export function explainUnsupported(error: unknown): unknown {
-  if (!hasCode(error, ErrorCode.sessionNotFound) && !hasCode(error, ErrorCode.unknownRequest)) {
-    return error;
-  }
-  return new FlowMQError(
-    "Cannot publish with the ack of a received message until all nodes run FlowMQ 0.4.0 or " +
-      "later (flowmq cluster status shows what blocks the upgrade)",
-    { code: ErrorCode.unknownRequest, cause: error },
-  );
+  if (!hasCode(error, ErrorCode.sessionNotFound, ErrorCode.unknownRequest)) return error;
+  return upgradeError("publish with the ack of a received message", "0.4.0", error);
 }

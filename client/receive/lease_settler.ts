@@ -362,7 +362,13 @@ export class LeaseSettler {
         // The partition may have moved, so look up its shard and retry there.
         const { partitions } = await queues.refresh(this.#queue, { timeoutMs });
         const shard = partitions.find(({ id }) => id === partition.id)?.shard;
-        if (shard === undefined || shard === partition.shard) throw error;
+        if (shard === undefined) {
+          throw new FlowMQError(
+            `Cannot ${this.#what}: it was restored or recreated after the lease began, so the lease has ended`,
+            { code: error.code, maybeApplied: error.maybeApplied, cause: error },
+          );
+        }
+        if (shard === partition.shard) throw error;
         return await send(shard);
       });
     } catch (error) {

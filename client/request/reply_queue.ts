@@ -12,7 +12,8 @@ import { ErrorCode, type QueueInfo, replyQueueOf } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";
-import { ClientClosedError, FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { ClientClosedError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
 import { clientLimits } from "../common/options.ts";
 import { randomHex } from "../common/secure_random.ts";
 import type { Delivery } from "../consume/delivery.ts";
@@ -170,8 +171,7 @@ export class ReplyQueue {
     } catch (error) {
       // Older nodes support neither these settings nor failure replies for dead-lettered requests.
       if (!hasCode(error, ErrorCode.settingsInvalid, ErrorCode.unknownRequest)) throw error;
-      const message = "Cannot use request/reply until all nodes run FlowMQ 0.3.0 or later";
-      throw new FlowMQError(message, { code: ErrorCode.unknownRequest, cause: error });
+      throw upgradeError("use request/reply", "0.3.0", error);
     }
   }
 }

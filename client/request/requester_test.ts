@@ -174,7 +174,8 @@ Deno.test("no request is published to older nodes, and the error explains why", 
     assertInstanceOf(error, FlowMQError);
     assertEquals(
       error?.message,
-      "Cannot use request/reply until all nodes run FlowMQ 0.3.0 or later",
+      "Cannot use request/reply until all nodes run FlowMQ 0.3.0 or later " +
+        "(flowmq cluster status shows what blocks the upgrade)",
     );
     assertEquals(error?.maybeApplied, false);
   }

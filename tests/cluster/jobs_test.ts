@@ -4,8 +4,8 @@
  * @module
  */
 
-import { assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
-import { flowmq, withDirectory } from "../../cli/_testing.ts";
+import { assertEquals, assertMatch, assertObjectMatch, assertRejects } from "@std/assert";
+import { flowmq, withDirectory, withNode } from "../../cli/_testing.ts";
 import { FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
@@ -122,4 +122,49 @@ Deno.test("job settings fail at once while the upgrade is deferred", async () =>
     const edit = () => client.editQueue("jobs", settings);
     await assertRejects(edit, FlowMQError, "flowmq cluster upgrade finish");
   }
+});
+
+Deno.test("commands name a deferred upgrade as the cause, and exit with 5", async () => {
+  await withNode(async (call) => {
+    await call("pub jobs first");
+    const ticket = `${"0".repeat(32)}:jobs/0/0`;
+    for (
+      const command of [
+        "pub jobs x --unique u --debounce 1s",
+        `pub jobs x --join ${ticket}`,
+        "job cancel jobs/0/0",
+        "batch create jobs",
+        "msg promote jobs/0/0",
+      ]
+    ) {
+      const { code, stderr } = await call(command);
+      assertMatch(stderr.join(), /--hold-upgrade.*flowmq cluster upgrade finish/, command);
+      assertEquals(code, 5, command);
+    }
+  }, { holdsUpgrade: true, heldLevel: 2 });
+});
+
+Deno.test("the error for a missing record mentions that records were enabled later", async () => {
+  await withNode(async (call) => {
+    await call("pub jobs first");
+    await call("sub jobs --count 1");
+    await call("queue edit jobs --result-ttl 1h");
+    assertMatch((await call("job get jobs/0/0")).stderr.join(), /before the queue kept records/);
+  });
+});
+
+Deno.test("the error for a lease of a recreated queue names the queue", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using operator = await cluster.connect();
+  const queue = client.queue("jobs");
+  await queue.publish("first");
+  const [message] = await queue.receive({ waitMs: 10_000 });
+  await operator.deleteQueue("jobs");
+  await operator.createQueue("jobs");
+  await assertRejects(
+    () => queue.settle([{ leaseId: message!.leaseId, operation: "ack" }]),
+    FlowMQError,
+    'queue "jobs": it was restored or recreated',
+  );
 });

@@ -221,7 +221,7 @@ Deno.test("no redrive command is logged until all nodes support redrives", async
   await bury(client, "mail", 1);
   const rejection = await assertRejects(() => client.queue("mail").startRedrive()) as FlowMQError;
   assertEquals(rejection.code, ErrorCode.unknownRequest);
-  assertMatch(rejection.message, /until all nodes run FlowMQ 0.3.0/);
+  assertMatch(rejection.message, /needs FlowMQ 0.3.0, but a node defers the upgrade/);
   assertEquals(await client.queue("mail").redrives(), []);
   await client.finishUpgrade();
   await client.queue("mail").startRedrive();
@@ -315,7 +315,7 @@ for (const heldLevel of [undefined, 2, 0]) {
     assertEquals(await mail.redrive(), 3, "a leased letter does not fail a redrive, as in 0.3.0");
     if (heldLevel === undefined) return;
     const rejection = await assertRejects(() => mail.startRedrive({ limit: 1 })) as FlowMQError;
-    assertMatch(rejection.message, /until all nodes run FlowMQ 0.4.0/);
+    assertMatch(rejection.message, /needs FlowMQ 0.4.0, but a node defers the upgrade/);
   });
 }
 

@@ -56,7 +56,7 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   assertMatch(limited.message, /0\.4\.0/);
   const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
   const promotion = await call(`msg promote ${id}`);
-  assertMatch(promotion.stderr.join(), /cannot promote \S+ until all nodes run FlowMQ 0\.4\.0/);
+  assertMatch(promotion.stderr.join(), /cannot promote \S+: this needs FlowMQ 0\.4\.0, but/);
 
   await cluster.stopNode(3);
   const missing = await call("cluster upgrade finish");
