@@ -125,6 +125,11 @@ export class PartitionModel {
   }
 
   get isFull(): boolean {
+    return this.#isAtLimit &&
+      this.messages.some((message) => isLive(message) && !this.jobBatches.isHeld(message));
+  }
+
+  get #isAtLimit(): boolean {
     const { overflow, maxMessages, maxBytes } = this.settings;
     const { live, bytes } = this.#size;
     return overflow === "reject" &&
@@ -347,7 +352,7 @@ export class PartitionModel {
       return { kind: "jobBatch", batch: jobBatches.infoOf(earlier), duplicate: true };
     }
     const needsCapacity = earlier === undefined || !this.fits(0, command.bytes);
-    if (this.isFull && needsCapacity) return refused("queueFull");
+    if (this.#isAtLimit && needsCapacity) return refused("queueFull");
     if (earlier !== undefined) jobBatches.replace(earlier);
     const atMs = Math.max(0, this.#shard.nowMs + this.#shard.calendarAheadMs + command.expiresInMs);
     const at = () => ({ atMs, priority: command.priority, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });

@@ -50,6 +50,7 @@ export class JobBatches {
   /** The other batches, by when they are dropped. */
   readonly #retained = new DeadlineHeap();
   #reportCount = 0;
+  #heldCount = 0;
 
   constructor(partition: MembersOwner, messages: Messages, clock: Clock) {
     this.members = new BatchMembers(partition, messages);
@@ -70,6 +71,11 @@ export class JobBatches {
   /** The number of batches whose completion jobs have ended. */
   get retainedCount(): number {
     return this.#retained.size;
+  }
+
+  /** The number of batches that have not finished. */
+  get heldCount(): number {
+    return this.#heldCount;
   }
 
   /** The total number of sources that its batches know. */
@@ -207,6 +213,10 @@ export class JobBatches {
   checkInvariants(): void {
     this.members.checkInvariants();
     this.#retained.checkInvariants();
+    invariant(
+      this.#heldCount === [...this.#live.keys()].filter((offset) => this.isHeld(offset)).length,
+      "The held completion jobs are counted",
+    );
     for (const { offset, isFinished } of this.#batches.values()) {
       invariant(
         this.#live.has(offset) === this.#messages.has(offset),
@@ -226,6 +236,7 @@ export class JobBatches {
   #put(batch: JobBatch): JobBatch {
     this.#batches.set(batch.offset, batch);
     this.#byToken.set(batch.token, batch);
+    if (!batch.isFinished) this.#heldCount++;
     if (batch.unique !== undefined) this.#byUnique.set(batch.unique, batch);
     if (batch.dropAtMs === undefined) this.#live.set(batch.offset, batch);
     else this.#retained.set(batch.offset, batch.dropAtMs);
@@ -243,6 +254,7 @@ export class JobBatches {
   }
 
   #close(batch: JobBatch, state: JobBatch["state"]): void {
+    this.#heldCount--;
     batch.state = state;
     batch.finishedAtMs = this.#dateMs;
     batch.counts.collapse();

@@ -123,7 +123,7 @@ function create(
     return { kind: "jobBatch", batch: earlier.info(), duplicate: true };
   }
   // A replacement takes the place of the earlier completion job, but may be larger.
-  if (partition.isFull && (earlier === undefined || !partition.fits(0, bytes))) {
+  if (partition.isAtLimit && (earlier === undefined || !partition.fits(0, bytes))) {
     return queueFull(partition.identity);
   }
   const { jobBatches: index, limits } = tables;

@@ -195,8 +195,16 @@ export class Partition {
     return this.#messages.delayed;
   }
 
-  get isFull(): boolean {
+  get isAtLimit(): boolean {
     return this.#limits?.isFull ?? false;
+  }
+
+  /**
+   * Whether it rejects messages. Held completion jobs alone never cause that, because they may be
+   * waiting for those messages.
+   */
+  get isFull(): boolean {
+    return this.isAtLimit && this.#messages.count > (this.jobBatches?.heldCount ?? 0);
   }
 
   /**

@@ -104,13 +104,24 @@ Deno.test("job batches", async (t) => {
       await client.createQueue("brief", { ttlMs: 1 });
       const batch = await client.createBatch({ completion: { queue: "brief" }, expiresInMs: 100 });
       await batch.add("slow", "");
-      assertEquals(await finalSummary(client, batch.id), "expired, 1 pending");
+      // The counts freeze at the expiry, which may precede the member's report.
+      const summary = await finalSummary(client, batch.id);
+      assertMatch(summary, /^expired(, 1 pending)?$/);
       await take(client, "brief", 1, (job) => job.ack());
       await take(client, "slow", 1, (job) => job.ack());
-      assertEquals((await client.batches("brief")).map(summaryOf), ["expired, 1 pending"]);
+      assertEquals((await client.batches("brief")).map(summaryOf), [summary]);
       assertEquals(await client.batches("brief", { unfinished: true }), []);
     },
   );
+
+  await t.step("a completion job that fills its queue does not block its members", async () => {
+    await client.createQueue("tiny", { maxMessages: 1 });
+    const batch = await client.createBatch({ completion: { queue: "tiny" } });
+    await batch.add("tiny", "");
+    await batch.seal();
+    await take(client, "tiny", 2, (job) => job.ack());
+    assertEquals(await finalSummary(client, batch.id), "completed, 1 succeeded");
+  });
 
   await t.step("a ticket works only for its own batch", async () => {
     const old = await client.createBatch({ completion: { queue: "again" } });

@@ -34,6 +34,8 @@ export interface NewMessage {
   readonly expiresAtMs: number;
   /** A change of the queue's TTL does not move `expiresAtMs`. */
   readonly isPinned?: boolean;
+  /** Whether it is the completion job of a batch. */
+  readonly isCompletion?: boolean;
   /** Its deduplication key, if any. */
   readonly unique: string | undefined;
   /** The deduplication window. Without one, the key applies while the message is live. */

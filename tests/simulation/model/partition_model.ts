@@ -176,6 +176,12 @@ export class ModelPartition {
 
   /** Whether publishes are rejected. */
   get isFull(): boolean {
+    const isHeld = ({ isCompletion, state, deliveryCount }: ModelMessage) =>
+      isCompletion && state === "delayed" && deliveryCount === 0;
+    return this.isAtLimit && this.messages.some((message) => isAlive(message) && !isHeld(message));
+  }
+
+  get isAtLimit(): boolean {
     const { messages, bytes } = this.#most;
     return this.settings.overflow === "reject" &&
       (this.live >= messages || this.#liveBytes >= bytes);

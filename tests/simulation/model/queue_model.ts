@@ -561,6 +561,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   #refusedFull(entry: Entry, command: Command): void {
     const partition = this.partitions.get((command as Command & { kind: "publish" }).partitionId);
     if (partition === undefined || partition.isFull) return;
+    if (command.kind === "createBatch" && partition.isAtLimit) return;
     this.violated("only a full queue rejects a publish as full", entry, JSON.stringify(command));
   }
 
@@ -626,7 +627,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     const [message] = readMessages(entry, partition.settings, this, 1);
     const dueMs = this.nowMs + command.expiresInMs;
     const held = { ...message!, dueMs, isDated: true, expiresAtMs: Infinity, isPinned: true };
-    this.#store(entry, partition, reply.batch.offset, [held], false);
+    this.#store(entry, partition, reply.batch.offset, [{ ...held, isCompletion: true }], false);
     jobBatches.create(command.token, partition, partition.messages.at(-1)!);
   }
 
