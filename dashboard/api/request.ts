@@ -40,8 +40,17 @@ export function storeToken(token: string | undefined): void {
   else sessionStorage.setItem(TOKEN_STORAGE_KEY, token);
 }
 
+export function storedToken(): string | null {
+  return sessionStorage.getItem(TOKEN_STORAGE_KEY);
+}
+
 export function hasToken(): boolean {
-  return sessionStorage.getItem(TOKEN_STORAGE_KEY) !== null;
+  return storedToken() !== null;
+}
+
+/** Shows the login form, unless the user has logged in since `rejectedToken` was sent. */
+export function requireLogin(reason: string, rejectedToken: string | null): void {
+  if (rejectedToken === storedToken()) loginReason.value = reason;
 }
 
 /** A list becomes a repeated parameter. Empty values are omitted. */
@@ -99,7 +108,7 @@ export async function send(
     return [value].flat().filter((one) => one !== "").map((one) => [name, String(one)]);
   });
   const search = pairs.length === 0 ? "" : `?${new URLSearchParams(pairs)}`;
-  const token = sessionStorage.getItem(TOKEN_STORAGE_KEY);
+  const token = storedToken();
   let response: Response;
   try {
     // Relative, because a proxy may mount the port under another path.
@@ -135,7 +144,7 @@ export async function send(
     // A 401 without an error name comes from a proxy. Report it as 407, because callers take 401 to
     // mean that a FlowMQ token is required.
     if (name === "") throw new ApiError(PROXY_LOGIN, 407, "", false);
-    loginReason.value = detail;
+    requireLogin(detail, token);
   }
   throw new ApiError(detail, response.status, name, maybeApplied);
 }

@@ -6,7 +6,15 @@
  */
 
 import { signal } from "@preact/signals";
-import { ApiError, endpoint, loginReason, readLines, send } from "../api/request.ts";
+import {
+  ApiError,
+  endpoint,
+  loginReason,
+  readLines,
+  requireLogin,
+  send,
+  storedToken,
+} from "../api/request.ts";
 import type { LiveClusterStats, LiveQueueStats, WatchEvent } from "../../http/common/shapes.ts";
 
 /** Totals over all queues. */
@@ -100,11 +108,7 @@ function applyEvent(event: WatchEvent, isFirst: boolean): void {
   const { error, nodes, shards, findings = [] } = event;
   if (nodes && shards) clusterStats.value = { nodes, shards, findings };
   streamError.value = error?.detail;
-  if (error !== undefined) {
-    // The token was revoked or has expired, so show the login form.
-    if (error.status === 401) loginReason.value = error.detail;
-    return;
-  }
+  if (error !== undefined) return;
   const before = queues.size;
   const isComplete = event.isComplete === true;
   if (isComplete) queues.clear();
@@ -167,10 +171,13 @@ export async function streamLiveUpdates(): Promise<void> {
       setTimeout(() => streamError.value = "Live updates have stalled", STALL_MS);
     let stallTimer = startStallTimer();
     try {
+      const token = storedToken();
       const response = await send(endpoint("GET /v1/watch"), { signal: reading.signal });
       let isFirst = !isPolling;
       for await (const event of readLines<WatchEvent>(response)) {
         applyEvent(event, isFirst);
+        // The token was revoked or has expired.
+        if (event.error?.status === 401) requireLogin(event.error.detail, token);
         isFirst = false;
         pauseMs = RECONNECT_MS;
         clearTimeout(stallTimer);
