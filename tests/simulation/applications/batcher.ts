@@ -71,28 +71,51 @@ class Batcher {
     }
   }
 
-  /** Creates a batch, adds members, and seals or cancels it. */
+  /** Runs a batch once, or several times with one deduplication key, as a retried handler does. */
   async run(): Promise<void> {
     const application = this.#application;
     const { random, workload } = application;
     const { settings, cluster: { queueChecker } } = workload;
     const queue = random.pick(settings.queues).name;
     if (!settings.queues.every(({ name }) => queueChecker.has(name))) return;
+    if (random.chance(0.6)) return await this.#runOnce(queue);
+    const unique = `${application.lifeName}-key-${this.#count++}`;
+    for (let left = random.integer(2, 4); left > 0 && !workload.diligent; left--) {
+      const attempt = this.attempt("run", () => this.#runOnce(queue, unique));
+      // Some attempts are still running when their retry starts.
+      await (random.chance(0.3) ? application.sleep(random.wait(settings.jobs.pauseMs)) : attempt);
+    }
+  }
+
+  /** Creates a batch, adds members, and seals, cancels or abandons it. */
+  async #runOnce(queue: string, unique?: string): Promise<void> {
+    const application = this.#application;
+    const { random, workload } = application;
+    const { settings, cluster: { queueChecker } } = workload;
     const name = `${application.lifeName}-completion-${this.#count++}`;
     const batch = await this.#client.createBatch({
       completion: { queue, body: `${name} `, priority: random.pick([0, 0, 5]) },
+      unique,
       onFailure: random.pick(["continue", "continue", "cancel"] as const),
       expiresInMs: random.chance(0.15) ? Math.round(random.magnitude(100, 10_000)) : undefined,
     });
+    if (batch.duplicate) {
+      queueChecker.batches.duplicated(batch.id, queue, unique!);
+      return await this.#seal(batch);
+    }
     queueChecker.batches.created(batch.id, name);
-    const isDoomed = random.chance(0.25);
+    const isAbandoned = unique !== undefined && random.chance(0.4);
+    const isDoomed = isAbandoned || random.chance(0.25);
     for (let left = random.integer(0, 3); left > 0 && !workload.diligent; left--) {
       for (let i = random.integer(1, 6); i > 0; i--) {
         const isStuck = isDoomed && random.chance(0.5);
-        this.#add(batch, isStuck ? UNCONSUMED_QUEUE : random.pick(settings.queues).name);
+        const target = isStuck ? UNCONSUMED_QUEUE : random.pick(settings.queues).name;
+        this.#add(batch, target, unique !== undefined);
+        if (isAbandoned && random.chance(0.15)) return;
       }
       await application.sleep(random.wait(settings.jobs.pauseMs));
     }
+    if (isAbandoned) return;
     // A doomed batch is never sealed, so that it is canceled in the end even if this process crashes.
     if (isDoomed) return await this.cancel(batch.id);
     await this.#seal(batch);
@@ -121,19 +144,24 @@ class Batcher {
   async #seal(batch: JobBatch): Promise<void> {
     try {
       await this.#observe(() => batch.seal());
+      this.#application.workload.cluster.queueChecker.batches.sealed(batch.id);
     } catch (error) {
       if (error instanceof FlowMQError) await this.cancel(batch.id);
       throw error;
     }
   }
 
-  #add(batch: JobBatch, queue: string): void {
+  #add(batch: JobBatch, queue: string, hasKey: boolean): void {
     const application = this.#application;
     const { queueChecker } = application.workload.cluster;
     const { lifeName } = application;
     const number = this.#count++;
     const id = `${lifeName}-${queue}-${number}`;
-    const asked = queue === UNCONSUMED_QUEUE ? {} : drawPublishOptions(application);
+    const drawn = queue === UNCONSUMED_QUEUE ? {} : drawPublishOptions(application);
+    // In a batch with a key, `add()` requires the batch id in a member's key.
+    const asked = hasKey && drawn.unique !== undefined
+      ? { ...drawn, unique: `${drawn.unique} ${batch.id}` }
+      : drawn;
     const record = queueChecker.publishing(queue, lifeName, number, id, asked);
     const receipts = batch.add(queue, `${id} `, asked).then((receipt) => {
       queueChecker.batches.added(batch.id, id);

@@ -32,6 +32,8 @@ export class JobBatchChecker {
   /** The names of the jobs that were confirmed to join each batch. */
   readonly #joined = new Map<ModelBatch, string[]>();
   readonly #cancelRequests = new Set<string>();
+  /** The ids of the batches whose `seal()` has succeeded. */
+  readonly #sealed = new Set<string>();
 
   constructor(world: World, model: JobBatchModel) {
     this.#world = world;
@@ -46,6 +48,18 @@ export class JobBatchChecker {
     }
     const what = `${completion} of ${id} is at ${stored.map((batch) => batch.id)}`;
     throw this.#world.violated("a completion job is stored once", what);
+  }
+
+  /** Checks a creation that has returned an earlier batch. */
+  duplicated(id: string, queue: string, unique: string): void {
+    const expected = this.#model.byKey.get(`${queue} ${unique}`)?.at(-1)?.id;
+    if (id === expected) return this.#world.counters.add("batches: keys: duplicates");
+    throw this.#world.violated("a duplicate is the batch of its key", `${id} is not ${expected}`);
+  }
+
+  /** Records a confirmed `seal()`. */
+  sealed(id: string): void {
+    this.#sealed.add(id);
   }
 
   /** Records a confirmed `add()`. */
@@ -93,7 +107,9 @@ export class JobBatchChecker {
         total === COUNTS.reduce((sum, name) => sum + status[name], pending),
     );
     if (!isFinished(state)) return check("a batch's status is current", !finished.has(batch));
-    const isJustified = state === "completed"
+    const isJustified = state === "replaced" || batch.isReplaced
+      ? state === "replaced" && batch.isReplaced
+      : state === "completed"
       ? pending + counts.pending === 0 && COUNTS.every((name) => status[name] === counts[name]) &&
         (onFailure === "continue" || counts.failed === 0)
       : state === "failed"
@@ -126,6 +142,7 @@ export class JobBatchChecker {
 
   /** Checks the end-of-run invariants. */
   checkEnd(): void {
+    for (const [key, batches] of this.#model.byKey) this.#checkKey(key, batches);
     for (const [{ id, members, verdict }, names] of this.#joined) {
       // Otherwise it may have finished before the ack, which then publishes ordinary jobs.
       if (verdict !== "complete") continue;
@@ -134,6 +151,20 @@ export class JobBatchChecker {
       if (missing === undefined) continue;
       throw this.#world.violated("a job that joins a batch is a member", `${missing} of ${id}`);
     }
+  }
+
+  #checkKey(key: string, batches: readonly ModelBatch[]): void {
+    const ran = batches.filter(({ completion }) => completion.deliveryCount > 0);
+    const sealed = batches.filter(({ id }) => this.#sealed.has(id));
+    const isRemoved = ({ isReplaced, completion: { state } }: ModelBatch) =>
+      !isReplaced && (state === "purged" || state === "dropped");
+    if (ran.length > 1 || sealed.some((batch) => batch !== ran[0] && !isRemoved(batch))) {
+      const what = `${key}: [${ran.map(({ id }) => id)}] ran, ` +
+        `[${sealed.map(({ id }) => id)}] were sealed`;
+      throw this.#world.violated("a key runs one completion job, that of its sealed batch", what);
+    }
+    if (batches.length === 1 || ran[0]?.verdict !== "complete") return;
+    this.#world.counters.add("batches: keys: completed after a replacement");
   }
 
   #join(batch: ModelBatch, name: string): void {

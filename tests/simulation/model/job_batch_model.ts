@@ -28,7 +28,9 @@ export interface ModelBatch {
   readonly members: StoredMessage[];
   /** Members that an ack has added, and that have not reached their queue. */
   inTransit: number;
+  isSealed: boolean;
   isFinished: boolean;
+  isReplaced: boolean;
   /** Set when it finishes, unless it has expired or its completion job was removed. */
   verdict?: "complete" | "cancel";
   /** When each partition applied the cancellation. */
@@ -40,6 +42,8 @@ export class JobBatchModel {
   readonly #batches = new Map<string, ModelBatch>();
   /** The batch of each completion job. */
   readonly #completions = new Map<ModelMessage, ModelBatch>();
+  /** The batches of each deduplication key, oldest first, by `QUEUE KEY`. */
+  readonly byKey = new Map<string, readonly ModelBatch[]>();
   /** Members that the next command of their shard cancels. */
   readonly #toCancel = new Map<ModelPartition, ModelMessage[]>();
 
@@ -55,17 +59,50 @@ export class JobBatchModel {
     return this.#batches.values().find((batch) => batch.id === id);
   }
 
-  create(token: string, { queue, number }: ModelPartition, completion: ModelMessage): void {
+  /** Applies the key of a creation, replacing an open batch. Returns whether it is a duplicate. */
+  deduplicate(
+    host: ShardHost,
+    entry: Entry,
+    partition: ModelPartition,
+    unique: string | undefined,
+    reply: Reply & { kind: "jobBatch" },
+  ): boolean {
+    const earlier = unique ? this.byKey.get(`${partition.queue} ${unique}`)?.at(-1) : undefined;
+    const isOpen = earlier && !earlier.isSealed && !earlier.isFinished && isHeld(earlier);
+    const expected = isOpen ? undefined : earlier?.completion.offset;
+    if ((reply.duplicate ? reply.batch.offset : undefined) !== expected) {
+      const what = `${JSON.stringify(reply)} after ${earlier?.id}`;
+      host.violated("a key returns its batch exactly if that is no longer open", entry, what);
+    }
+    if (isOpen) {
+      earlier.isFinished = earlier.isReplaced = true;
+      earlier.verdict = "cancel";
+      partition.cancel(earlier.completion.offset);
+      host.count("batches: keys: replaced");
+    }
+    return expected !== undefined;
+  }
+
+  create(
+    { token, unique }: CommandOf<"createBatch">,
+    { queue, number }: ModelPartition,
+    completion: ModelMessage,
+  ): void {
     const batch: ModelBatch = {
       id: `${queue}/${number}/${completion.offset}`,
       completion,
       members: [],
       inTransit: 0,
+      isSealed: false,
       isFinished: false,
+      isReplaced: false,
       canceledAtMs: new Map(),
     };
     this.#batches.set(token, batch);
     this.#completions.set(completion, batch);
+    if (unique === undefined) return;
+    const key = `${queue} ${unique}`;
+    this.byKey.set(key, [...this.byKey.get(key) ?? [], batch]);
   }
 
   /** Registers the members among the messages that an entry has stored. */
@@ -122,14 +159,14 @@ export class JobBatchModel {
   ): void {
     const completion = partition.messages[offset];
     const batch = completion && this.#completions.get(completion);
+    if (batch && reply.kind === "jobBatch" && reply.batch.state === "sealed") batch.isSealed = true;
     const hasEnded = reply.kind === "jobBatch"
       ? isFinished(reply.batch.state)
       : reply.kind === "batchVerdict" && reply.verdict !== "count";
     if (batch === undefined || batch.isFinished || !hasEnded) return;
     batch.isFinished = true;
     // Otherwise the batch has expired, or its completion job was removed.
-    const isHeld = completion!.state === "delayed" && completion!.deliveryCount === 0;
-    if (!isHeld) return;
+    if (!isHeld(batch)) return;
     partition.promote(offset);
     const isCompleted = reply.kind === "jobBatch"
       ? reply.batch.state === "completed"
@@ -144,6 +181,10 @@ export class JobBatchModel {
   #batchOf(ticket: string): ModelBatch | undefined {
     return this.#batches.get(parseTicket(ticket)?.token ?? "");
   }
+}
+
+function isHeld({ completion }: ModelBatch): boolean {
+  return completion.state === "delayed" && completion.deliveryCount === 0;
 }
 
 function membershipAt(command: Command, position: number): Membership | undefined {

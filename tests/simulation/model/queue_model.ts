@@ -624,11 +624,12 @@ export class ShardModel implements PartitionHost, ShardHost {
     if (reply.kind !== "jobBatch") this.violated("a batch is created", entry, reply.kind);
     if (jobBatches.has(command.token)) return;
     const partition = this.partition(entry, command.partitionId);
+    if (jobBatches.deduplicate(this, entry, partition, command.unique, reply)) return;
     const [message] = readMessages(entry, partition.settings, this, 1);
     const dueMs = this.nowMs + command.expiresInMs;
     const held = { ...message!, dueMs, isDated: true, expiresAtMs: Infinity, isPinned: true };
     this.#store(entry, partition, reply.batch.offset, [{ ...held, isCompletion: true }], false);
-    jobBatches.create(command.token, partition, partition.messages.at(-1)!);
+    jobBatches.create(command, partition, partition.messages.at(-1)!);
   }
 
   /** Checks that the response lists the duplicates, and that a retry lists the same ones. */
