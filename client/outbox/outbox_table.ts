@@ -3,15 +3,16 @@
  *
  * Each statement stands alone and can be repeated, because a pool may run it on any connection, and
  * may lose its result. Each returns rows, which some SQLite drivers require. Rows are identified by
- * their random `token`, never by `id`, which databases reuse. Parameters and results use only
- * strings, doubles and bytes, which all drivers convert alike.
+ * their random `token`, never by `id`, which databases reuse. Parameters are strings and
+ * numbers, and each result row is one string (`packed_row.ts`), which all drivers convert alike.
  *
  * @module
  */
 
-import { argumentTypeError, frameBytesMax } from "../../wire/mod.ts";
+import { frameBytesMax } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { type ColumnText, decodeColumn } from "./column_text.ts";
+import { packedColumn, PackedRow, rowsOf } from "./packed_row.ts";
 import type { OutboxQuery, RelayOptions } from "./relay_options.ts";
 
 /** The oldest pending row of a queue. Its `retry_at` applies to the whole queue. */
@@ -58,8 +59,10 @@ interface Dialect {
   readonly now: string;
   after(ms: string): string;
   epochMs(time: string): string;
-  /** A text value, in a form that no driver alters. */
-  text(value: string): string;
+  /** The hex digits of a binary value, or NULL. */
+  hex(bytes: string): string;
+  /** The bytes of a value's text form. */
+  encoded(value: string): string;
   /** Whether a subquery returns the row's `token`, in a form that uses the index. */
   isAmong(subquery: string): string;
   /** A subquery that returns the tokens in a JSON array. */
@@ -78,8 +81,13 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     placeholder: (position) => `$${position}`,
     now: "now()",
     after: (ms) => `now() + ${ms}::float8 * interval '1 millisecond'`,
-    epochMs: (time) => `extract(epoch FROM ${time}) * 1000`,
-    text: (value) => value,
+    // In PostgreSQL 13, `extract` returns a double, whose text depends on `extra_float_digits`, and
+    // `numeric` has no infinity.
+    epochMs: (time) =>
+      `CASE WHEN NOT isfinite(${time}) THEN 'NaN'
+        ELSE CAST(extract(epoch FROM ${time}) * 1000 AS numeric) END`,
+    hex: (bytes) => `encode(${bytes}, 'hex')`,
+    encoded: (value) => `convert_to(CAST(${value} AS text), 'UTF8')`,
     isAmong: (subquery) => `token = ANY (ARRAY(${subquery}))`,
     tokens: (json) => `SELECT json_array_elements_text(${json}::text::json)::uuid`,
     members: (json) => `json_each_text(${json}::text::json)`,
@@ -91,11 +99,8 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     now: sqliteNow,
     after: (ms) => `${sqliteNow} + CAST(${ms} AS INTEGER)`,
     epochMs: (time) => time,
-    // Some drivers truncate text at NUL, or read an empty BLOB as NULL. The cast yields UTF-8 only if
-    // that is the database's encoding.
-    text: (value) =>
-      `CASE WHEN CAST('a' AS BLOB) = x'61' AND octet_length(${value}) > 0
-        THEN CAST(${value} AS BLOB) ELSE ${value} END`,
+    hex: (bytes) => `CASE WHEN ${bytes} IS NOT NULL THEN hex(${bytes}) END`,
+    encoded: (value) => `CAST(${value} AS BLOB)`,
     isAmong: (subquery) => `token IN (${subquery})`,
     tokens: (json) => `SELECT value FROM json_each(${json})`,
     members: (json) => `json_each(${json})`,
@@ -106,6 +111,12 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
 
 /** Adds a parameter, and returns its placeholder. Call it in the order of the statement's text. */
 type Bind = (value: string | number) => string;
+
+/** The columns of a result, as SQL expressions of bytes, and how to read them in that order. */
+interface Columns<Row> {
+  readonly fields: readonly string[];
+  read(row: PackedRow): Row;
+}
 
 export class OutboxTable {
   readonly #query: OutboxQuery;
@@ -123,39 +134,50 @@ export class OutboxTable {
    * Lists the heads that are neither claimed nor waiting for a retry, oldest first. It takes one
    * index lookup per queue, so the backlog of a blocked queue does not slow down the others.
    */
-  async heads(countMax: number): Promise<OutboxHead[]> {
+  heads(countMax: number): Promise<OutboxHead[]> {
+    const columns: Columns<OutboxHead> = {
+      fields: ["token", "queue", "attempts"].map(this.#dialect.encoded),
+      read(row) {
+        const [token, storedQueue] = [row.token(), row.required("queue")];
+        return {
+          token,
+          storedQueue,
+          queue: decodeColumn(storedQueue),
+          attempts: row.number() ?? 0,
+        };
+      },
+    };
     const pending = `FROM ${this.#name} AS o WHERE o.failed_at IS NULL`;
-    const heads = await this.#run<Omit<OutboxHead, "queue">>((bind) =>
+    return this.#select(columns, (bind, packed) =>
       `WITH RECURSIVE flowmq_queues (name) AS (
         SELECT (SELECT o.queue ${pending} ORDER BY o.queue LIMIT 1)
         UNION ALL
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
         FROM flowmq_queues AS q WHERE q.name IS NOT NULL
       )
-      SELECT CAST(token AS text) AS token, ${this.#dialect.text("queue")} AS "storedQueue", attempts
-      FROM ${this.#name} WHERE ${
+      SELECT ${packed} FROM ${this.#name} WHERE ${
         this.#dialect.isAmong(
           `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
           FROM flowmq_queues AS q`,
         )
       } AND ${this.#isDue}
-      ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)`
-    );
-    return heads.map((head) => ({ ...head, queue: decodeColumn(head.storedQueue) }));
+      ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)`);
   }
 
   /** Claims the queues of these heads, and returns the heads that no other relay claimed first. */
   async claim(heads: readonly OutboxHead[], leaseMs: number): Promise<OutboxHead[]> {
     const { after, isAmong, skipLocked } = this.#dialect;
-    const claimed = await this.#run<{ token: string }>((bind) =>
-      `UPDATE ${this.#name} SET retry_at = ${after(bind(leaseMs))} WHERE ${
-        isAmong(
-          `SELECT token FROM ${this.#name}
+    const claimed = await this.#select(
+      this.#token,
+      (bind, packed) =>
+        `UPDATE ${this.#name} SET retry_at = ${after(bind(leaseMs))} WHERE ${
+          isAmong(
+            `SELECT token FROM ${this.#name}
           WHERE ${this.#isOneOf(heads, bind)} AND ${this.#isDue} ${skipLocked}`,
-        )
-      } RETURNING CAST(token AS text) AS token`
+          )
+        } RETURNING ${packed}`,
     );
-    return heads.filter((head) => claimed.some(({ token }) => token === head.token));
+    return heads.filter((head) => claimed.includes(head.token));
   }
 
   /** Returns the heads that are still available, as they are after a claim that had no effect. */
@@ -165,12 +187,30 @@ export class OutboxTable {
 
   /** Reads the oldest pending rows of a queue, up to the row that reaches `bytesMax`. */
   read(head: OutboxHead, countMax: number, bytesMax: number): Promise<OutboxRow[]> {
-    const { epochMs, isAmong, text } = this.#dialect;
+    const { encoded, epochMs, isAmong } = this.#dialect;
     const size = ["body", "body_bytes", '"key"', "CAST(headers AS text)"]
       .map((column) => `CAST(coalesce(octet_length(${column}), 0) AS bigint)`).join(" + ");
     const ifSmall = (value: string) => `CASE WHEN ${size} <= ${rowBytesMax} THEN ${value} END`;
-    const double = (value: string) => `CAST(${value} AS double precision)`;
-    return this.#run((bind) =>
+    const columns: Columns<OutboxRow> = {
+      fields: [
+        ...["token", size].map(encoded),
+        ...[encoded("body"), "body_bytes", encoded('"key"'), encoded("headers")].map(ifSmall),
+        ...["priority", "delay_ms", epochMs("deliver_at"), "ttl_ms"].map(encoded),
+      ],
+      read: (row) => ({
+        token: row.token(),
+        bytes: Number(decodeColumn(row.required("size"))),
+        body: row.text(),
+        body_bytes: row.bytes(),
+        key: row.text(),
+        headers: row.text(),
+        priority: row.number(),
+        delay_ms: row.number(),
+        deliver_at: row.number(),
+        ttl_ms: row.number(),
+      }),
+    };
+    return this.#select(columns, (bind, packed) =>
       `WITH flowmq_oldest AS (
         SELECT id, token, ${size} AS bytes FROM ${this.#name}
         WHERE failed_at IS NULL
@@ -179,23 +219,19 @@ export class OutboxTable {
       ), flowmq_sizes AS (
         SELECT token, sum(bytes) OVER (ORDER BY id) - bytes AS bytes_before FROM flowmq_oldest
       )
-      SELECT CAST(token AS text) AS token, ${double(size)} AS bytes,
-        ${ifSmall(text("body"))} AS body, ${ifSmall("body_bytes")} AS body_bytes,
-        ${ifSmall(text('"key"'))} AS "key", ${ifSmall(text("CAST(headers AS text)"))} AS headers,
-        ${double("priority")} AS priority, ${double("delay_ms")} AS delay_ms,
-        ${double(epochMs("deliver_at"))} AS deliver_at, ${double("ttl_ms")} AS ttl_ms
-      FROM ${this.#name} WHERE ${
+      SELECT ${packed} FROM ${this.#name} WHERE ${
         isAmong(
           `SELECT token FROM flowmq_sizes WHERE bytes_before < CAST(${bind(bytesMax)} AS integer)`,
         )
-      } ORDER BY id`
-    );
+      } ORDER BY id`);
   }
 
   /** Returns the rows that are still pending, because a policy or a trigger has kept them. */
   async delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
-    const deleted = await this.#run((bind) =>
-      `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)} RETURNING 1`
+    const deleted = await this.#select(
+      { fields: [], read: () => true },
+      (bind, packed) =>
+        `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)} RETURNING ${packed}`,
     );
     // Usually another relay, or an attempt whose result was lost, has deleted the rest.
     return deleted.length === rows.length ? [] : await this.#pending(rows);
@@ -203,14 +239,20 @@ export class OutboxTable {
 
   /** Records the errors of rows, which no relay reads again. Throws if a row stays pending. */
   async fail(rows: readonly RowError[]): Promise<void> {
-    const { now, members, tokenType } = this.#dialect;
+    const { encoded, now, members, tokenType } = this.#dialect;
     const errors = Object.fromEntries(rows.map(({ token, error }) => [token, errorText(error)]));
-    const updated = await this.#run<{ failed_at: unknown }>((bind) =>
-      `UPDATE ${this.#name} SET failed_at = ${now}, retry_at = NULL, error = e.value
+    const isFailed: Columns<boolean> = {
+      fields: [encoded("failed_at")],
+      read: (row) => row.text() !== null,
+    };
+    const updated = await this.#select(
+      isFailed,
+      (bind, packed) =>
+        `UPDATE ${this.#name} SET failed_at = ${now}, retry_at = NULL, error = e.value
       FROM ${members(bind(JSON.stringify(errors)))} AS e
-      WHERE token = CAST(e.key AS ${tokenType}) RETURNING failed_at`
+      WHERE token = CAST(e.key AS ${tokenType}) RETURNING ${packed}`,
     );
-    if (updated.filter((row) => row.failed_at !== null).length === rows.length) return;
+    if (updated.filter(Boolean).length === rows.length) return;
     const [kept] = await this.#pending(rows);
     if (kept === undefined) return;
     throw new Error(
@@ -239,12 +281,18 @@ export class OutboxTable {
     rows: readonly Row[],
     condition = "true",
   ): Promise<Row[]> {
-    const found = await this.#run<{ token: string }>((bind) =>
-      `SELECT CAST(token AS text) AS token FROM ${this.#name}
-      WHERE ${this.#isOneOf(rows, bind)} AND failed_at IS NULL AND ${condition}`
+    const found = await this.#select(
+      this.#token,
+      (bind, packed) =>
+        `SELECT ${packed} FROM ${this.#name}
+      WHERE ${this.#isOneOf(rows, bind)} AND failed_at IS NULL AND ${condition}`,
     );
-    const tokens = new Set(found.map(({ token }) => token));
+    const tokens = new Set(found);
     return rows.filter(({ token }) => tokens.has(token));
+  }
+
+  get #token(): Columns<string> {
+    return { fields: [this.#dialect.encoded("token")], read: (row) => row.token() };
   }
 
   get #isDue(): string {
@@ -256,16 +304,21 @@ export class OutboxTable {
     return isAmong(tokens(bind(JSON.stringify(rows.map(({ token }) => token)))));
   }
 
-  async #run<Row>(statement: (bind: Bind) => string): Promise<Row[]> {
+  /** Runs a statement whose result is read. `packed` is the SQL for its only column. */
+  async #select<Row>(
+    { fields, read }: Columns<Row>,
+    statement: (bind: Bind, packed: string) => string,
+  ): Promise<Row[]> {
+    const { encoded, hex } = this.#dialect;
+    const packed = packedColumn(hex(encoded("'a'")), fields.map(hex));
+    const rows = await this.#run((bind) => statement(bind, packed));
+    return rows.map((row) => read(new PackedRow(row, fields.length)));
+  }
+
+  async #run(statement: (bind: Bind) => string): Promise<unknown[]> {
     const parameters: (string | number)[] = [];
     const sql = statement((value) => this.#dialect.placeholder(parameters.push(value)));
-    const result = await this.#query(sql, parameters);
-    const rows = Array.isArray(result) ? result : (result as { rows?: unknown } | undefined)?.rows;
-    if (Array.isArray(rows) && !Array.isArray(rows[0])) return rows;
-    throw argumentTypeError(
-      "Cannot use the result of the relay's query function: it must return the rows as objects, " +
-        "in an array or as { rows }",
-    );
+    return rowsOf(await this.#query(sql, parameters));
   }
 }
 

@@ -14,7 +14,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
  *
  * @param sql The statement. Its placeholders are `$1`, `$2`, … for PostgreSQL, and `?` for SQLite.
  * @param parameters The values of the placeholders.
- * @returns The rows as objects, in an array or in the `rows` of a result. May be a promise.
+ * @returns The rows, in an array or in the `rows` of a result. May be a promise.
  */
 export type OutboxQuery = (sql: string, parameters: (string | number)[]) => unknown;
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import pg from "npm:pg@8.23.1";
 import postgres from "npm:postgres@4.3.0";
 import { connect, type RelayOptions } from "../../mod.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
@@ -31,6 +32,26 @@ Deno.test("the outbox relay with PostgreSQL", async (t) => {
       await db.truncate();
       await scenario({ ...db, query }, own, fresh);
     }
+  });
+
+  await step("driver and session settings do not change a message", async () => {
+    await using stack = new AsyncDisposableStack();
+    const { "every column reaches the message": scenario } = scenarios;
+    for (const transform of [postgres.camel, postgres.pascal]) {
+      const renaming = postgres(db.url, { transform });
+      stack.defer(() => renaming.end({ timeout: 1 }));
+      const query: RelayOptions["query"] = (text, values) => renaming.unsafe(text, values);
+      await scenario!({ ...db, query }, client, cluster);
+    }
+    const unparsed = new pg.Pool({
+      connectionString: db.url,
+      types: { getTypeParser: () => (text: string) => text },
+      options: "-c bytea_output=escape -c extra_float_digits=-10",
+    });
+    stack.defer(() => unparsed.end());
+    const query: RelayOptions["query"] = (text, values) =>
+      unparsed.query({ text, values, rowMode: "array" });
+    await scenario!({ ...db, query }, client, cluster);
   });
 
   await step("a row that commits late is published, and one that rolls back is not", async () => {

@@ -56,6 +56,8 @@ export function start(client: Client, options: RelayOptions): AsyncDisposable {
 
 type Scenario = (db: TestDatabase, client: Client, cluster: TestCluster) => Promise<void>;
 
+let columnQueues = 0;
+
 const faults = ["kill", "error", "freeze"] as const;
 
 /**
@@ -128,11 +130,20 @@ async function ignoring(db: TestDatabase, statement: string): Promise<AsyncDispo
   return { [Symbol.asyncDispose]: async () => void await db.run(drop) };
 }
 
+/** Passes each row that the relay reads through `change`, as a driver's settings or an ORM would. */
+function changing(db: TestDatabase, change: (row: object, sql: string) => unknown): TestDatabase {
+  const query: RelayOptions["query"] = async (sql, values) => {
+    const result = await db.query(sql, values) as object[] | { rows: object[] };
+    return ("rows" in result ? result.rows : result).map((row) => change(row, sql) as object);
+  };
+  return { ...db, query };
+}
+
 export const scenarios: Record<string, Scenario> = {
   async "every column reaches the message"(db, client) {
     const text = "it's \\x00 $1 ? é😀";
     const at = Date.UTC(new Date().getUTCFullYear() + 1, 0);
-    const queue = `it's "columns"`;
+    const queue = `it's "columns" ${++columnQueues}`;
     await insert(
       db,
       { queue, body: text, key: "k", headers: '{"a":"b"}', priority: 9, ttl_ms: 60_000 },
@@ -148,6 +159,39 @@ export const scenarios: Record<string, Scenario> = {
     assertEquals([...bytes!.body], [0, 255]);
     assertEquals([delayed!.options.delayMs, timed!.options.atMs], [60_000, at]);
     assertEquals(await countRows(db), 0);
+  },
+
+  async "a driver may rename fields, or return arrays"(db, client, cluster) {
+    const upperCase = (row: object) =>
+      Object.fromEntries(Object.entries(row).map(([name, value]) => [name.toUpperCase(), value]));
+    for (const change of [upperCase, Object.values]) {
+      await scenarios["every column reaches the message"]!(changing(db, change), client, cluster);
+    }
+  },
+
+  async "an altered result is rejected, and its rows stay"(db, client) {
+    await client.createQueue("altered");
+    await insertNumbers(db, "altered", [1, 1]);
+    const changes: ((text: string) => unknown)[] = [
+      () => undefined,
+      (text) => new TextEncoder().encode(text),
+      (text) => text.slice(0, -1),
+      (text) => text.replace(/,\w+,/, ",61,61,"),
+      (text) => text.replace(/,61,./, ",61,x"),
+    ];
+    for (const statement of ["RECURSIVE", "SET retry_at", "body_bytes"]) {
+      for (const change of changes) {
+        const altered = changing(
+          db,
+          (row, sql) => sql.includes(statement) ? { flowmq: change(Object.values(row)[0]) } : row,
+        );
+        await db.run("UPDATE flowmq_outbox SET retry_at = NULL");
+        const relay = client.relay(relayOf(altered, { drain: true, timeoutMs: 1 }));
+        await assertRejects(() => relay, TypeError, "must return the rows");
+      }
+    }
+    assertEquals(await countRows(db, "failed_at IS NULL"), 1);
+    assertEquals(await takeValues(client, "altered"), []);
   },
 
   async "a kill, an error or a freeze at any step publishes each row once"(...context) {
@@ -172,7 +216,7 @@ export const scenarios: Record<string, Scenario> = {
     ];
     if (db.dialect === "sqlite") {
       invalid.push([{ queue: "small", body: "x", headers: "{" }, /JSON/]);
-    }
+    } else invalid.push([{ queue: "small", body: "x", deliver_at: "infinity" }, /\bat\b/]);
     for (const [n, [row]] of invalid.entries()) {
       await insert(db, row, { queue: "small", body: `${n}` });
     }
