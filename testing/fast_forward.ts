@@ -7,6 +7,7 @@
 
 import type { RunningShard } from "../broker/common/running_shard.ts";
 import { clientLimits } from "../client/common/options.ts";
+import { deadLetterQueueOf } from "../queue/format/queue_name.ts";
 import { realMs, realSleep } from "./real_time.ts";
 import { LEASE_MS_MAX, lengthenLeases, type RunningJob, type RunningJobs } from "./running_jobs.ts";
 import type { RunningRelays } from "./running_relays.ts";
@@ -148,6 +149,8 @@ export class FastForward {
     const [clock, shard] = [this.#clock, this.#shard];
     /** The commit index when the relays were last woken. */
     let polledIndex: number | undefined;
+    /** The result of `#occupancy()` when blocked senders were last retried. */
+    let retriedAt: string | undefined;
     for (;;) {
       await clock.whenQuiet();
       this.#stopped.throwIfAborted();
@@ -159,10 +162,13 @@ export class FastForward {
         shard.proposeOwn({ kind: "tick" });
       } else if (shortMs !== undefined) clock.jump(shortMs);
       else if (this.#needsSweep()) clock.jump(SWEEP_MS);
-      else if (!this.#relays.isEmpty && polledIndex !== shard.status().commitIndex) {
+      else if (retriedAt !== this.#occupancy()) {
+        // A sender that waits for a full queue may be anywhere in its backoff.
+        retriedAt = this.#occupancy();
+        clock.endRetryPauses();
+        this.#relays.retryBlocked();
+      } else if (!this.#relays.isEmpty && polledIndex !== shard.status().commitIndex) {
         // The test, or a job that has finished since the last poll, may have inserted rows.
-        // Blocked queues are retried only once, because a rejected publish can grow the log.
-        if (polledIndex === undefined) this.#relays.retryBlocked();
         polledIndex = shard.status().commitIndex;
         this.#relays.wake();
       } else return running;
@@ -199,6 +205,24 @@ export class FastForward {
     return counts;
   }
 
+  /**
+   * Changes when one of these queues (by default, any queue) may accept a message that it has
+   * rejected. A rejection does not change it, although it can advance the commit index.
+   */
+  #occupancy(queues?: ReadonlySet<string>): string {
+    const { machine } = this.#shard;
+    let occupancy = "";
+    for (const { name, partitions, settings } of machine.catalog!.list()) {
+      if (queues?.has(name) === false) continue;
+      occupancy += `;${settings.maxMessages} ${settings.maxBytes}`;
+      for (const { id } of partitions) {
+        const { nextOffset = 0, ready = 0, delayed = 0, leased = 0 } = machine.stats(id) ?? {};
+        occupancy += `,${nextOffset} ${ready + delayed + leased}`;
+      }
+    }
+    return occupancy;
+  }
+
   /** Whether a backlog may be waiting for a periodic check. */
   #needsSweep(): boolean {
     const backlog = this.#backlog();
@@ -220,19 +244,23 @@ export class FastForward {
     for (const task of machine.jobBatches.tasks()) {
       if ("source" in task) backlog += `${task.source.ticket} ${task.source.counts.encode()}`;
     }
-    for (const { id, nextOffset, restsUntilMs = 0 } of machine.redrives.running) {
-      if (restsUntilMs <= nowMs) backlog += `redrive ${id} ${nextOffset}`;
+    const targets = new Set(machine.outbox.lanes.map(({ target }) => target.queue));
+    for (const { id, partitionId, to, nextOffset, restsUntilMs = 0 } of machine.redrives.running) {
+      if (restsUntilMs > nowMs) continue;
+      backlog += `redrive ${id} ${nextOffset}`;
+      const source = machine.identity(partitionId)?.queueName;
+      for (const { name, settings } of machine.catalog!.list()) {
+        if (to === undefined ? deadLetterQueueOf(name, settings) === source : name === to) {
+          targets.add(name);
+        }
+      }
     }
     if (machine.drainingCount > 0) {
       backlog += `growth ${machine.drainingCount} ${JSON.stringify(machine.drained())}`;
     }
-    const targets = new Set(machine.outbox.lanes.map(({ target }) => target.queue));
-    for (const { name, partitions } of machine.catalog!.list()) {
-      // A blocked transfer can continue when its target has fewer messages.
-      for (const { id } of targets.has(name) ? partitions : []) {
-        const { ready = 0, delayed = 0, leased = 0 } = machine.stats(id) ?? {};
-        backlog += ` ${ready + delayed + leased}`;
-      }
+    // A blocked transfer or redrive can continue when its target regains capacity.
+    backlog += this.#occupancy(targets);
+    for (const { partitions } of machine.catalog!.list()) {
       if (!partitions.some(({ id }) => machine.available(id) > 0)) continue;
       const stats = partitions.flatMap(({ id }) => machine.stats(id) ?? []);
       if (stats.some((one) => one.consumers > 0) && stats.every((one) => one.leased === 0)) {

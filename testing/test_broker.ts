@@ -6,6 +6,7 @@
 
 import { EARLIEST_MS } from "../broker/cluster/cluster_clock.ts";
 import { checkOptionNames } from "../client/common/option_names.ts";
+import type { RetryWatchingRuntime } from "../client/common/retry_clock.ts";
 import type { LeaseWatchingRuntime } from "../client/consume/lease_holder.ts";
 import type { RelayWatchingRuntime } from "../client/outbox/watched_relay.ts";
 // The npm package replaces this import with its client module, so that both share one copy.
@@ -149,8 +150,9 @@ class InProcessBroker implements TestBroker {
 
   connect(options: ConnectOptions = {}): Promise<Client> {
     return this.#call(async () => {
-      const runtime: LeaseWatchingRuntime & RelayWatchingRuntime = {
+      const runtime: LeaseWatchingRuntime & RelayWatchingRuntime & RetryWatchingRuntime = {
         clock: this.#clock.forClients,
+        retryClock: this.#clock.forRetries,
         dialer: this.#memory.dialer,
         random: Math.random,
         keepAlive: (isNeeded) => this.#clock.keepAlive(runtime, isNeeded),

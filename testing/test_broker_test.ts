@@ -1,5 +1,4 @@
 import { assert, assertAlmostEquals, assertEquals, assertRejects } from "@std/assert";
-import { DatabaseSync } from "node:sqlite";
 import {
   connect,
   LeaseExpiredError,
@@ -7,6 +6,7 @@ import {
   RequestTimeoutError,
   UnrecoverableError,
 } from "../mod.ts";
+import { outboxDatabase } from "./_testing.ts";
 import { startMemoryNode } from "./memory_node.ts";
 import { startTestBroker } from "./mod.ts";
 import { realSleep } from "./real_time.ts";
@@ -18,24 +18,6 @@ const DAY = 24 * HOUR;
 
 function test(name: string, fn: () => Promise<void>): void {
   Deno.test({ name, permissions: "none", sanitizeOps: true, sanitizeResources: true, fn });
-}
-
-function outboxDatabase(): DatabaseSync {
-  const db = new DatabaseSync(":memory:");
-  db.exec(`
-    CREATE TABLE flowmq_outbox (
-      id INTEGER PRIMARY KEY,
-      token TEXT NOT NULL UNIQUE DEFAULT (lower(hex(randomblob(16)))),
-      queue TEXT NOT NULL,
-      body TEXT, body_bytes BLOB, key TEXT, headers TEXT,
-      priority INTEGER, delay_ms INTEGER, deliver_at INTEGER, ttl_ms INTEGER,
-      created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
-      attempts INTEGER NOT NULL DEFAULT 0, error TEXT, retry_at INTEGER, failed_at INTEGER,
-      CHECK ((body IS NULL) <> (body_bytes IS NULL))
-    ) STRICT;
-    CREATE INDEX flowmq_outbox_pending ON flowmq_outbox (queue, id) WHERE failed_at IS NULL;
-  `);
-  return db;
 }
 
 test("time runs normally, and idle() waits for handlers that do real I/O", async () => {

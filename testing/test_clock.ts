@@ -41,13 +41,18 @@ interface Timer {
   readonly ms: number;
   readonly dueMs: number;
   readonly rank: number;
+  readonly isRetry: boolean;
+}
+
+function clientRank(ms: number): number {
+  return ms <= clientLimits.sweepIntervalMs ? Rank.clientSweep : Rank.clientTimeout;
 }
 
 export class TestClock {
   readonly forNode: Clock = this.#view(() => Rank.node);
-  readonly forClients: Clock = this.#view((ms) =>
-    ms <= clientLimits.sweepIntervalMs ? Rank.clientSweep : Rank.clientTimeout
-  );
+  readonly forClients: Clock = this.#view(clientRank);
+  /** For the clients' pauses after a rejection, which `endRetryPauses()` cuts short. */
+  readonly forRetries: Clock = this.#view(clientRank, true);
   readonly #epochMs: number;
   #offsetMs = -realMs();
   readonly #timers = new Map<TimerId, Timer>();
@@ -101,6 +106,15 @@ export class TestClock {
     this.#wakeAt(this.#firstDueMs());
   }
 
+  /** Makes the pending timers of `forRetries` due, without moving the clock. */
+  endRetryPauses(): void {
+    const dueMs = this.monotonic();
+    for (const timer of this.#timers.values()) {
+      if (timer.isRetry) this.#timers.set(timer.id, { ...timer, dueMs });
+    }
+    this.#wakeAt(this.#firstDueMs());
+  }
+
   /**
    * Resolves when no timer is due. The in-memory disk and network use only timers and promises, so
    * no write or frame is in flight then.
@@ -127,7 +141,7 @@ export class TestClock {
     await this.#running;
   }
 
-  #view(rankOf: (ms: number) => number): Clock {
+  #view(rankOf: (ms: number) => number, isRetry = false): Clock {
     return {
       now: () => this.now(),
       monotonic: () => this.monotonic(),
@@ -135,7 +149,7 @@ export class TestClock {
         const id = ++this.#lastId;
         if (this.#isClosed) return id;
         const dueMs = this.monotonic() + ms;
-        this.#timers.set(id, { id, callback, ms, dueMs, rank: rankOf(ms) });
+        this.#timers.set(id, { id, callback, ms, dueMs, rank: rankOf(ms), isRetry });
         this.#wakeAt(dueMs);
         return id;
       },

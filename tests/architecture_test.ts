@@ -21,7 +21,7 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
   client: { any: ["runtime", "text", "wire", "health"], types: ["queue"] },
   broker: { any: ["runtime", "text", "raft", "queue", "storage", "wire"], types: [] },
   http: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
-  testing: { any: ["runtime", "client", "broker", "mod.ts"], types: [] },
+  testing: { any: ["runtime", "client", "broker", "mod.ts"], types: ["queue"] },
   // The dashboard runs in a browser, and uses only a node's public API.
   dashboard: { any: ["text", "health"], types: ["queue", "client", "http"] },
   // Only `flowmq simulate` loads the simulator from tests/, on demand.

@@ -31,6 +31,7 @@ import { upgradeError } from "../common/upgrade_error.ts";
 import type { KeepAlive } from "./keep_alive.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { retryClockOf } from "../common/retry_clock.ts";
 
 /** The abort reason for a timeout. */
 const timedOut = new Error("Timed out");
@@ -127,7 +128,7 @@ export class Shards {
           }
           this.#updateLeaderHint(shard, lastError);
         }
-        await sleep(clock, backoff.next(), signal);
+        await sleep(retryClockOf(this.#cluster.runtime), backoff.next(), signal);
       }
     } catch (error) {
       if (error instanceof ClientClosedError) {

@@ -13,6 +13,7 @@ import type { ClientRuntime, Clock, TimerId } from "../../runtime/runtime.ts";
 import { Backoff } from "../../runtime/waiting.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
+import { retryClockOf } from "../common/retry_clock.ts";
 
 export class SendBackoff {
   readonly #clock: Clock;
@@ -20,9 +21,9 @@ export class SendBackoff {
   #timer: TimerId | undefined;
   #rejection: FlowMQError | undefined;
 
-  constructor({ clock, random }: ClientRuntime) {
-    this.#clock = clock;
-    this.#backoff = new Backoff(clientLimits.backoff, random);
+  constructor(runtime: ClientRuntime) {
+    this.#clock = retryClockOf(runtime);
+    this.#backoff = new Backoff(clientLimits.backoff, runtime.random);
   }
 
   /** Whether sending is paused. */
