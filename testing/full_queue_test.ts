@@ -91,7 +91,8 @@ Deno.test("idle() resumes a redrive when a worker drains its target", async () =
   await using broker = await startTestBroker();
   const client = await broker.connect();
   const queue = client.queue("full");
-  await client.ensureQueue("full", { maxMessages: 1 });
+  // With this policy, the redrive itself waits for capacity, not its transfers.
+  await client.ensureQueue("full", { maxMessages: 1, overflow: "dropOldest" });
   await queue.publish("dead");
   const consumer = queue.consume();
   await (await consumer.next()).value!.reject();
