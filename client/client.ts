@@ -703,7 +703,7 @@ export class Client implements AsyncDisposable {
    * @throws {TypeError} when the string is not a ticket.
    */
   openBatch(ticket: string): JobBatch {
-    return new JobBatch(this.#core, (name) => this.queue(name), { ticket, isUnique: false }, false);
+    return new JobBatch(this.#core, (name) => this.queue(name), { ticket }, false);
   }
 
   /**

@@ -7,7 +7,7 @@
 import { batchIdOfTicket } from "../queue/format/job_batch.ts";
 import { showValue } from "../runtime/realms.ts";
 import { untilAborted } from "../runtime/waiting.ts";
-import { argumentRangeError, argumentTypeError, ErrorCode } from "../wire/mod.ts";
+import { argumentRangeError, ErrorCode } from "../wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
 import { checkOptionNames } from "./common/option_names.ts";
@@ -44,7 +44,6 @@ export class JobBatch {
    */
   readonly duplicate: boolean;
   readonly #ticket: string;
-  readonly #isUnique: boolean;
   readonly #core: ClientCore;
   readonly #queueOf: (name: string) => Queue<unknown, MessageBody>;
   readonly #isCreator: boolean;
@@ -72,7 +71,6 @@ export class JobBatch {
     this.#ticket = isDuplicate ? "" : membershipOf(batch.ticket ?? "")!.ticket;
     this.id = isDuplicate ? batch.duplicateOf : batchIdOfTicket(this.#ticket);
     this.duplicate = isDuplicate;
-    this.#isUnique = !isDuplicate && batch.isUnique;
     this.#core = core;
     this.#queueOf = queueOf;
     this.#isCreator = isCreator;
@@ -111,17 +109,6 @@ export class JobBatch {
       return Promise.reject(new FlowMQError(message, { code: ErrorCode.batchSealed }));
     }
     const properties = { ...options, batchTicket: this.#ticket };
-    const { unique, debounceMs } = properties;
-    const isDeduplicated = typeof unique === "string" && debounceMs === undefined;
-    if (this.#isUnique && isDeduplicated && !unique.includes(this.id)) {
-      return Promise.reject(argumentTypeError(
-        `Cannot add a job with deduplication key ${
-          showValue(unique)
-        } to batch ${this.id}: after a ` +
-          "retry, it could be skipped for a job of the replaced batch, which is then canceled. " +
-          "Include batch.id in the key",
-      ));
-    }
     const published = typeof queue === "string"
       ? this.#queueOf(queue).publish(body as MessageBody, properties)
       : queue.publish(body, properties);

@@ -90,6 +90,8 @@ const constants = new Set([
   "parseTicket",
   "renameTicket",
   "batchIdOfTicket",
+  "markToken",
+  "isUniqueTicket",
   "isFinished",
 ]);
 

@@ -10,6 +10,7 @@ import {
   formatTicket,
   isFinished,
   type JobBatchInfo,
+  markToken,
   parseTicket,
 } from "../../queue/format/job_batch.ts";
 import { showValue } from "../../runtime/realms.ts";
@@ -86,7 +87,7 @@ export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
 
 /** The result of `createBatch()`. A duplicate has no ticket, because it accepts no members. */
 export type CreatedBatch =
-  | { readonly ticket: string; readonly isUnique: boolean }
+  | { readonly ticket: string }
   | { readonly duplicateOf: string };
 
 const EXPIRY_MS = 7 * 24 * 60 * 60 * 1_000;
@@ -149,9 +150,9 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
   if (body.length > batchCompletionBytesMax) {
     throw new MessageTooLargeError(body.length, batchCompletionBytesMax);
   }
-  const token = randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2);
   const message = { body, headers: checkHeaders(headers), priority };
   const isUnique = unique !== undefined;
+  const token = markToken(randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2), isUnique);
   const rules = {
     token,
     ...(isUnique ? { unique } : {}),
@@ -168,7 +169,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
     const { batch, duplicate } = await core.shards.request("create a batch", request, wait, shard);
     const place = { queue, partition, offset: batch.offset };
     if (duplicate) return { duplicateOf: formatMessageId(place) };
-    return { ticket: formatTicket({ token, ...place }), isUnique };
+    return { ticket: formatTicket({ token, ...place }) };
   });
 }
 

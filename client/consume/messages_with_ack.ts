@@ -9,6 +9,7 @@ import {
   argumentRangeError,
   argumentTypeError,
   COMMAND_BOUNDS,
+  ErrorCode,
   isReplyQueue,
   type MessageHeaders,
   partitionOfKey,
@@ -23,7 +24,7 @@ import {
   fitted,
 } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { MessageTooLargeError } from "../common/errors.ts";
+import { FlowMQError, hasCode, MessageTooLargeError } from "../common/errors.ts";
 import type { MessageToQueue } from "./delivery.ts";
 import { propertyNames } from "../publish/message_properties.ts";
 import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
@@ -120,8 +121,18 @@ function batchOf(checked: readonly CheckedMessage[]): PublishBatch {
   return messages;
 }
 
-function findTarget(core: ClientCore, queue: string, create = true): Promise<QueueInfo> {
+async function findTarget(core: ClientCore, queue: string, create = true): Promise<QueueInfo> {
   // Refetch old queue info, because the queue may have gained partitions or been deleted since.
   core.queues.evict(queue, cacheAgeMsMax);
-  return create ? core.queues.findOrCreate(queue) : core.queues.find(queue);
+  try {
+    return await (create ? core.queues.findOrCreate(queue) : core.queues.find(queue));
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+    // The broker sees only a lookup, so its error also suggests permissions that would not help.
+    throw new FlowMQError(
+      `Not allowed to publish to ${JSON.stringify(queue)} with an ack: this requires the ` +
+        `permission publish=${queue}`,
+      { code: ErrorCode.permissionDenied, cause: error },
+    );
+  }
 }

@@ -105,8 +105,8 @@ export function jobPlace(id: string, queue?: string): MessagePlace {
   );
 }
 
-/** Validates a result, or decodes it in another way. */
-type ResultReader<Result> = MessageSchema<Result> | ((result: Uint8Array) => Result);
+/** A schema that validates the result, or a JSON parser for the result and the progress. */
+type ResultReader<Result> = MessageSchema<Result> | ((json: string) => Result);
 
 /**
  * See `Client.job()`.
@@ -262,7 +262,7 @@ async function askPartition(
 async function statusOf<Result>(
   place: MessagePlace,
   { found, partition }: LocatedJob,
-  schema: ResultReader<Result> = decodeResult as (result: Uint8Array) => Result,
+  schema: ResultReader<Result> = JSON.parse,
 ): Promise<JobStatus<Result>> {
   const id = formatMessageId(place);
   const { state, offset, attempts, error, reason, progress, result, dueAtMs, finishedAtMs } = found;
@@ -276,8 +276,11 @@ async function statusOf<Result>(
       { code: ErrorCode.jobRecordExpired },
     );
   }
+  const parse = typeof schema === "function" ? schema : JSON.parse;
   const value = result &&
-    (typeof schema === "function" ? schema(result) : await validateResult({ id }, result, schema));
+    (typeof schema === "function"
+      ? decodeResult(result, parse)
+      : await validateResult({ id }, result, schema));
   return {
     id,
     state,
@@ -286,7 +289,7 @@ async function statusOf<Result>(
     ...(error === undefined ? {} : { error }),
     ...(reason === undefined ? {} : { reason }),
     ...(found.replacedBy === undefined ? {} : { replacedBy: found.replacedBy }),
-    ...(progress === undefined ? {} : { progress: JSON.parse(progress) }),
+    ...(progress === undefined ? {} : { progress: parse(progress) }),
     hasResult: result !== undefined,
     ...(value === undefined ? {} : { result: value as Result }),
     ...(dueAtMs === undefined ? {} : { dueAtMs }),

@@ -19,9 +19,10 @@ export function resultOf(
 
 /** The percentage in a progress value: a number from 0 to 100, or an object with such a `percent`. */
 export function percentOf(progress: unknown): number | undefined {
-  const value = typeof progress === "object"
-    ? (progress as { percent?: unknown } | null)?.percent
-    : progress;
+  const given = (progress as { percent?: unknown } | null)?.percent ?? progress;
+  // A number such as 50.0 is parsed as raw JSON, which keeps its spelling.
+  const raw = (given as { rawJSON?: unknown } | null)?.rawJSON;
+  const value = typeof raw === "string" ? Number(raw) : given;
   return typeof value === "number" && value >= 0 && value <= 100 ? value : undefined;
 }
 

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { parseLossless } from "../../text/lossless_json.ts";
 import { batchRoleOf, percentOf, resultOf, visibleHeaders } from "./jobs.ts";
 
 Deno.test("falsy results are results", () => {
@@ -9,6 +10,7 @@ Deno.test("falsy results are results", () => {
 
 Deno.test("only a percentage gets a progress bar", () => {
   assertEquals([0, 100, { percent: 12.5 }].map(percentOf), [0, 100, 12.5]);
+  assertEquals(["50.0", '{"percent":5.50}'].map(parseLossless).map(percentOf), [50, 5.5]);
   for (const other of [null, -1, 101, "50", [50], { percent: "50" }]) {
     assertEquals(percentOf(other), undefined);
   }

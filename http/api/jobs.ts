@@ -6,7 +6,8 @@
 
 import { coreOf } from "../../client/client.ts";
 import { jobPlace, jobStatus } from "../../client/jobs/job_status.ts";
-import { anyJson, jobJson, jobShape, losslessResult } from "../common/job_json.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
+import { anyJson, jobJson, jobShape } from "../common/job_json.ts";
 import { annotate, text } from "../common/json_schema.ts";
 import { httpLimits } from "../common/limits.ts";
 import { idOf } from "./messages.ts";
@@ -14,6 +15,7 @@ import {
   json,
   jsonBody,
   jsonResponseSpec,
+  losslessBody,
   noContent,
   operation,
   problemResponseSpec,
@@ -45,7 +47,7 @@ export const jobOperations = [
     async handle({ client, path, query, wait }) {
       const place = jobPlace(idOf(path));
       return json(
-        jobJson(await jobStatus(coreOf(client), place, wait, losslessResult, query.wait)),
+        jobJson(await jobStatus(coreOf(client), place, wait, parseLossless, query.wait)),
       );
     },
   }),
@@ -64,7 +66,8 @@ export const jobOperations = [
       204: { description: "The progress is stored" },
       409: problemResponseSpec("The lease was lost, or the queue keeps no job records"),
     },
-    async handle({ client, path, body: { leaseId, progress }, wait }) {
+    async handle({ client, path, body: { leaseId }, bodyText, wait }) {
+      const { progress } = losslessBody(bodyText) as { progress: unknown };
       const status = await client.queue(path.queue).progress(leaseId, progress, wait);
       return status === "ok" ? noContent() : lostLeaseResponse(status === "canceled");
     },

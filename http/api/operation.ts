@@ -27,6 +27,7 @@ import { RequestError } from "../common/problem.ts";
 import { problem } from "../common/shapes.ts";
 import { readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
 import { decodePathSegment } from "../../text/path_segment.ts";
 import { decodeText } from "./text_decoding.ts";
 import { describeBodyErrors, useQueryNames } from "./validation_messages.ts";
@@ -42,6 +43,8 @@ export interface Call<Path extends string, Query, Body> {
   readonly path: { readonly [Name in NamesIn<Path>]: string };
   readonly query: Query;
   readonly body: Body;
+  /** The source of `body`, whose numbers are not rounded. Empty without a JSON body. */
+  readonly bodyText: string;
   /** The timeout for cluster requests, and a signal that aborts when the caller disconnects. */
   readonly wait: WaitOptions;
   readonly warn: Warn;
@@ -173,9 +176,11 @@ export function operation<
       const { warn } = warnings;
       const query = readQuery(request.url, parameters, warn);
       const shared = await host.clientFor(request);
-      const body = json === undefined
-        ? undefined
-        : await readJson(request, json.shape, warn, jsonBytesMax);
+      const text = json === undefined ? "" : decodeText(
+        await readBytes(request, jsonBytesMax ?? httpLimits.jsonBytesMax),
+        () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
+      );
+      const body = json === undefined ? undefined : parseBody(text, json.shape);
       if (json === undefined && spec.requestBody === undefined && await hasContent(request)) {
         const detail = `${route} takes no request body. Its query parameters are ` +
           Object.keys(parameters).join(", ");
@@ -189,7 +194,16 @@ export function operation<
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
       await using own = isAdministrative ? await host.ownClientFor(request) : undefined;
       const client = own ?? shared;
-      const call: unknown = new ParsedCall(request, host, client, path, query as Timed, body, warn);
+      const call: unknown = new ParsedCall(
+        request,
+        host,
+        client,
+        path,
+        query as Timed,
+        body,
+        text,
+        warn,
+      );
       let response: Response;
       try {
         response = await answer(call as Call<Path, ValuesOf<Q>, B>);
@@ -218,6 +232,7 @@ class ParsedCall implements Call<string, Timed, unknown> {
     readonly path: Record<string, string>,
     readonly query: Timed,
     readonly body: unknown,
+    readonly bodyText: string,
     readonly warn: Warn,
   ) {}
 
@@ -258,16 +273,7 @@ async function hasContent(request: HttpRequest): Promise<boolean> {
   return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
 }
 
-async function readJson(
-  request: HttpRequest,
-  shape: Shape,
-  warn: Warn,
-  bytesMax: number = httpLimits.jsonBytesMax,
-): Promise<unknown> {
-  const text = decodeText(
-    await readBytes(request, bytesMax),
-    () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
-  );
+function parseBody(text: string, shape: Shape): unknown {
   const validator = validatorOf(shape);
   let value: unknown = validator.Schema()["type"] === "array" ? [] : {};
   try {
@@ -279,6 +285,22 @@ async function readJson(
   const [, errors] = validator.Errors(value);
   const reasons = describeBodyErrors(errors);
   throw new RequestError(`Invalid request body: ${reasons.slice(0, 3).join("; ")}`);
+}
+
+/**
+ * Parses a validated body again, for its fields that hold user JSON. Any number of the result may be
+ * a `JSON.rawJSON()` object, which is only good for serializing.
+ */
+export function losslessBody(bodyText: string): unknown {
+  try {
+    return parseLossless(bodyText);
+  } catch (error) {
+    // Unlike the plain parser, a reviver recurses.
+    if (error instanceof RangeError) {
+      throw new RequestError("The request body is nested too deeply");
+    }
+    throw error;
+  }
 }
 
 const JSON_TYPE = { "content-type": "application/json" };

@@ -31,7 +31,7 @@ import {
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
-import { readSettle, settleJson } from "./settle_body.ts";
+import { readSettles, settleJson } from "./settle_body.ts";
 
 const tag = "Messages";
 
@@ -62,7 +62,8 @@ export function lostLeaseResponse(isCanceled: boolean): ReturnType<typeof reject
   return rejectionResponse(
     409,
     "leaseLost",
-    "The lease was lost: the message will be redelivered, or another consumer has leased it",
+    "The lease is no longer valid: stop working on the job. It has already ended, is waiting " +
+      "for redelivery, or is leased to another consumer",
   );
 }
 
@@ -188,7 +189,7 @@ export const receivingOperations = [
       ),
       409: problemResponseSpec("All of the leases were lost, or their messages are gone"),
     },
-    async handle({ client, path, query, body, wait, warn }) {
+    async handle({ client, path, query, body, bodyText, wait, warn }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;
       for (const [name, operations] of SETTLE_OPTIONS) {
         if (query[name] === undefined || operations.some((one) => one in query)) continue;
@@ -208,7 +209,7 @@ export const receivingOperations = [
         ...(query.release ?? []).map((leaseId) => {
           return { leaseId, operation: "release" as const, delayMs, reason };
         }),
-        ...body.map(readSettle),
+        ...readSettles(body, bodyText),
       ];
       if (settles.length === 0) {
         throw new RequestError("No leases to settle. Pass a lease id, as in ?ack=12.4051.1");

@@ -5,6 +5,7 @@
  */
 
 import type { LeaseSettle } from "../../client/mod.ts";
+import { mayRound } from "../../text/lossless_json.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { anyJson } from "../common/job_json.ts";
 import {
@@ -20,6 +21,7 @@ import {
 import { RequestError } from "../common/problem.ts";
 import { publishedMessage } from "../common/published_message.ts";
 import { outgoing } from "../common/shapes.ts";
+import { losslessBody } from "./operation.ts";
 
 const messageToQueue = annotate({
   queue: text,
@@ -42,9 +44,19 @@ export const settleJson = annotate({
   }),
 }, { additionalProperties: false });
 
+type SettleJson = TypeOf<typeof settleJson>;
+
+/** Decodes the settles of a body. Results keep their numbers exactly as they are in `bodyText`. */
+export function readSettles(body: readonly SettleJson[], bodyText: string): LeaseSettle[] {
+  const hasJson = body.some(({ answer }) => answer !== undefined && typeof answer !== "string");
+  if (!hasJson || !mayRound(bodyText)) return body.map(readSettle);
+  const exact = losslessBody(bodyText) as readonly { answer?: unknown }[];
+  return body.map((settle, at) => readSettle({ ...settle, answer: exact[at]!.answer }));
+}
+
 /** Decodes the result and the messages of a settle. */
-export function readSettle(
-  { answerBase64, publish, ...settle }: TypeOf<typeof settleJson>,
+function readSettle(
+  { answerBase64, publish, ...settle }: SettleJson,
 ): LeaseSettle {
   const { leaseId } = settle;
   if (answerBase64 !== undefined && settle.answer !== undefined) {

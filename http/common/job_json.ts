@@ -5,9 +5,7 @@
  */
 
 import type { JobStatus } from "../../client/mod.ts";
-import { decodeResult } from "../../client/typed/job_result.ts";
 import { JOB_STATES } from "../../queue/format/job_status.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
 import { DEATH_REASONS } from "../../wire/mod.ts";
 import {
   annotate,
@@ -42,11 +40,6 @@ export const jobShape = named("Job", {
   "dueAt?": timestamp,
   "finishedAt?": timestamp,
 });
-
-/** Decodes a result for `JSON.stringify()`, without rounding its numbers. */
-export function losslessResult(result: Uint8Array): unknown {
-  return decodeResult(result, parseLossless);
-}
 
 export function jobJson({ result, dueAtMs, finishedAtMs, ...job }: JobStatus): Serializable<Job> {
   return {

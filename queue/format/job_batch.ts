@@ -111,6 +111,19 @@ export function parseTicket(ticket: string): BatchTicket | undefined {
   return { token: match[1]!, queue: match[2]!, partition, offset };
 }
 
+/**
+ * Records in the first bit of a random token whether its batch has a deduplication key. Every
+ * publisher can then check the keys of members, without a lookup or a permission.
+ */
+export function markToken(token: string, isUnique: boolean): string {
+  return (parseInt(token[0]!, 16) & 7 | (isUnique ? 8 : 0)).toString(16) + token.slice(1);
+}
+
+/** Whether the batch of a valid ticket has a deduplication key. */
+export function isUniqueTicket(ticket: string): boolean {
+  return ticket[0]! >= "8";
+}
+
 export function batchIdOfTicket(ticket: string): string {
   return ticket.slice(BATCH_TOKEN_LENGTH + 1);
 }

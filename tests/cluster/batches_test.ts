@@ -191,7 +191,7 @@ Deno.test("job batches", async (t) => {
     await assertRejects(
       () => second.add("keyed-parts", "", { unique: "u" }),
       TypeError,
-      "batch.id",
+      "Include the batch id",
     );
     await second.add("keyed-parts", "", { unique: `${second.id}:u` });
     await second.seal();

@@ -112,6 +112,50 @@ Deno.test("jobs with sessionless leases", async (t) => {
     assertEquals((await client.waitForJob(id) as Uint8Array).length, 1 << 20);
   });
 
+  await t.step("user JSON keeps its numbers over HTTP", async () => {
+    await client.createQueue("exact", { resultTtlMs: 60_000 });
+    const post = async (path: string, body: string) =>
+      await (await node.ask(`POST /v1/queues/${path}`, { body })).text();
+    const object = '{"id":1790000000000000123,"list":[1.0,1e400,-0,2]}';
+    for (const value of [object, "9007199254740993", "1.0", "-1E400", "-0", "null"]) {
+      const { id, offset } = await client.queue("exact").publish("job");
+      const { leaseId } = await lease("exact");
+      await post("exact/messages:progress", `{"leaseId":"${leaseId}","progress": ${value}}`);
+      const publish = `[{"queue":"copy","body":${
+        JSON.stringify(value)
+      },"options":{"priority":1.0}}]`;
+      await post(
+        "exact/messages:settle",
+        `[{"leaseId":"${leaseId}","operation":"ack","answer":${value},"publish":${publish}}]`,
+      );
+      const job = await (await node.ask(`GET /v1/queues/exact/messages/0/${offset}/job`)).text();
+      assertStringIncludes(job, `"progress":${value},`);
+      assertStringIncludes(job, `"result":${value},`);
+      assertEquals(await client.waitForJob(id), JSON.parse(value));
+      assertEquals(await textsOf(client, "copy", 1), [value]);
+    }
+    const { ticket } = JSON.parse(await post("copy/batches", JSON.stringify({ body: object })));
+    await client.openBatch(ticket).seal({ count: 0 });
+    assertEquals(await textsOf(client, "copy", 1), [object]);
+    const deep = `{"leaseId":"1.0.1","progress":${"[".repeat(20_000)}1.0${"]".repeat(20_000)}}`;
+    assertStringIncludes(await post("exact/messages:progress", deep), '"status":400');
+  });
+
+  await t.step("a member's key must include the id of a batch that has a key", async () => {
+    const completion = { queue: "keyed" };
+    const keyed = await client.createBatch({ completion, unique: "album" });
+    const plain = await client.createBatch({ completion });
+    const join = ({ ticket }: typeof keyed, unique: string) =>
+      node.json(`POST /v1/queues/members/messages?join=${ticket}&unique=${unique}`, { body: "x" });
+    assertStringIncludes(`${(await join(keyed, "photo"))["detail"]}`, 'key "photo" to batch');
+    assert("offset" in await join(keyed, `${keyed.id}:photo`));
+    assert("offset" in await join(plain, "photo"));
+    const { leaseId } = await lease("members");
+    const publish = [{ queue: "members", body: "", unique: "child", joinBatch: true }];
+    const child = () => settle("members", { leaseId, operation: "ack", publish });
+    await assertRejects(child, TypeError, "Include the batch id");
+  });
+
   await t.step("an SQS MessageId has the offset, and a delete stores no result", async () => {
     const { QueueUrl } = await sqs(node.url, "CreateQueue", { QueueName: "aws" });
     await client.ensureQueue("aws", { resultTtlMs: 60_000 });
@@ -136,7 +180,9 @@ Deno.test("jobs with sessionless leases", async (t) => {
         headers: { authorization: `Bearer ${token}` },
         body: [{ leaseId, operation: "ack", publish: [{ queue, body: "d", joinBatch: true }] }],
       });
-    assertEquals((await request("files"))["status"], 403);
+    const { status, detail } = await request("files");
+    assertEquals(status, 403);
+    assertStringIncludes(`${detail}`, "requires the permission publish=files");
     assert("results" in await request("out"));
   });
   assertEquals(node.errors, []);

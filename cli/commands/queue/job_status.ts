@@ -6,8 +6,9 @@
 
 import { coreOf } from "../../../client/client.ts";
 import { failureOf, finishedJob, jobPlace, jobStatus } from "../../../client/jobs/job_status.ts";
-import { jobJson, losslessResult } from "../../../http/common/job_json.ts";
+import { jobJson } from "../../../http/common/job_json.ts";
 import { type JobStatus, RequestTimeoutError } from "../../../mod.ts";
+import { parseLossless } from "../../../text/lossless_json.ts";
 import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
@@ -32,7 +33,7 @@ export const jobGet = clusterCommand({
   async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout }) {
     const id = checkMessageId(text!);
     const job = await withCluster((client) =>
-      jobStatus(coreOf(client), jobPlace(id), {}, losslessResult)
+      jobStatus(coreOf(client), jobPlace(id), {}, parseLossless)
     );
     if (json) stdout.line(JSON.stringify(jobJson(job)));
     else {stdout.text(
@@ -74,7 +75,7 @@ export const jobWait = clusterCommand({
           coreOf(client),
           place,
           { signal, timeoutMs: maxWait },
-          losslessResult,
+          parseLossless,
         );
       } catch (error) {
         if (signal.aborted) return undefined;
