@@ -260,6 +260,7 @@ function limitsPage(): string {
     "HTTP API": {
       "JSON request body that is not a message": size(httpLimits.jsonBytesMax),
       "Body of a settle request": size(httpLimits.settleBytesMax),
+      "JSON values in a settle request": formatCount(httpLimits.jsonValuesMax),
       "Messages per receive, list or settle request": formatCount(httpLimits.messagesMax),
       "Long-poll time (`wait`)": duration(httpLimits.waitMsMax),
       "Request timeout (`timeout`)": duration(httpLimits.timeoutMsMax),

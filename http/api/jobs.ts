@@ -15,7 +15,6 @@ import {
   json,
   jsonBody,
   jsonResponseSpec,
-  losslessBody,
   noContent,
   operation,
   problemResponseSpec,
@@ -67,7 +66,7 @@ export const jobOperations = [
       409: problemResponseSpec("The lease was lost, or the queue keeps no job records"),
     },
     async handle({ client, path, body: { leaseId }, bodyText, wait }) {
-      const { progress } = losslessBody(bodyText) as { progress: unknown };
+      const { progress } = parseLossless(bodyText) as { progress: unknown };
       const status = await client.queue(path.queue).progress(leaseId, progress, wait);
       return status === "ok" ? noContent() : lostLeaseResponse(status === "canceled");
     },

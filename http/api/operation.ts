@@ -27,7 +27,7 @@ import { RequestError } from "../common/problem.ts";
 import { problem } from "../common/shapes.ts";
 import { readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
-import { parseLossless } from "../../text/lossless_json.ts";
+import { countValues } from "../../text/lossless_json.ts";
 import { decodePathSegment } from "../../text/path_segment.ts";
 import { decodeText } from "./text_decoding.ts";
 import { describeBodyErrors, useQueryNames } from "./validation_messages.ts";
@@ -274,6 +274,16 @@ async function hasContent(request: HttpRequest): Promise<boolean> {
 }
 
 function parseBody(text: string, shape: Shape): unknown {
+  const { jsonValuesMax } = httpLimits;
+  const count = text.length > 2 * jsonValuesMax ? countValues(text) : 0;
+  if (count > jsonValuesMax) {
+    throw new RequestError(
+      `The request body has ${count} JSON values, and the limit is ${jsonValuesMax}. ` +
+        "Send a large result as a string",
+      "messageTooLarge",
+      413,
+    );
+  }
   const validator = validatorOf(shape);
   let value: unknown = validator.Schema()["type"] === "array" ? [] : {};
   try {
@@ -285,22 +295,6 @@ function parseBody(text: string, shape: Shape): unknown {
   const [, errors] = validator.Errors(value);
   const reasons = describeBodyErrors(errors);
   throw new RequestError(`Invalid request body: ${reasons.slice(0, 3).join("; ")}`);
-}
-
-/**
- * Parses a validated body again, for its fields that hold user JSON. Any number of the result may be
- * a `JSON.rawJSON()` object, which is only good for serializing.
- */
-export function losslessBody(bodyText: string): unknown {
-  try {
-    return parseLossless(bodyText);
-  } catch (error) {
-    // Unlike the plain parser, a reviver recurses.
-    if (error instanceof RangeError) {
-      throw new RequestError("The request body is nested too deeply");
-    }
-    throw error;
-  }
 }
 
 const JSON_TYPE = { "content-type": "application/json" };

@@ -5,7 +5,7 @@
  */
 
 import type { LeaseSettle } from "../../client/mod.ts";
-import { mayRound } from "../../text/lossless_json.ts";
+import { mayRound, parseLossless } from "../../text/lossless_json.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { anyJson } from "../common/job_json.ts";
 import {
@@ -21,7 +21,6 @@ import {
 import { RequestError } from "../common/problem.ts";
 import { publishedMessage } from "../common/published_message.ts";
 import { outgoing } from "../common/shapes.ts";
-import { losslessBody } from "./operation.ts";
 
 const messageToQueue = annotate({
   queue: text,
@@ -50,7 +49,7 @@ type SettleJson = TypeOf<typeof settleJson>;
 export function readSettles(body: readonly SettleJson[], bodyText: string): LeaseSettle[] {
   const hasJson = body.some(({ answer }) => answer !== undefined && typeof answer !== "string");
   if (!hasJson || !mayRound(bodyText)) return body.map(readSettle);
-  const exact = losslessBody(bodyText) as readonly { answer?: unknown }[];
+  const exact = parseLossless(bodyText) as readonly { answer?: unknown }[];
   return body.map((settle, at) => readSettle({ ...settle, answer: exact[at]!.answer }));
 }
 

@@ -9,6 +9,8 @@ export const httpLimits = {
   jsonBytesMax: 256 * 1024,
   /** The same for a settle request: a result of 1 MiB fits in Base64, or as escaped non-ASCII text. */
   settleBytesMax: 4 * 1024 * 1024,
+  /** The most values in a JSON body, because parsing them blocks the thread. */
+  jsonValuesMax: 128 * 1024,
   /** The most messages that one request can receive, peek or settle. */
   messagesMax: 1_000,
   /** The maximum long-poll time, which is below typical proxy timeouts. */

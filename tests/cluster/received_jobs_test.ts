@@ -137,8 +137,15 @@ Deno.test("jobs with sessionless leases", async (t) => {
     const { ticket } = JSON.parse(await post("copy/batches", JSON.stringify({ body: object })));
     await client.openBatch(ticket).seal({ count: 0 });
     assertEquals(await textsOf(client, "copy", 1), [object]);
-    const deep = `{"leaseId":"1.0.1","progress":${"[".repeat(20_000)}1.0${"]".repeat(20_000)}}`;
-    assertStringIncludes(await post("exact/messages:progress", deep), '"status":400');
+    await client.queue("exact").publish("job");
+    const { leaseId } = await lease("exact");
+    const deep = `${"[".repeat(20_000)}1.0${"]".repeat(20_000)}`;
+    const report = `{"leaseId":"${leaseId}","progress":${deep}}`;
+    assertStringIncludes(await post("exact/messages:progress", report), '"status":400');
+    const ack = `[{"leaseId":"${leaseId}","operation":"ack","answer":${deep}}]`;
+    assertStringIncludes(await post("exact/messages:settle", ack), '"status":400');
+    const many = `[{"leaseId":"1.0.1","operation":"ack","answer":[${Array(140_000).fill("1.0")}]}]`;
+    assertStringIncludes(await post("exact/messages:settle", many), "the limit is 131072");
   });
 
   await t.step("a member's key must include the id of a batch that has a key", async () => {
