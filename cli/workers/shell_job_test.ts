@@ -7,6 +7,7 @@ import { OutputLostError, runShellJob, type ShellMessage } from "./shell_job.ts"
 const message: ShellMessage = {
   id: "jobs/0/0",
   jobId: "jobs/0/0",
+  batchId: undefined,
   isLastAttempt: false,
   queue: "jobs",
   key: "a\0b",
