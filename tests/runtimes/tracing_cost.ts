@@ -22,7 +22,7 @@ function load(name: string): ReturnType<typeof JSON.parse> {
 }
 
 /** Registers the SDK with an exporter that discards the spans, and returns the API. */
-async function startSdk(isSampled: boolean): ReturnType<typeof JSON.parse> {
+async function startSdk(isSampled: boolean): Promise<ReturnType<typeof JSON.parse>> {
   const api = await load("@opentelemetry/api");
   const sdk = await load("@opentelemetry/sdk-trace-node");
   const exporter = {
