@@ -102,14 +102,15 @@ Deno.test("job batches", async (t) => {
     "an expiry runs the completion job despite a TTL, and spares the members",
     async () => {
       await client.createQueue("brief", { ttlMs: 1 });
-      const batch = await client.createBatch({ completion: { queue: "brief" }, expiresInMs: 100 });
+      await client.ensureQueue("slow");
+      // Long enough for the member's report, because the counts freeze at the expiry.
+      const expiresInMs = 3_000;
+      const batch = await client.createBatch({ completion: { queue: "brief" }, expiresInMs });
       await batch.add("slow", "");
-      // The counts freeze at the expiry, which may precede the member's report.
-      const summary = await finalSummary(client, batch.id);
-      assertMatch(summary, /^expired(, 1 pending)?$/);
+      assertEquals(await finalSummary(client, batch.id), "expired, 1 pending");
       await take(client, "brief", 1, (job) => job.ack());
       await take(client, "slow", 1, (job) => job.ack());
-      assertEquals((await client.batches("brief")).map(summaryOf), [summary]);
+      assertEquals((await client.batches("brief")).map(summaryOf), ["expired, 1 pending"]);
       assertEquals(await client.batches("brief", { unfinished: true }), []);
     },
   );
