@@ -4,7 +4,7 @@
  * @module
  */
 
-import { matches } from "../../queue/tables/access.ts";
+import { matches } from "../../queue/routing/glob.ts";
 import {
   deadLetterQueueOf,
   type QueueInfo,

@@ -6,7 +6,8 @@
  */
 
 import { signal } from "@preact/signals";
-import { matches, type Verb } from "../../queue/tables/access.ts";
+import { matches } from "../../queue/routing/glob.ts";
+import type { Verb } from "../../queue/tables/access.ts";
 import {
   ApiError,
   endpoint,

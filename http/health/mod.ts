@@ -9,7 +9,7 @@
 
 import { type Client, FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
-import { matches } from "../../queue/tables/access.ts";
+import { matches } from "../../queue/routing/glob.ts";
 import { type Handler, type HttpHost, type HttpRequest, pathOf } from "../common/host.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { metricsResponse } from "./exposition.ts";

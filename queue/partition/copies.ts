@@ -20,7 +20,7 @@
 import { hasFeature } from "../format/feature_level.ts";
 import type { Feed, MessageLabels } from "../format/feeds.ts";
 import { invariant } from "../structures/invariant.ts";
-import { matches } from "../tables/access.ts";
+import { matches } from "../routing/glob.ts";
 import type { CopiesPart } from "../format/machine_snapshot.ts";
 import type { MessageLocation } from "./message_view.ts";
 import { OffsetSet } from "../structures/offset_set.ts";

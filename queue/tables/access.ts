@@ -24,6 +24,7 @@
  * @module
  */
 
+import { matches } from "../routing/glob.ts";
 import {
   type StoredUser,
   type UserChanges,
@@ -92,25 +93,6 @@ export function userNameProblem(name: string): string | undefined {
   if (isVisible && /^[\p{L}\p{N}][\p{L}\p{N}._@-]{0,99}$/u.test(name)) return undefined;
   return `${JSON.stringify(name)} is not a valid user name: use 1 to 100 letters, digits, dots, ` +
     "dashes, underscores and @, starting with a letter or digit";
-}
-
-/**
- * Whether a name matches a pattern in which `*` matches any characters. Takes at most linear time
- * per `*`.
- */
-export function matches(pattern: string, name: string): boolean {
-  const [first, ...rest] = pattern.split("*") as [string, ...string[]];
-  const last = rest.pop();
-  if (last === undefined) return name === first;
-  if (!name.startsWith(first) || name.length < first.length + last.length) return false;
-  let at = first.length;
-  const end = name.length - last.length;
-  for (const part of rest) {
-    const found = name.indexOf(part, at);
-    if (found < 0 || found + part.length > end) return false;
-    at = found + part.length;
-  }
-  return name.endsWith(last);
 }
 
 /**

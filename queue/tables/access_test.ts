@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { assert as assertProperty, constantFrom, property, string } from "fast-check";
 import type { UserRecord } from "../format/users.ts";
+import { matches } from "../routing/glob.ts";
 import {
   AccessTable,
   losesAccess,
-  matches,
   permissionProblem,
   userNameProblem,
   userProblem,
