@@ -129,6 +129,8 @@ export const FEATURES = {
   debounce: 3,
   /** The ack of a sessionless lease can publish messages (`outbox_commands.ts`). */
   sessionlessAckPublish: 3,
+  /** Topics and subscriptions (`topic.ts`). */
+  topics: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

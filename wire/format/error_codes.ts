@@ -139,6 +139,12 @@ export const ErrorCode = {
   batchInDoubt: 83,
   /** The queue fans out, so it does not accept debounced messages. */
   debounceUnsupported: 86,
+  /** The topic does not exist. */
+  topicNotFound: 87,
+  /** The topic already exists with different options, or a queue has its name. */
+  topicExists: 88,
+  /** The topic cannot be deleted, because it has subscriptions or pending copies. */
+  topicInUse: 89,
   /** A bug in the broker. */
   internal: 99,
 } as const;
