@@ -21,6 +21,7 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
   client: { any: ["runtime", "text", "wire", "health"], types: ["queue"] },
   broker: { any: ["runtime", "text", "raft", "queue", "storage", "wire"], types: [] },
   http: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
+  amqp: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
   testing: { any: ["runtime", "client", "broker", "mod.ts"], types: ["queue"] },
   // The dashboard runs in a browser, and uses only a node's public API.
   dashboard: { any: ["text", "health"], types: ["queue", "client", "http"] },
@@ -37,6 +38,7 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
       "client",
       "broker",
       "http",
+      "amqp",
     ],
     types: ["tests"],
   },
@@ -160,7 +162,7 @@ Deno.test("imports point one way", () => {
         if (!specifier.startsWith(".")) {
           // Code imported by URL has no import map, so packages need full specifiers. The client
           // may use only two small libraries.
-          const isProgram = ["broker", "http", "cli"].includes(folder);
+          const isProgram = ["broker", "http", "amqp", "cli"].includes(folder);
           const isForTests = path.includes("/_");
           const known = isProgram
             ? /^(npm|node):/
@@ -230,6 +232,7 @@ Deno.test("the program starts without loading the broker", () => {
   const loaded = new Set(["main.ts"]);
   for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
   const parts = [
+    "amqp/codec/frames.ts",
     "broker/node/node.ts",
     "queue/machine/machine.ts",
     "raft/core.ts",
@@ -263,7 +266,7 @@ Deno.test("only the runtimes and the command line use Deno, clocks and randomnes
     /\bDeno\.(?!errors)|\bDate\.now\b|\bMath\.random\b|\bsetTimeout\(|\bperformance\b/;
   const runtimes = /^runtime\/platforms\/deno_\w+\.ts$|_build\.ts$/;
   const offences: string[] = [];
-  for (const folder of ["runtime", "text", "storage", "wire", "client", "broker"]) {
+  for (const folder of ["runtime", "text", "storage", "wire", "client", "broker", "amqp"]) {
     for (const path of sources(folder)) {
       if (runtimes.test(path)) continue;
       const text = withoutComments(Deno.readTextFileSync(root + path))

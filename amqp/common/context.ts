@@ -1,0 +1,103 @@
+/**
+ * The interfaces between the connection layer and the handlers of AMQP methods.
+ *
+ * A handler sends its own reply, unless the method has `noWait`. If it returns a promise, the
+ * channel's later methods wait for it. An error that it throws closes the channel or the connection
+ * (`amqpErrorOf()`).
+ *
+ * @module
+ */
+
+import type { Logger } from "../../broker/mod.ts";
+import type { Client } from "../../client/mod.ts";
+import type { Feature } from "../../queue/format/feature_level.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import type { FieldTable } from "../codec/field_table.ts";
+import type { Method, MethodKind } from "../codec/methods.ts";
+import type { AmqpCounters } from "./counters.ts";
+import type { PartClass } from "./parts.ts";
+import type { VirtualHost } from "./virtual_host.ts";
+
+/** The AMQP port of a node. */
+export interface PortContext {
+  readonly nodeId: number;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly counters: AmqpCounters;
+  /** The maximum total size of a message's key, headers and body. */
+  readonly messageBytesMax: number;
+  /** Whether all nodes support a feature. */
+  hasFeature(feature: Feature): boolean;
+  /** Returns `prefix` plus 22 unguessable characters, as in `amq.gen-…` and `amq.ctag-…`. */
+  uniqueName(prefix: string): string;
+}
+
+/** An open connection. */
+export interface ConnectionContext {
+  readonly port: PortContext;
+  /** Used by this connection alone, and authenticated as its user. Closed after the parts. */
+  readonly client: Client;
+  readonly virtualHost: VirtualHost;
+  /** The token's user. In an open cluster, the name that the client logged in with. */
+  readonly user: string;
+  /** The peer, as `host:port`. */
+  readonly remoteAddress: string;
+  /** From `connection.start-ok`: `product`, `version`, `capabilities` and so on. */
+  readonly clientProperties: FieldTable;
+  /** Whether the client announced a capability, such as `consumer_cancel_notify`. */
+  hasCapability(name: string): boolean;
+  /**
+   * The connection's instance of a class, created on first use. Its `close()`, if any, is awaited
+   * after the channels have closed and before `connection.close-ok`, also if the socket breaks.
+   */
+  part<T extends object>(type: PartClass<ConnectionContext, T>): T;
+  /**
+   * Sets or clears one source's reason for blocking publishers. The client gets `connection.blocked`
+   * for the first source, and `connection.unblocked` after the last.
+   */
+  setBlocked(source: object, reason: string | undefined): void;
+}
+
+/** An open channel. */
+export interface ChannelContext {
+  readonly number: number;
+  readonly connection: ConnectionContext;
+  /** The same as in `connection`. */
+  readonly port: PortContext;
+  readonly client: Client;
+  readonly virtualHost: VirtualHost;
+  /** The AMQP name of the queue that was declared last, which an empty name refers to. */
+  lastQueue: string | undefined;
+  /** `false` once the channel has failed or begun to close: start no further deliveries. */
+  readonly isOpen: boolean;
+  /** Queues a method for this turn's write. Does nothing once the peer may not receive it. */
+  send(method: Method): void;
+  /**
+   * Like `send()`, with content. The bytes are copied at once.
+   *
+   * @param properties The property flags and list, as in a content header.
+   * @throws {AmqpError} If the properties exceed the connection's frame size. Nothing is sent then.
+   */
+  sendContent(method: Method, properties: Uint8Array, body: Uint8Array): void;
+  /**
+   * Closes the channel, or the connection, for an error outside a handler's call.
+   *
+   * @param cause The method to report as failed.
+   */
+  fail(error: unknown, cause?: MethodKind): void;
+  /** Whether the socket has too many unsent bytes. Deliveries must wait for `whenWritable()`. */
+  readonly isCongested: boolean;
+  /** Calls back once, when the congestion ends. A callback that is already waiting is not added again. */
+  whenWritable(callback: () => void): void;
+  /**
+   * Accounts for received bytes that a handler keeps, such as unconfirmed publishes. A negative
+   * number releases them, and closing the channel releases the rest. Over the limit, the connection
+   * stops reading.
+   */
+  hold(bytes: number): void;
+  /**
+   * The channel's instance of a class, created on first use. Its `close()`, if any, is awaited when
+   * the channel closes for any reason.
+   */
+  part<T extends object>(type: PartClass<ChannelContext, T>): T;
+}
