@@ -1,8 +1,8 @@
 /** Installing and running the program with Deno, from a checkout and from a file server. */
 
 import { assertStringIncludes } from "@std/assert";
-import { serveCheckout } from "../../cluster/checkout_server.ts";
-import { repositoryRoot } from "../../paths.ts";
+import { serveCheckout } from "../cluster/checkout_server.ts";
+import { repositoryRoot } from "../paths.ts";
 import { newUserTest, sendMessage } from "./new_user.ts";
 
 newUserTest("deno install from a path", async (shell) => {

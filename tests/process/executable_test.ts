@@ -1,7 +1,7 @@
 /** Runs the release checks on the executable. */
 
-import { processTest } from "../process_test_case.ts";
-import { tryProgram } from "./new_user.ts";
+import { processTest } from "./process_test_case.ts";
+import { tryProgram } from "../install/new_user.ts";
 
 processTest(
   "the executable passes the release checks",

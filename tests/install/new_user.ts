@@ -6,9 +6,9 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { exists } from "../../../cli/terminal/paths.ts";
-import { repositoryRoot } from "../../paths.ts";
-import { Shell } from "../shell.ts";
+import { exists } from "../../cli/terminal/paths.ts";
+import { repositoryRoot } from "../paths.ts";
+import { Shell } from "../process/shell.ts";
 
 /** A PATH with the real Deno first, because npm's wrapper script does not forward signals. */
 const path = `${Deno.execPath().replace(/\/[^/]*$/, "")}:${Deno.env.get("PATH")}`;

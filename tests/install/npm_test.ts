@@ -1,10 +1,10 @@
 /** Every way to build and install the npm package, with the client on Node and the program. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { formatAddress } from "../../../runtime/address.ts";
-import { repositoryRoot } from "../../paths.ts";
-import type { Shell } from "../shell.ts";
-import { TestCluster } from "../../cluster/test_cluster.ts";
+import { formatAddress } from "../../runtime/address.ts";
+import { repositoryRoot } from "../paths.ts";
+import type { Shell } from "../process/shell.ts";
+import { TestCluster } from "../cluster/test_cluster.ts";
 import { newUserTest, sendMessage, tryProgram } from "./new_user.ts";
 
 const script = `
