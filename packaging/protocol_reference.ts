@@ -21,10 +21,12 @@ import {
 import {
   messageDeclarations,
   publishDebounced,
+  publishExtended,
   publishUniqueFor,
   PushType,
   ReplyType,
   RequestType,
+  settleAndPublishExtended,
   settleByReturn,
 } from "../wire/messages/client_messages.ts";
 import type { Declarations } from "../wire/messages/message_table.ts";
@@ -96,9 +98,18 @@ function requestRows(): Row[] {
   const variants: Record<string, string> = {
     publishUniqueFor: "publish",
     publishDebounced: "publish",
+    publishExtended: "publish",
+    settleAndPublishExtended: "settleAndPublish",
     settleByReturn: "settle",
   };
-  return byNumber({ ...RequestType, publishUniqueFor, publishDebounced, settleByReturn }).map(
+  return byNumber({
+    ...RequestType,
+    publishUniqueFor,
+    publishDebounced,
+    publishExtended,
+    settleAndPublishExtended,
+    settleByReturn,
+  }).map(
     ([name, type]) => {
       const kind = (variants[name] ?? name) as keyof typeof PERMISSIONS;
       const [, ...verbs] = PERMISSIONS[kind];

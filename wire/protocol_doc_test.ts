@@ -2,12 +2,14 @@ import { assert, assertEquals } from "@std/assert";
 import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
 import {
   publishDebounced,
+  publishExtended,
   publishUniqueFor,
   PushType,
   replyKindOf,
   ReplyType,
   type RequestKind,
   RequestType,
+  settleAndPublishExtended,
   settleByReturn,
 } from "./messages/client_messages.ts";
 import { endsConnection, ErrorCode, isRetryable } from "./format/error_codes.ts";
@@ -37,6 +39,8 @@ Deno.test("docs/reference/protocol.md lists every frame type with its number", (
     ...PushType,
     publishUniqueFor,
     publishDebounced,
+    publishExtended,
+    settleAndPublishExtended,
     settleByReturn,
   };
   for (const [name, type] of Object.entries(types)) {

@@ -29,7 +29,7 @@ export function createBatch(call: ShardCall, request: RequestOf<"createBatch">):
   if (parseTicket(`${token}:q/0/0`)?.token !== token || priority > COMMAND_BOUNDS.priorityMax) {
     return call.reject(
       "invalidArgument",
-      "A batch needs a 32-digit token, and a priority of 0 to 9",
+      "A batch needs a 32-digit token, and a priority of 0 to 15",
     );
   }
   const identity = shard.machine.identity(partitionId);

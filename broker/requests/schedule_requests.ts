@@ -31,11 +31,13 @@ export function addSchedule(
   call: ShardCall,
   request: RequestOf<"addSchedule" | "ensureSchedule">,
 ): void {
-  const level = request.kind === "ensureSchedule"
-    ? FEATURES.scheduleUpdates
-    : levelOfScheduled(request.message);
+  const level = Math.max(
+    request.kind === "ensureSchedule" ? FEATURES.scheduleUpdates : 0,
+    levelOfScheduled(request.message),
+  );
   if (call.shard.machine.level < level) {
-    return rejectUnsupported(call.link, call.frame, call.shard, "scheduleUpdates");
+    const feature = level === FEATURES.highPriorities ? "highPriorities" : "scheduleUpdates";
+    return rejectUnsupported(call.link, call.frame, call.shard, feature);
   }
   const problem = sizeProblem(call.shard, request);
   if (problem !== undefined) return call.reject("messageTooLarge", problem);

@@ -23,10 +23,12 @@ import {
   commandPartitionId,
   encodePublished,
   encodeSettled,
+  failsWhenFull,
   type Frame,
   hasBatchMembers,
   hasDebounce,
   hasDedupWindows,
+  hasHighPriority,
   hashToken,
   hasResults,
   type InspectRequest,
@@ -532,6 +534,12 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   if (hasBatchMembers(frame.payload) && !hasFeature(shard.machine.level, "jobBatches")) {
     return rejectUnsupported(link, frame, shard, "jobBatches");
   }
+  if (failsWhenFull(frame.payload) && !hasFeature(shard.machine.level, "failWhenFull")) {
+    return rejectUnsupported(link, frame, shard, "failWhenFull");
+  }
+  if (!hasFeature(shard.machine.level, "highPriorities") && hasHighPriority(frame.payload)) {
+    return rejectUnsupported(link, frame, shard, "highPriorities");
+  }
   const rejection = earlyRejection(frame.payload, shard);
   if (rejection !== undefined) return rejectPublish(link, frame, shard, rejection);
   const startMs = shard.coarseMs;
@@ -541,6 +549,9 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
     shard.counters.publishLatency.observe(shard.coarseMs - startMs);
     const { firstOffset, count, term, index, duplicate, repeats } = reply;
+    if (!duplicate && repeats?.at(-1)?.refusal === "queueFull") {
+      shard.counters.publishRejected("queueFull");
+    }
     const partitionId = commandPartitionId(frame.payload);
     const publishedAtMs = shard.dateOf(reply.publishedAtMs);
     // The fields are listed, because spreading `reply` would cost more than everything else here.
@@ -620,6 +631,12 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   ) {
     return rejectUnsupported(link, frame, shard, "sessionlessAckPublish");
   }
+  if (
+    !hasFeature(shard.machine.level, "highPriorities") &&
+    hasHighPriority(publishedWith(frame.payload))
+  ) {
+    return rejectUnsupported(link, frame, shard, "highPriorities");
+  }
   if (publishesWithResults(frame.payload) && rejectResults(link, frame, shard)) return;
   proposeSettle(link, frame, shard);
 }
@@ -663,6 +680,7 @@ function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): 
     count: publishCount(command),
     partitionCount: publishPartitionCount(command),
     details: publishDetails(command),
+    failsWhenFull: failsWhenFull(command),
   });
 }
 

@@ -70,7 +70,7 @@ export const jsonFlag = switchFlag({ help: "Print JSON instead of text, one obje
 export const clusterFlags = { ...clientFlags, json: jsonFlag };
 
 export const priorityFlag = integerFlag({
-  help: "From 0 to 9. Messages with a higher priority are delivered first.",
+  help: "From 0 to 15. Messages with a higher priority are delivered first.",
   minimum: 0,
   maximum: priorityMax,
 });

@@ -43,7 +43,7 @@ export interface BatchCompletion {
   readonly body?: MessageBody | undefined;
   /** Its message headers. @default {{}} */
   readonly headers?: MessageHeaders | undefined;
-  /** From 0 to 9. @default {0} */
+  /** From 0 to 15. @default {0} */
   readonly priority?: number | undefined;
 }
 

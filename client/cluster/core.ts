@@ -22,6 +22,7 @@ import { EventLoop } from "./event_loop.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
+import { BlockedPublishers } from "../common/blocked_publishers.ts";
 import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
 import { Tracing } from "../tracing/tracing.ts";
@@ -57,6 +58,8 @@ export class ClientCore {
   readonly parts: Parts = new Parts();
   /** Set only with the `telemetry` option. */
   readonly tracing: Tracing | undefined;
+  /** Set only with the `onBlocked` option. */
+  readonly blocked: BlockedPublishers | undefined;
   /** Set when `close()` is called: no worker starts after that. */
   isShuttingDown = false;
   /**
@@ -76,6 +79,7 @@ export class ClientCore {
     readonly runtime: ClientRuntime,
   ) {
     this.tracing = settings.telemetry && new Tracing(settings.telemetry, settings.name, servers[0]);
+    this.blocked = settings.onBlocked && new BlockedPublishers(settings.onBlocked);
     this.keepAlive = new KeepAlive(runtime);
     this.cluster = new Cluster(servers, settings, runtime, (connection, frame) => {
       this.#pushed(connection, frame);

@@ -51,6 +51,11 @@ export interface ConnectOptions {
    * `import * as telemetry from "@opentelemetry/api"`.
    */
   readonly telemetry?: Telemetry | undefined;
+  /**
+   * Called with the `diskFull` error when publishes start to wait for free disk space, and with
+   * `undefined` when none waits any longer.
+   */
+  readonly onBlocked?: ((reason: Error | undefined) => void) | undefined;
   /** Replaces the clock, network and random source, for tests. @default {the system runtime} */
   readonly runtime?: ClientRuntime | undefined;
 }
@@ -67,6 +72,7 @@ const connectOptionNames: OptionNames<ConnectOptions> = [
   "pingIntervalMs",
   "pingTimeoutMs",
   "telemetry",
+  "onBlocked",
   "runtime",
 ];
 
@@ -86,7 +92,7 @@ export function waitOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
 
 type SettingName = Exclude<
   keyof ConnectOptions,
-  "token" | "tls" | "signal" | "telemetry" | "runtime"
+  "token" | "tls" | "signal" | "telemetry" | "onBlocked" | "runtime"
 >;
 
 /** The settings of a client, with the defaults filled in. */
@@ -96,7 +102,7 @@ export type ClientSettings =
    * Mutable, because a client that creates the cluster's first user switches to that user's token.
    */
   & { token: string | undefined }
-  & Pick<ConnectOptions, "telemetry">;
+  & Pick<ConnectOptions, "onBlocked" | "telemetry">;
 
 /** Internal limits, which users cannot configure. */
 export const clientLimits = {
@@ -193,7 +199,12 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
         `current length is ${name.length}`,
     );
   }
-  const { token } = options;
+  const { token, onBlocked } = options;
+  if (onBlocked !== undefined && typeof onBlocked !== "function") {
+    throw argumentTypeError(
+      `Cannot use onBlocked: it must be a function, but is ${showValue(onBlocked)}`,
+    );
+  }
   if (token !== undefined && (typeof token !== "string" || token.trim() === "")) {
     throw argumentTypeError("Cannot authenticate: the token must be a non-empty string");
   }
@@ -212,6 +223,7 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
     windowBytes: positive("windowBytes", options.windowBytes ?? 8 * 1024 * 1024),
     pingIntervalMs: positiveMs("pingIntervalMs", options.pingIntervalMs ?? 2_000),
     pingTimeoutMs: positiveMs("pingTimeoutMs", options.pingTimeoutMs ?? 5_000),
+    ...onBlocked === undefined ? {} : { onBlocked },
     ...options.telemetry === undefined ? {} : { telemetry: checkTelemetry(options.telemetry) },
   };
 }

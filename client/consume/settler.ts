@@ -15,8 +15,11 @@ import {
   encodeSettleFrame,
   ErrorCode,
   type Frame,
+  hasHighPriority,
+  publishedWith,
   ReplyType,
   RequestType,
+  settleAndPublishExtended,
   settleByReturn,
   type SettleCommand,
   type Settled,
@@ -321,7 +324,10 @@ export class Settler {
       { ...head, ...acks, sequence, answeredBelow, targets },
       messages,
     );
-    connection.send(encodeFrame(RequestType.settleAndPublish, shard, correlationId, command));
+    const type = hasHighPriority(publishedWith(command))
+      ? settleAndPublishExtended
+      : RequestType.settleAndPublish;
+    connection.send(encodeFrame(type, shard, correlationId, command));
   }
 
   #remove(batch: SettleBatch): boolean {

@@ -65,7 +65,7 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
   readonly headers?: MessageHeaders | undefined;
   /** The TTL of each message, up to ten years. */
   readonly ttlMs?: number | undefined;
-  /** The priority, from 0 to 9. Higher priorities are delivered first. @default {0} */
+  /** The priority, from 0 to 15. Higher priorities are delivered first. @default {0} */
   readonly priority?: number | undefined;
   /** Delays each message by this long after its due time, up to ten years. */
   readonly delayMs?: number | undefined;

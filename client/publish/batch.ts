@@ -21,7 +21,9 @@ const noRepeats: readonly Duplicate[] = [];
 
 /** Error messages for a single rejected message, given its deduplication key. */
 const rejectionMessages: {
-  readonly [R in NonNullable<Duplicate["refusal"]>]: (unique: string) => string;
+  readonly [R in Exclude<Duplicate["refusal"], "queueFull" | undefined>]: (
+    unique: string,
+  ) => string;
 } = {
   uniqueConflict: (unique) =>
     `Cannot publish a different message with deduplication key ${unique}: use another key, ` +
@@ -30,6 +32,14 @@ const rejectionMessages: {
     `Cannot store deduplication key ${unique}: the shard has reached its limit of keys. ` +
     "Try again when the deduplication windows of other keys have expired",
 };
+
+function queueFullError({ queue }: PartitionName): FlowMQError {
+  return new FlowMQError(
+    `Cannot publish to queue ${JSON.stringify(queue)}: it is full. Try again when messages have ` +
+      "been consumed, or raise maxMessages or maxBytes",
+    { code: ErrorCode.queueFull },
+  );
+}
 
 /** A message without its added trace headers. The application may reuse a body's bytes, so only their count is kept. */
 interface Untraced extends Omit<CheckedMessage, "body"> {
@@ -104,6 +114,7 @@ export class Batch {
     if (untraced !== undefined) {
       this.#keepUntraced({ ...untraced, body: typeof body === "string" ? body : body.length });
     }
+    if (call.failsWhenFull) this.messages.markFailWhenFull();
     this.#calls.push(call);
     this.#orders.push(order);
     if (isBatchMember) this.messages.markBatchMembers();
@@ -116,6 +127,7 @@ export class Batch {
     if (untraced !== undefined) this.#keepUntraced(untraced);
     this.#calls.push(batch.#calls[at]!);
     this.#orders.push(batch.#orders[at]!);
+    if (batch.messages.failsWhenFull) this.messages.markFailWhenFull();
     if (batch.messages.hasBatchMembers) this.messages.markBatchMembers();
     this.messages.addRecord(batch.messages.recordAt(at), batch.messages.dedupWindowAt(at));
   }
@@ -168,11 +180,16 @@ export class Batch {
   confirm(partition: PartitionName, published: Published): void {
     const repeats = published.repeats ?? noRepeats;
     let nextRepeat = 0;
+    // Shared, because a stack trace for each message would make rejections slow.
+    let full: FlowMQError | undefined;
     for (let i = 0; i < this.#calls.length; i++) {
       const repeat = repeats[nextRepeat];
       const order = this.#orders[i]!;
       if (repeat?.position === i) {
-        this.#completeDuplicate(repeat, partition, published);
+        const { refusal } = repeat;
+        if (refusal === "queueFull") {
+          this.#calls[i]!.failed(full ??= queueFullError(partition), order);
+        } else this.#completeDuplicate({ ...repeat, refusal }, partition, published);
         nextRepeat++;
       } else {
         this.#calls[i]!.confirmed(partition, published.firstOffset + i, published, order);
@@ -181,7 +198,7 @@ export class Batch {
   }
 
   #completeDuplicate(
-    repeat: Duplicate,
+    repeat: Omit<Duplicate, "refusal"> & { refusal: keyof typeof rejectionMessages | undefined },
     { queue, number }: PartitionName,
     published: Published,
   ): void {

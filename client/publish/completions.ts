@@ -46,6 +46,8 @@ export interface Completion {
   readonly timeoutMs: number;
   /** Whether to create a missing queue. */
   readonly create: boolean;
+  /** Whether a message that does not fit into the queue fails at once. */
+  readonly failsWhenFull: boolean;
   /** Called once for each stored message. `order` is its position in the publisher's call order. */
   confirmed(partition: PartitionName, offset: number, published: Published, order: number): void;
   /**
@@ -66,6 +68,7 @@ export class SingleCompletion implements Completion {
     readonly create: boolean,
     resolve: (receipt: Receipt) => void,
     reject: (error: unknown) => void,
+    readonly failsWhenFull = false,
   ) {
     this.#resolve = resolve;
     this.#reject = reject;
@@ -99,6 +102,7 @@ export class ReceiptCollector implements Completion {
     count: number,
     resolve: (receipts: Receipt[]) => void,
     reject: (error: unknown) => void,
+    readonly failsWhenFull = false,
   ) {
     this.#receipts = new Array(count);
     this.#missing = count;
@@ -138,6 +142,7 @@ export class AbortableCompletion implements Completion {
   readonly order: number;
   readonly timeoutMs: number;
   readonly create: boolean;
+  readonly failsWhenFull: boolean;
   readonly #inner: Completion;
   readonly #signal: AbortSignal;
   readonly #onAbort: () => void;
@@ -152,6 +157,7 @@ export class AbortableCompletion implements Completion {
     this.order = inner.order;
     this.timeoutMs = inner.timeoutMs;
     this.create = inner.create;
+    this.failsWhenFull = inner.failsWhenFull;
     this.#inner = inner;
     this.#missing = count;
     this.#signal = signal;

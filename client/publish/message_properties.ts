@@ -44,7 +44,7 @@ export interface MessageProperties {
    * leased at that moment.
    */
   readonly ttlMs?: number | undefined;
-  /** The priority, from 0 to 9. Higher priorities are delivered first. @default {0} */
+  /** The priority, from 0 to 15. Higher priorities are delivered first. @default {0} */
   readonly priority?: number | undefined;
   /**
    * A deduplication key of up to 1,024 bytes of UTF-8. The message is not stored if another message

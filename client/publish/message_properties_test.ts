@@ -45,7 +45,7 @@ Deno.test("invalid properties are rejected immediately, and nothing is sent", as
     [{ at: now * 1_000 }, "at most ten years from now"],
     [{ ttlMs: 0 }, "ttlMs"],
     [{ ttlMs: 1_000, delayMs: 1_000 }, "expires before it is due"],
-    [{ priority: 10 }, "from 0 to 9"],
+    [{ priority: 16 }, "from 0 to 15"],
     [{ unique: "" }, "deduplication key"],
   ];
   for (const [properties, message] of ranges) {

@@ -58,6 +58,6 @@ Deno.test("a stream's error identifies the chunk that failed", async () => {
   });
   const failure = await assertRejects(() => ReadableStream.from(["x"]).pipeTo(other.writable()));
   assertEquals((failure as ChunkError).cause instanceof MessageInvalidError, true);
-  await assertRejects(() => write(["a"], { priority: 10 }), ChunkError, "chunk 0 ");
+  await assertRejects(() => write(["a"], { priority: 16 }), ChunkError, "chunk 0 ");
   await client.close();
 });

@@ -37,6 +37,7 @@ import {
   PublishArena,
   publishDebounced,
   type Published,
+  publishExtended,
   publishUniqueFor,
   ReplyType,
   RequestType,
@@ -61,6 +62,7 @@ import {
   largerThan,
   unsupportedDebounce,
   unsupportedDedupWindow,
+  unsupportedExtension,
 } from "./rejected_messages.ts";
 import { isTemporaryRejection, SendBackoff } from "./send_backoff.ts";
 import { SendWindow } from "./send_window.ts";
@@ -94,6 +96,10 @@ export interface ProducerEvents {
    * producer can continue, or the owner can call `retireForMove` or `follow`.
    */
   moved(producer: PartitionProducer, shard: number): void;
+}
+
+function isExtended({ messages }: Batch): boolean {
+  return messages.failsWhenFull || messages.hasHighPriority;
 }
 
 /** One attempt to send a batch. */
@@ -184,6 +190,12 @@ export class PartitionProducer implements SessionMember {
     return this.#window.batches.length === 0 && this.#open === undefined;
   }
 
+  /** The broker's error, while messages wait for free disk space. */
+  get diskRejection(): FlowMQError | undefined {
+    const { rejection } = this.#backoff;
+    return rejection?.code === ErrorCode.diskFull && !this.isIdle ? rejection : undefined;
+  }
+
   /**
    * Returns the batch for the next messages, which the caller must add synchronously. The batch is
    * sent at the end of this event loop turn.
@@ -199,6 +211,7 @@ export class PartitionProducer implements SessionMember {
     if (
       open !== undefined &&
       (open.timeoutMs !== timeoutMs || open.leftMs !== leftMs || open.create !== create ||
+        open.messages.failsWhenFull !== call.failsWhenFull ||
         open.messages.bytes + bytes > clientLimits.batchBytesSoft ||
         open.messages.count + count > clientLimits.batchCountSoft)
     ) {
@@ -335,6 +348,8 @@ export class PartitionProducer implements SessionMember {
       else this.#resendAfterBackoff();
     } else if (error.code === ErrorCode.queueGrown) {
       this.#handleQueueGrown(batch);
+    } else if (error.code === ErrorCode.unknownRequest && isExtended(batch)) {
+      this.#rejectInvalid(batch, unsupportedExtension(error));
     } else if (
       error.code === ErrorCode.unknownRequest && batch.messages.hasDebounce ||
       error.code === ErrorCode.debounceUnsupported && !batch.isInDoubt
@@ -564,7 +579,8 @@ export class PartitionProducer implements SessionMember {
     const attempt = new Attempt(this, batch, connection, this.#window.epoch);
     const correlationId = connection.expect(attempt);
     let type: number = RequestType.publish;
-    if (batch.messages.hasDedupWindows) {
+    if (isExtended(batch)) type = publishExtended;
+    else if (batch.messages.hasDedupWindows) {
       type = batch.messages.hasDebounce ? publishDebounced : publishUniqueFor;
     }
     const head = batch.messages.encodeHead(type, correlationId, {

@@ -67,12 +67,23 @@ export interface PublishOptions {
   readonly timeoutMs?: number | undefined;
   /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
+  /**
+   * Fails with `queueFull` at once instead of waiting if the queue is at its size limit. Of a
+   * batch, the messages that fit are stored. Cannot be combined with `batchTicket`.
+   * @default {false}
+   */
+  readonly failWhenFull?: boolean | undefined;
 }
 
 /** Options for `publish()`: message properties, timeout and abort signal. */
 export interface PublishMessageOptions extends PublishOptions, MessageProperties {}
 
-const publishOptionNames: OptionNames<PublishOptions> = ["signal", "timeoutMs", "create"];
+const publishOptionNames: OptionNames<PublishOptions> = [
+  "signal",
+  "timeoutMs",
+  "create",
+  "failWhenFull",
+];
 const publishNames: OptionNames<PublishMessageOptions> = [
   ...publishOptionNames,
   ...propertyNames,
@@ -87,6 +98,13 @@ interface Waiting {
   readonly messages: readonly CheckedMessage[] | Batch;
   readonly call: Pick<Completion, "timeoutMs" | "create" | "failed">;
   readonly deadlineMs: number;
+}
+
+function checkFailWhenFull({ isBatchMember }: CheckedMessage): void {
+  if (!isBatchMember) return;
+  throw argumentTypeError(
+    "Cannot publish with both failWhenFull and batchTicket: specify only one",
+  );
 }
 
 export class Publisher implements ProducerEvents, ClientPart {
@@ -169,7 +187,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
     const { create = true, signal } = options;
-    const single = new SingleCompletion(this.#nextOrder++, timeoutMs, create, stored, failed);
+    const fails = options.failWhenFull === true;
+    if (fails) checkFailWhenFull(message);
+    const order = this.#nextOrder++;
+    const single = new SingleCompletion(order, timeoutMs, create, stored, failed, fails);
     const call = this.#abortable(single, 1, signal);
     if (this.#hasCapacity()) this.#put(message, call);
     else this.#wait([message], call);
@@ -208,10 +229,20 @@ export class Publisher implements ProducerEvents, ClientPart {
         return checkMessage(this.#core, message.body, message);
       });
       const { create = true, signal } = options;
+      const fails = options.failWhenFull === true;
+      if (fails) checked.forEach(checkFailWhenFull);
       const { length } = checked;
       const order = this.#nextOrder;
       this.#nextOrder += length;
-      const receipts = new ReceiptCollector(order, timeoutMs, create, length, resolve, reject);
+      const receipts = new ReceiptCollector(
+        order,
+        timeoutMs,
+        create,
+        length,
+        resolve,
+        reject,
+        fails,
+      );
       const call = this.#abortable(receipts, length, signal);
       if (this.#hasCapacity()) this.#place(checked, call);
       else this.#wait(checked, call);
@@ -243,6 +274,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     }
     this.#producers = [];
     this.#retired.clear();
+    this.#reportBlocked();
     this.#notifyIdle();
     this.#notifyCapacity();
   }
@@ -266,8 +298,13 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#resumeAfterRepartition();
     this.#notifyIdle();
     this.#notifyCapacity();
+    this.#reportBlocked();
     this.#leaveWhenIdle(nowMs);
     this.isDormant = !this.#isInUse;
+  }
+
+  #reportBlocked(): void {
+    this.#core.blocked?.set(this, this.#senders.find((one) => one.diskRejection)?.diskRejection);
   }
 
   #leaveWhenIdle(nowMs: number): void {
@@ -290,6 +327,7 @@ export class Publisher implements ProducerEvents, ClientPart {
    */
   leave(): void {
     if (this.#isInUse) return;
+    this.#reportBlocked();
     this.#core.parts.delete(this);
     for (const producer of this.#producers.splice(0)) producer.leave();
     this.#core.queues.evict(this.#queue);
@@ -301,7 +339,8 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#unconfirmedBytes -= bytes;
     if (this.#waiting.length > 0) this.#drain();
     else if (this.#idleWaiters.length > 0) queueMicrotask(() => this.#notifyIdle());
-    if (!this.#isInUse) this.isDormant = true;
+    // The next sweep reports that publishing is no longer blocked.
+    if (!this.#isInUse && !this.#core.blocked?.has(this)) this.isDormant = true;
   }
 
   sealed(producer: PartitionProducer): void {

@@ -246,6 +246,41 @@ for (const code of [ErrorCode.diskFull, ErrorCode.queueFull]) {
   });
 }
 
+Deno.test("onBlocked reports that publishes wait for disk space, and that they resume", async () => {
+  const reports: (string | undefined)[] = [];
+  const onBlocked = (reason: Error | undefined) => reports.push(reason?.message);
+  const { network, server, client, queue } = await startClient({ onBlocked });
+  let code: number | undefined = ErrorCode.queueFull;
+  server.behavior.publish = (received) =>
+    code === undefined ? server.published(received) : errorReply(code, "No space");
+  const receipt = queue.publish("waits");
+  for (const [next, expected] of [[ErrorCode.diskFull, []], [undefined, ["No space"]]] as const) {
+    await network.clock.advance(1_000);
+    assertEquals(reports, [...expected]);
+    code = next;
+  }
+  await network.clock.advance(1_000);
+  await receipt;
+  assertEquals(reports, ["No space", undefined]);
+  await client.close();
+});
+
+Deno.test("only the messages that an older node does not support fail", async () => {
+  const { network, server, client, queue } = await startClient();
+  let isFirst = true;
+  server.behavior.publish = (received) => {
+    if (!isFirst) return server.published(received);
+    isFirst = false;
+    return errorReply(ErrorCode.unknownRequest, "Unknown request");
+  };
+  const high = outcomeOf(queue.publish("high", { priority: 10, key: "k", ttlMs: 5 }));
+  const low = outcomeOf(queue.publish("low", { priority: 9, key: "k", ttlMs: 5 }));
+  await network.clock.advance(1_000);
+  assertEquals(high.error?.message.includes("priority over 9 until all nodes run"), true);
+  assertEquals(low.value?.offset, 0);
+  await client.close();
+});
+
 Deno.test("a publish that is definitely rejected at its timeout uses no sequence number", async () => {
   const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");

@@ -109,6 +109,7 @@ export class RedistributedBatches {
     const last = this.batches.at(-1);
     const belongs = last !== undefined && last.timeoutMs === like.timeoutMs &&
       last.create === like.create &&
+      last.messages.failsWhenFull === like.messages.failsWhenFull &&
       // Deadlines may differ by one sweep interval, because timeouts are checked only that often.
       Math.abs(last.deadlineMs - like.deadlineMs) <= clientLimits.sweepIntervalMs &&
       last.messages.count + count <= clientLimits.batchCountSoft &&

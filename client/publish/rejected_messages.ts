@@ -25,6 +25,14 @@ export function unsupportedDedupWindow(cause: FlowMQError): ErrorOfMessage {
   return (messages, at) => messages.dedupWindowAt(at) === undefined ? undefined : error;
 }
 
+/** Fails messages with `failWhenFull` or a priority over 9, when some node does not support them. */
+export function unsupportedExtension(cause: FlowMQError): ErrorOfMessage {
+  const failing = upgradeError("publish with failWhenFull", "0.4.0", cause);
+  const priority = upgradeError("publish with a priority over 9", "0.4.0", cause);
+  return (messages, at) =>
+    messages.failsWhenFull ? failing : messages.hasHighPriorityAt(at) ? priority : undefined;
+}
+
 /** Fails debounced messages, when some node or their queue does not support them. */
 export function unsupportedDebounce(cause: FlowMQError): ErrorOfMessage {
   const error = cause.code !== ErrorCode.unknownRequest

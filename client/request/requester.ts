@@ -41,7 +41,9 @@ import { RequestFailedError } from "./request_failed.ts";
 
 /** Options for `request()`. */
 export interface RequestOptions
-  extends Pick<MessageProperties, "key" | "headers" | "priority">, PublishOptions {
+  extends
+    Pick<MessageProperties, "key" | "headers" | "priority">,
+    Omit<PublishOptions, "failWhenFull"> {
   /**
    * How long to wait for the reply. After this time, the request is no longer delivered to workers.
    * @default {the client's requestTimeoutMs}

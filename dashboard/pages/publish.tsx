@@ -23,7 +23,7 @@ const OPTIONS = [
   ["key", "Key", "Messages with the same key are delivered in order"],
   ["delay", "Delay", "Time before delivery, such as 10s, 5m or 1h30m"],
   ["ttl", "TTL", "The message expires after this time"],
-  ["priority", "Priority", "0 to 9: higher priorities are delivered first"],
+  ["priority", "Priority", "0 to 15: higher priorities are delivered first"],
   ["unique", "Deduplication key", "A duplicate of an unfinished message is not stored"],
   [
     "debounce",

@@ -72,6 +72,9 @@ const query = {
   ),
   join: text("The ticket of an unfinished job batch. The message becomes a member of it."),
   create: booleanParameter("Whether to create the queue if it does not exist. Default: true."),
+  "fail-when-full": booleanParameter(
+    "Whether to return 429 at once if the queue is full, instead of waiting. Default: false.",
+  ),
   lines: booleanParameter(
     "Whether the body is JSON Lines, with one message per line. Default: decided by Content-Type.",
   ),
@@ -86,6 +89,7 @@ const OPTIONS: Readonly<Record<string, string>> = {
   debounce: "debounceMs",
   "debounce-max": "debounceMaxMs",
   join: "batchTicket",
+  "fail-when-full": "failWhenFull",
   timeout: "timeoutMs",
   header: "headers",
 };

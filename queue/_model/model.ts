@@ -444,8 +444,9 @@ export class Model implements ModelShard {
       const mustWait = ({ unique, uniqueForMs }: MessageDetails) =>
         unique !== undefined && (uniqueForMs === undefined || !partition.hasAllWindows);
       if (partition.isHolding && asked.some(mustWait)) return refused("queueGrowing");
-      if (partition.lacksCapacityFor(asked)) return refused("queueFull");
-      reply = partition.store(meta, count, bytes, details, sessionId, command.labels, command);
+      if (command.failsWhenFull) reply = partition.storeWhatFits(meta, command, asked);
+      else if (partition.lacksCapacityFor(asked)) return refused("queueFull");
+      else reply = partition.store(meta, count, bytes, details, sessionId, command.labels, command);
     }
     published.add({ base, count, reply });
     return reply;

@@ -331,6 +331,35 @@ export class PartitionModel {
       batch.some((one) => one.debounceMs === undefined || this.#replacedBy(one) === undefined);
   }
 
+  /** Stores the first messages of a batch that fit, and rejects the others. */
+  storeWhatFits(
+    meta: CommandMeta,
+    command: CommandOf<"publish">,
+    batch: readonly MessageDetails[],
+  ): ModelReply {
+    const { count, bytes, details, sessionId, labels } = command;
+    const { overflow, maxMessages, maxBytes } = this.settings;
+    const each = Math.ceil(bytes / count);
+    const size = this.#size;
+    const isUnlimited = overflow !== "reject" || this.isFull && !this.lacksCapacityFor(batch);
+    const stored =
+      batch.filter((_, at) =>
+        isUnlimited || size.live + at < this.#shareOf(maxMessages) &&
+          size.bytes + (at + 1) * each <= this.#shareOf(maxBytes)
+      ).length;
+    if (stored === count) return this.store(meta, count, bytes, details, sessionId, labels);
+    const { index, term, timestampMs: publishedAtMs } = meta;
+    const firstOffset = this.messages.length;
+    const { repeats = [] } = stored === 0
+      ? {}
+      : this.store(meta, stored, stored * each, details, sessionId, labels);
+    const rejected = batch.slice(stored).map((_, at): Duplicate => {
+      return { position: stored + at, offset: 0, index: 0, term: 0, refusal: "queueFull" };
+    });
+    const receipt = { firstOffset, count, index, term, publishedAtMs, duplicate: false };
+    return { kind: "published", ...receipt, repeats: [...repeats, ...rejected] };
+  }
+
   /** The message that a debounced one replaces, if any. */
   #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): ModelMessage | undefined {
     const { nowMs } = this.#shard;

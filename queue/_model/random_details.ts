@@ -12,7 +12,7 @@ const debouncedDetails: fc.Arbitrary<MessageDetails> = fc.record({
   debounceMs: fc.constantFrom(10, 60),
   debounceMaxMs: fc.constantFrom(60, 150),
   ttlMs: fc.constantFrom(150, 600),
-  priority: fc.integer({ min: 0, max: 9 }),
+  priority: fc.integer({ min: 0, max: 15 }),
   key: fc.constantFrom("a", "b"),
 }, { requiredKeys: ["unique", "debounceMs"] });
 
@@ -23,7 +23,7 @@ const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
     delayMs: fc.constantFrom(0, 30, 200),
     atMs: fc.constantFrom(500, 1_500),
     ttlMs: fc.constantFrom(20, 150, 600),
-    priority: fc.integer({ min: 0, max: 9 }),
+    priority: fc.integer({ min: 0, max: 15 }),
     unique: fc.constantFrom("u", "v", "w"),
     key: fc.constantFrom("a", "b", "c"),
   }, { requiredKeys: [] }),
@@ -52,6 +52,6 @@ export const burstDetails = fc.array(debouncedDetails, { minLength: 5, maxLength
 /** The options that a schedule can set. */
 export const scheduledDetails: fc.Arbitrary<MessageDetails> = fc.record({
   ttlMs: fc.constantFrom(20, 600),
-  priority: fc.integer({ min: 0, max: 9 }),
+  priority: fc.integer({ min: 0, max: 15 }),
   key: fc.constantFrom("a", "b"),
 }, { requiredKeys: [] });

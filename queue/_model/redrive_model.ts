@@ -50,7 +50,7 @@ export class RedriveListModel {
       const begun: Redrive = {
         ...asked,
         ...(asked.ratePerSecond === undefined ? {} : { restsUntilMs: shard.nowMs }),
-        ...(asked.limit === undefined ? {} : { priority: 9 }),
+        ...(asked.limit === undefined ? {} : { priority: 15 }),
         state: "running",
         startedAtMs: shard.nowMs,
         total: Math.min(partition.messages.filter(isWaiting).length, asked.limit ?? Infinity),

@@ -174,6 +174,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         bytes: batchCount * 10 + baseSequence % 7,
         ...(partitionCount === undefined ? {} : { partitionCount }),
         ...publishDetails(details),
+        ...(model.level >= 3 && pickBatch % 3 === 1 ? { failsWhenFull: true } : {}),
       };
     }
     case "update": {

@@ -47,6 +47,11 @@ export interface PublishCommand {
   readonly labels?: MessageLabels;
   /** Set if the command is flagged as having members of job batches. */
   readonly batchMembers?: MemberLabels;
+  /**
+   * Stores the first messages that fit within the size limits, and rejects the others one by one.
+   * All of them consume their sequence numbers, so a retry gets the same response.
+   */
+  readonly failsWhenFull?: boolean;
 }
 
 /** The options of each message in a batch, decoded on demand. */
@@ -65,7 +70,7 @@ export interface MessageDetails {
   readonly atMs?: number;
   /** The TTL, counted from the publish. */
   readonly ttlMs?: number;
-  /** From 0 to 9; 9 goes first. */
+  /** From 0 to 15; 15 goes first. */
   readonly priority?: number;
   /** The deduplication key: the message is not stored while a live message has the same one. */
   readonly unique?: string;

@@ -119,6 +119,10 @@ export const FEATURES = {
   parkedDeadLetters: 3,
   /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
   largeTransfers: 3,
+  /** Priorities from 10 to 15. */
+  highPriorities: 3,
+  /** A publish stores the messages that fit into a queue, and rejects the others (`admission.ts`). */
+  failWhenFull: 3,
   /** Job batches (`job_batch_commands.ts`). */
   jobBatches: 3,
   /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */

@@ -122,7 +122,9 @@ export const COMMAND_BOUNDS = {
   /** Leased messages per consumer and partition. */
   prefetchMax: 65_536,
   /** Priorities start at 0, the default. */
-  priorityMax: 9,
+  priorityMax: 15,
+  /** The highest priority without the feature `highPriorities`. */
+  basicPriorityMax: 9,
   /** Bytes of a job's progress, as JSON. */
   progressBytesMax: 1_024,
   /** Bytes of a deduplication key. */

@@ -82,6 +82,8 @@ const DEDUP_REJECTIONS = [
   "uniqueConflict",
   /** The shard's memory for deduplication windows is used up. */
   "limitReached",
+  /** The message does not fit, and its command has `failsWhenFull`. */
+  "queueFull",
 ] as const;
 
 /** A message of a batch that was not stored, and the original that has its deduplication key. */

@@ -5,6 +5,7 @@
  */
 
 import { FEATURES } from "./feature_level.ts";
+import { COMMAND_BOUNDS } from "./limits.ts";
 
 /**
  * When a schedule is due: by a cron expression in a time zone, or at a fixed interval. The leader
@@ -21,7 +22,7 @@ export interface ScheduledMessage {
   readonly body: Uint8Array;
   /** The TTL of each message. */
   readonly ttlMs?: number;
-  /** From 0 to 9. @default {0} */
+  /** From 0 to 15. @default {0} */
   readonly priority?: number;
 
   // The fields below require feature level 2.
@@ -37,7 +38,8 @@ export interface ScheduledMessage {
 }
 
 /** The feature level that a schedule with this message requires. */
-export function levelOfScheduled({ delayMs, unique }: ScheduledMessage): number {
+export function levelOfScheduled({ delayMs, unique, priority = 0 }: ScheduledMessage): number {
+  if (priority > COMMAND_BOUNDS.basicPriorityMax) return FEATURES.highPriorities;
   return delayMs === undefined && unique === undefined ? 0 : FEATURES.scheduleUpdates;
 }
 

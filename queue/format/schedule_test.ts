@@ -257,7 +257,7 @@ Deno.test("a schedule with a field out of range is rejected", () => {
     { message: { ...message, body: new Uint8Array(65_536) } },
     { message: { ...message, key: "é".repeat(32_768) } },
     { message: { ...message, ttlMs: 0 } },
-    { message: { ...message, priority: 10 } },
+    { message: { ...message, priority: 16 } },
   ];
   for (const field of fields) {
     const command = { ...addCommand("beat", 11_000), ...field } as Command;

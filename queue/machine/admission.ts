@@ -12,7 +12,7 @@ import type { PublishCommand, PublishDetails } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import type { MessageKeys } from "../format/feeds.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
-import { refused, type Reply } from "../format/replies.ts";
+import { type Duplicate, refused, type Reply } from "../format/replies.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
@@ -23,9 +23,38 @@ export type PendingPublish = Omit<PublishCommand, "kind" | "bytes" | "details"> 
 
 /** Why a partition rejects a publish; `undefined` if it admits it. */
 export function publishRejection(partition: Partition, command: PendingPublish): Reply | undefined {
-  const lacksCapacity = partition.isFull && !partition.onlyReplaces(command.count, command.details);
+  const lacksCapacity = partition.isFull && !command.failsWhenFull &&
+    !partition.onlyReplaces(command.count, command.details);
   return growthRejection(partition, command) ??
     (lacksCapacity ? queueFull(partition.identity) : undefined);
+}
+
+/**
+ * How many messages of a publish with `failsWhenFull` are stored. As everywhere, each counts as an
+ * equal share of the batch's bytes.
+ */
+export function admittedCount(partition: Partition, command: PublishCommand): number {
+  const { count, bytes, details } = command;
+  if (partition.identity.settings.overflow !== "reject") return count;
+  const each = Math.ceil(bytes / count);
+  if (partition.fits(count, count * each)) return count;
+  if (partition.isFull && partition.onlyReplaces(count, details)) return count;
+  let admitted = 0;
+  while (partition.fits(admitted + 1, (admitted + 1) * each)) admitted++;
+  return admitted;
+}
+
+/** Appends the rejections of the messages at the positions `from` to `count - 1`. */
+export function withOverflow(
+  repeats: readonly Duplicate[] | undefined,
+  from: number,
+  count: number,
+): Duplicate[] {
+  const all = [...repeats ?? []];
+  for (let position = from; position < count; position++) {
+    all.push({ position, offset: 0, index: 0, term: 0, refusal: "queueFull" });
+  }
+  return all;
 }
 
 /**

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { publishRejection } from "./admission.ts";
+import { admittedCount, publishRejection, withOverflow } from "./admission.ts";
 import { cancelJob } from "./cancel_commands.ts";
 import {
   type CommandMeta,
@@ -95,9 +95,10 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     (batchMembers && membersRejection(tables, partition, batchMembers, count));
   if (rejection !== undefined) return rejection;
   const { index, term, timestampMs: publishedAtMs } = meta;
-  const firstOffset = partition.publish(
-    count,
-    bytes,
+  const admitted = command.failsWhenFull ? admittedCount(partition, command) : count;
+  const firstOffset = admitted === 0 ? partition.nextOffset : partition.publish(
+    admitted,
+    admitted === count ? bytes : admitted * Math.ceil(bytes / count),
     index,
     term,
     details,
@@ -106,7 +107,8 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     command.labels,
     batchMembers && arrivingMembers(tables, batchMembers, false),
   );
-  const { repeats } = partition;
+  let repeats = admitted === 0 ? undefined : partition.repeats;
+  if (admitted < count) repeats = withOverflow(repeats, admitted, count);
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
   tables.touch(partition);
   const duplicate = false;

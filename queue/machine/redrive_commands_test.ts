@@ -250,11 +250,11 @@ Deno.test("a limited redrive scans each priority once, and stops at its limit", 
     const step = { partitionId: 1, id: "a", fromOffset: 0, nextOffset: 4, left: 0 };
     shard.apply({ kind: "moveDeadLetters", ...step, priority, letters });
   };
-  move(9, 3);
+  move(15, 3);
   // A late command for the previous priority starts at the same offset.
-  move(9, 2);
+  move(15, 2);
   shard.restart();
-  move(8, 0, 1);
+  move(14, 0, 1);
   assertEquals([shard.transfers, shard.redrive("a").state], [["3 mail", "0 mail"], "done"]);
 });
 

@@ -144,7 +144,7 @@ export class MessageTable {
     return row < 0 ? MessageState.none : (this.#page.words[row]! & STATE) as MessageState;
   }
 
-  /** The priority of a message, 0 to 9. */
+  /** The priority of a message, 0 to 15. */
   priorityOf(offset: number): number {
     const row = this.#find(offset);
     return row < 0 ? 0 : this.#page.words[row]! >>> PRIORITY_SHIFT & 15;

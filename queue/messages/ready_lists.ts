@@ -23,7 +23,7 @@ export class ReadyLists {
     return this.#size;
   }
 
-  /** Adds a message. The priority is 0 to 9. */
+  /** Adds a message. The priority is 0 to 15. */
   add(offset: number, priority: number): void {
     while (this.#lines.length <= priority) this.#lines = [...this.#lines, new OffsetSet()];
     this.#lines[priority]!.add(offset);

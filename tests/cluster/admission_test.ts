@@ -373,3 +373,23 @@ Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no rep
   assertMatch(warnings.join(), /"orders" .* Add uniqueForMs/);
   await assertRejects(() => orders.request("", { timeoutMs: 1_500 }), Error, "has feedsOnly");
 });
+
+Deno.test("failWhenFull stores the messages that fit, and rejects the others at once", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("small", { maxMessages: 3 });
+  const queue = client.queue("small");
+  const publish = (body: string, priority = 0) =>
+    queue.publish(body, { failWhenFull: true, priority }).then(
+      ({ offset }) => offset,
+      ({ message }) => message.includes("it is full") ? "full" : message,
+    );
+  const outcomes = [publish("a", 9), publish("b", 15), publish("c", 10), publish("d")];
+  assertEquals(await Promise.all(outcomes), [0, 1, 2, "full"]);
+  assertEquals(await publish("e"), "full");
+  const [first] = await queue.receive({ max: 1 });
+  await client.removeMessage("small/0/2");
+  assertEquals(await Promise.all([publish("f"), publish("g")]), [3, "full"]);
+  const rest = await queue.receive({ max: 9 });
+  assertEquals([first!, ...rest].map((message) => message.text()), ["b", "a", "f"]);
+});

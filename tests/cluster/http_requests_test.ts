@@ -221,7 +221,7 @@ Deno.test("an error response has a status, a stable name and a reason", async ()
       "invalidArgument",
       "a time zone",
     ],
-    ["POST /v1/queues/a/messages?priority=10", "x", 400, "invalidArgument", "from 0 to 9"],
+    ["POST /v1/queues/a/messages?priority=16", "x", 400, "invalidArgument", "from 0 to 15"],
     [
       "POST /v1/queues/a/messages?delay=1s&at=2030-01-01T00:00Z",
       "x",

@@ -50,6 +50,9 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   assertMatch(`${early.message} ${early.cause}`, /Finalize it with: .* upgrade finish/);
   const debounced = { unique: "b", debounceMs: 5, timeoutMs: 500 };
   await assertRejects(() => client.queue("jobs").publish("last", debounced), Error, "0.4.0");
+  for (const options of [{ priority: 10 }, { failWhenFull: true }]) {
+    await assertRejects(() => client.queue("jobs").publish("x", options), Error, "0.4.0");
+  }
   const limited = await assertRejects(() =>
     client.editQueue("jobs", { maxConcurrency: 5, timeoutMs: 200 })
   ) as Error;

@@ -71,7 +71,7 @@ async function interrupt(
 ): Promise<boolean> {
   await db.truncate();
   await insertNumbers(db, "steps", [1, 3]);
-  await insert(db, { queue: "steps", body: "invalid", priority: 10 });
+  await insert(db, { queue: "steps", body: "invalid", priority: 16 });
   const thaw = Promise.withResolvers<void>();
   let [passed, isReached, isDone] = [0, false, false];
   const pass = async () => {
@@ -293,7 +293,7 @@ export const scenarios: Record<string, Scenario> = {
       await until("the claim is reported", () => errors.length > 0);
       assertMatch(String(errors[0]), /Cannot claim .*"stuck".*UPDATE had no effect/);
     }
-    await db.run("UPDATE flowmq_outbox SET priority = 10");
+    await db.run("UPDATE flowmq_outbox SET priority = 16");
     await using _trigger = await ignoring(db, "UPDATE OF failed_at");
     await assertRejects(() => client.relay({ ...options, drain: true }), Error, "Cannot mark row");
   },

@@ -27,7 +27,7 @@ const sameResults: Readonly<Record<string, readonly Line[]>> = {
     ["sub jobs --json --no-wait"],
     ["pub jobs x --delay 1s --at 10:00"],
     ["pub jobs x --at soon"],
-    ["pub jobs x --priority 10"],
+    ["pub jobs x --priority 16"],
     ["pub jobs x --json=maybe"],
     ["pub jobs x y"],
     ["pub jobs -x"],

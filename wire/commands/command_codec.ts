@@ -49,6 +49,7 @@ import {
   writeCommandHeader,
 } from "./command_header.ts";
 import {
+  failsWhenFull,
   hasBatchMembers,
   publishAreaBytes,
   publishBaseSequence,
@@ -120,6 +121,9 @@ function decodePublish(bytes: Uint8Array): PublishCommand {
     labels: new CommandLabels(bytes),
   } as const;
   const details = publishDetails(bytes);
+  if (failsWhenFull(bytes)) {
+    return { ...command, ...(details === undefined ? {} : { details }), failsWhenFull: true };
+  }
   if (details === undefined) return command;
   return hasBatchMembers(bytes)
     ? { ...command, details, batchMembers: new BatchMemberLabels(bytes) }

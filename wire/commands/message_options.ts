@@ -44,7 +44,7 @@ export interface MessageOptions {
   readonly atMs?: number;
   /** The TTL, measured from publishing. */
   readonly ttlMs?: number;
-  /** From 0 to 9. Higher priorities are delivered first. */
+  /** From 0 to 15. Higher priorities are delivered first. */
   readonly priority?: number;
   /**
    * The deduplication key. The message is not stored while an earlier message with the same key is
@@ -190,6 +190,13 @@ export function checkMessageOptions(bytes: Uint8Array, start: number, end: numbe
   if (priority < 1 || priority > priorityMax) {
     throw new MalformedFrameError(`Cannot publish a message with priority ${priority}`);
   }
+}
+
+/** Reads only the priority of the options that begin at `start`. */
+export function readPriority(bytes: Uint8Array, start: number): number {
+  const fields = bytes[start]!;
+  if ((fields & Field.priority) === 0) return 0;
+  return bytes[start + fixedBytes(fields & (Field.delay | Field.at | Field.ttl))]!;
 }
 
 /** Reads the options that begin at `start`. */

@@ -50,7 +50,7 @@ Deno.test("encodeMessageOptions() rejects invalid options", () => {
     [{ delayMs: NaN }, "current value is NaN"],
     [{ atMs: Infinity }, "atMs"],
     [{ ttlMs: 0 }, "ttlMs must be an integer from 1"],
-    [{ priority: 10 }, "priority must be an integer from 0 to 9"],
+    [{ priority: 16 }, "priority must be an integer from 0 to 15"],
     [{ unique: "" }, "current length is 0"],
     [{ unique: "ü".repeat(513) }, "current length is 1026"],
   ];
@@ -70,7 +70,7 @@ Deno.test("checkMessageOptions() rejects options that a correct client never sen
     [delayAndTime, "both a delay and a delivery time"],
     [farDelay, "outside 1 to"],
     [new Uint8Array([4, 0, 0, 0, 0, 0, 0, 0, 0]), "outside 1 to"],
-    [new Uint8Array([8, 10]), "priority 10"],
+    [new Uint8Array([8, 16]), "priority 16"],
     [new Uint8Array([8, 0]), "priority 0"],
     [new Uint8Array([16, 0, 0]), "deduplication key of 0 bytes"],
     [new Uint8Array([16, 1, 0, 0xff]), "not UTF-8"],

@@ -9,6 +9,7 @@
  * 24  u64 baseSequence
  * 32  u32 count
  * 36  u32 features, set if any message has: 1 options, 2 a key, 4 a deduplication window, 16 debouncing;
+ *     32 stores only the messages that fit into the queue (not with 128);
  *     128 marks the messages with a member header as members of job batches; other bits 0
  * 40  u32 × count   the end offset of each message, relative to the message area
  *     message area: the records, concatenated, see message_record.ts
@@ -37,13 +38,14 @@ import {
 import { commandHeaderBytes, commandLayoutVersion, writeCommandHeader } from "./command_header.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
-import { keyBytesMax, type WireLimits } from "../format/limits.ts";
+import { COMMAND_BOUNDS, keyBytesMax, type WireLimits } from "../format/limits.ts";
 import { encodeMessageOptions, type MessageOptions } from "./message_options.ts";
 import {
   checkMessage,
   encodeHeaders,
   messageContentBytes,
   type MessageHeaders,
+  messagePriority,
   readMessageDetails,
   RecordFlag,
 } from "./message_record.ts";
@@ -70,6 +72,9 @@ const Feature = { options: 1, key: 2, uniqueTime: 4, debounce: 16 } as const;
 
 /** Set by the sender, not derived from the messages: see `job_batch_codec.ts`. */
 export const batchMembersFeature = 128;
+
+/** Set by the sender: see `PublishCommand.failsWhenFull`. */
+const failWhenFullFeature = 32;
 
 /** The `Feature` bits that a message with these record flags sets in its command. */
 function featuresOf(flags: number): number {
@@ -237,6 +242,28 @@ export class PublishBatch {
   /** Sets {@linkcode hasBatchMembers}. Other messages must not have a member header. */
   markBatchMembers(): void {
     this.#features |= batchMembersFeature;
+  }
+
+  /** Whether the partition stores only the messages that fit, instead of all or none. */
+  get failsWhenFull(): boolean {
+    return (this.#features & failWhenFullFeature) !== 0;
+  }
+
+  /** Sets {@linkcode failsWhenFull}. */
+  markFailWhenFull(): void {
+    this.#features |= failWhenFullFeature;
+  }
+
+  /** Whether any message has a priority that nodes before 0.4.0 reject. */
+  get hasHighPriority(): boolean {
+    if ((this.#features & Feature.options) === 0) return false;
+    return this.#ends.some((_, at) => this.hasHighPriorityAt(at));
+  }
+
+  /** Like {@linkcode hasHighPriority}, for one message. */
+  hasHighPriorityAt(position: number): boolean {
+    const start = this.#start + (position === 0 ? 0 : this.#ends[position - 1]!);
+    return messagePriority(this.#chunk, start) > COMMAND_BOUNDS.basicPriorityMax;
   }
 
   /** Whether any message has a deduplication window. */
@@ -414,6 +441,21 @@ export function hasDebounce(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & Feature.debounce) !== 0;
 }
 
+/** Whether only the messages that fit are to be stored. Nodes before 0.4.0 reject such a command. */
+export function failsWhenFull(command: Uint8Array): boolean {
+  return (readU32(command, featuresOffset) & failWhenFullFeature) !== 0;
+}
+
+/** Whether any message of a validated command has a priority that nodes before 0.4.0 reject. */
+export function hasHighPriority(command: Uint8Array): boolean {
+  if ((readU32(command, featuresOffset) & Feature.options) === 0) return false;
+  for (let position = publishCount(command) - 1; position >= 0; position--) {
+    const priority = messagePriority(command, messageStart(command, position));
+    if (priority > COMMAND_BOUNDS.basicPriorityMax) return true;
+  }
+  return false;
+}
+
 function dedupWindowsStart(command: Uint8Array): number {
   return messageEnd(command, publishCount(command) - 1);
 }
@@ -501,7 +543,9 @@ export function checkPublishCommand(
     throw new MalformedFrameError("Cannot publish sequence numbers over 2^53 - 1");
   }
   let tooLarge = -1;
-  let features = readU32(command, featuresOffset) & batchMembersFeature;
+  // At most one of the sender's flags: a job batch would count members that were not stored.
+  let features = readU32(command, featuresOffset) & batchMembersFeature ||
+    readU32(command, featuresOffset) & failWhenFullFeature;
   let start = areaStart;
   for (let i = 0; i < count; i++) {
     const end = areaStart + readU32(command, publishTableOffset + 4 * i);
@@ -549,7 +593,8 @@ export function checkPublishCommand(
  * @returns The details, or `undefined` if no message has a key or options.
  */
 export function publishDetails(command: Uint8Array): PublishDetails | undefined {
-  return readU32(command, featuresOffset) === 0 ? undefined : new CommandDetails(command);
+  const features = readU32(command, featuresOffset) & ~failWhenFullFeature;
+  return features === 0 ? undefined : new CommandDetails(command);
 }
 
 class CommandDetails implements PublishDetails {

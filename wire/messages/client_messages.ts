@@ -117,6 +117,15 @@ export const publishUniqueFor = 29;
 export const publishDebounced = 107;
 
 /**
+ * Frame type of a publish with a priority over 9, or that fails when the queue is full. Older nodes
+ * reject it as unknown.
+ */
+export const publishExtended = 66;
+
+/** Frame type of a `settleAndPublish` with a priority over 9. Older nodes reject it as unknown. */
+export const settleAndPublishExtended = 67;
+
+/**
  * Frame type of a settle that releases messages without counting a failure. Older nodes reject it
  * as unknown.
  */
@@ -210,13 +219,18 @@ export function encodeRequest(
  *   `invalidArgument` if it exceeds a limit.
  */
 export function decodeRequest(type: number, payload: Uint8Array): ClientRequest | undefined {
-  if (type === RequestType.publish || type === publishUniqueFor || type === publishDebounced) {
+  if (
+    type === RequestType.publish || type === publishUniqueFor || type === publishDebounced ||
+    type === publishExtended
+  ) {
     return { kind: "publish", command: payload };
   }
   if (type === RequestType.settle || type === settleByReturn) {
     return { kind: "settle", command: payload };
   }
-  if (type === RequestType.settleAndPublish) return { kind: "settleAndPublish", command: payload };
+  if (type === RequestType.settleAndPublish || type === settleAndPublishExtended) {
+    return { kind: "settleAndPublish", command: payload };
+  }
   return requestTable.decode(type, payload, LIMITS.get(type) ?? requestLimits);
 }
 

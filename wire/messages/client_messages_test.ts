@@ -11,12 +11,14 @@ import {
   encodeReply,
   encodeRequest,
   publishDebounced,
+  publishExtended,
   publishUniqueFor,
   PushType,
   ReplyType,
   RequestType,
   type ServerPush,
   type ServerReply,
+  settleAndPublishExtended,
   settleByReturn,
 } from "./client_messages.ts";
 import { ErrorCode, errorName } from "../format/error_codes.ts";
@@ -710,7 +712,14 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
 
 Deno.test("frame type numbers are unique", () => {
   const types = [
-    { ...RequestType, publishUniqueFor, publishDebounced, settleByReturn },
+    {
+      ...RequestType,
+      publishUniqueFor,
+      publishDebounced,
+      publishExtended,
+      settleAndPublishExtended,
+      settleByReturn,
+    },
     ReplyType,
     PushType,
   ]

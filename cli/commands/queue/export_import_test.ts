@@ -92,7 +92,7 @@ Deno.test("flowmq import names the line that cannot be stored", () =>
       await importError('{"body":"a"}\n\n{"key":"b"}\n'),
       /1 message confirmed; .* line 3 is no/,
     );
-    const late = '{"body":"a"}\n\n{"body":"b","options":{"priority":10}}\n';
+    const late = '{"body":"a"}\n\n{"body":"b","options":{"priority":16}}\n';
     assertMatch(await importError(late), /line 3 was not confirmed: .* priority /);
     assertMatch((await call("import none --no-create", "")).stderr[0]!, /queue "none" not found/);
   }));

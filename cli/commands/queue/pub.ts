@@ -103,6 +103,7 @@ const flags = {
     defaultText: "0",
     minimum: 0,
   }),
+  failWhenFull: switchFlag({ help: "Fail at once if the queue is full instead of waiting." }),
   noCreate: switchFlag({ help: "Fail if the queue does not exist instead of creating it." }),
 };
 
@@ -140,12 +141,19 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
     "--unique-until": uniqueUntil !== undefined,
     "--producer": values.producer !== undefined,
   });
+  for (const name of ["join", "producer"] as const) {
+    checkMutuallyExclusive({
+      "--fail-when-full": values.failWhenFull,
+      [`--${name}`]: values[name] !== undefined,
+    });
+  }
   return {
     ...omitUndefined({ key, delayMs: delay, at, ttlMs: ttl, priority }),
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
     ...omitUndefined({ debounceMs: debounce, debounceMaxMs: debounceMax }),
     ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
     ...(values.join === undefined ? {} : { batchTicket: checkTicket(values.join) }),
+    ...(values.failWhenFull ? { failWhenFull: true } : {}),
     create: !noCreate,
   };
 }

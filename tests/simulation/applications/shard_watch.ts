@@ -11,6 +11,7 @@ import type { ByteStream, Dialer } from "../../../runtime/runtime.ts";
 import {
   frameHeaderBytes,
   publishDebounced,
+  publishExtended,
   publishUniqueFor,
   RequestType,
   settleByReturn,
@@ -76,7 +77,7 @@ export class ShardWatch {
   #sent(head: Uint8Array): void {
     const type = head[4];
     const isPublish = type === RequestType.publish || type === publishUniqueFor ||
-      type === publishDebounced;
+      type === publishDebounced || type === publishExtended;
     const isSettle = type === RequestType.settle || type === settleByReturn;
     if (!isPublish && !isSettle) return;
     const consumer = isSettle ? readU32(head, CONSUMER_AT) : undefined;

@@ -24,6 +24,7 @@
  * @module
  */
 
+import { failsWhenFull } from "../../../wire/commands/publish_batch.ts";
 import { BACKUP_HOME } from "../../../queue/tables/foreign_ids.ts";
 import { AccessModel } from "./access_model.ts";
 import { type Entry, EntryKind } from "../../../raft/mod.ts";
@@ -577,7 +578,17 @@ export class ShardModel implements PartitionHost, ShardHost {
     const partition = this.partition(entry, partitionId);
     const { firstOffset } = reply;
     const place = `${partitionId}/${firstOffset}`;
-    const messages = readMessages(entry, partition.settings, this, command.count);
+    const overflow = reply.repeats?.filter(({ refusal }) => refusal === "queueFull") ?? [];
+    if (overflow.length > 0) {
+      if (command.kind !== "publish" || !failsWhenFull(entry.data)) {
+        this.violated("only failWhenFull stores a part of a batch", entry, JSON.stringify(reply));
+      }
+      this.count("queue: messages rejected as overflow", overflow.length);
+      if (overflow.length === command.count) return;
+      reply = { ...reply, repeats: reply.repeats!.slice(0, -overflow.length) };
+    }
+    const messages = readMessages(entry, partition.settings, this, command.count)
+      .slice(0, command.count - overflow.length);
     const { partitionCount = 0 } = command;
     const knewFewer = partitionCount > 0 && partitionCount < partition.settings.partitions;
     if (reply.duplicate) {

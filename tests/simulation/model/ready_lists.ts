@@ -11,7 +11,7 @@ export interface Ranked {
   readonly priority: number;
 }
 
-const PRIORITIES = 10;
+const PRIORITIES = 16;
 
 /** One list per priority, each in offset order. */
 export class ReadyLists<T extends Ranked> {
