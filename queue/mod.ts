@@ -111,7 +111,7 @@ export { replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./catalog/queue
 export { columnsOf, type DedupWindow } from "./messages/dedup_windows.ts";
 export type * from "./partition/message_view.ts";
 export type * from "./keys/key_counts.ts";
-export type { TransferLane } from "./tables/outbox.ts";
+export { laneKey, type TransferLane } from "./tables/outbox.ts";
 export type { PartitionStats } from "./partition/partition_stats.ts";
 export { type PartitionTask, taskCommand } from "./catalog/partition_task.ts";
 export type { PartitionView } from "./partition/partition_view.ts";

@@ -51,8 +51,8 @@ export class KeyRouting {
     if (target.partition === 0) return lastId;
     const nextPartition = this.#reader();
     let reads = 0;
-    for (const lane of this.#shard.machine.outbox.lanes) {
-      if (lane.target.queue !== target.queue || lane.target.partition >= target.partition) continue;
+    for (const lane of this.#shard.machine.outbox.lanesTo(target.queue)) {
+      if (lane.target.partition >= target.partition) continue;
       let scan = this.#scans.get(lane);
       if (scan?.partitions !== partitions) this.#scans.set(lane, scan = { partitions, nextId: 0 });
       if (scan.nextId > lastId) continue;

@@ -18,6 +18,7 @@ import {
   declarationOf,
   hasFeature,
   isReplyQueue,
+  laneKey,
   type QueueInfo,
   queueSettings,
   SHARED_DEAD_LETTER_SETTINGS,
@@ -53,6 +54,8 @@ import {
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import type { LogDates } from "../common/running_shard.ts";
+import { TOPIC_HEADER } from "../../queue/format/topic.ts";
+import { LaneScheduler } from "./lane_scheduler.ts";
 import { Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { sleep } from "../../runtime/waiting.ts";
@@ -85,24 +88,45 @@ const QUEUES_MAX = 1_000;
 /** A task is a target partition with pending transfers. */
 export class OutboxReconciler extends Reconciler<TransferTarget> {
   protected override readonly failureMessage = "Failed to transfer messages to a queue; retrying";
-  protected override readonly tasksMax = 32;
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
   readonly #queues = new Map<string, QueueInfo>();
   readonly #routing = new KeyRouting(this.shard);
   /** Lanes whose target had no capacity for a large transfer. An emptied lane starts afresh. */
   readonly #nearlyFull = new WeakSet<TransferLane>();
 
+  readonly #scheduler = new LaneScheduler((target) => this.#localPlace(target)?.shard ?? -1);
+  /** The lanes that were opened since the last check. */
+  #newLanes: TransferTarget[] = [];
+
+  override setLeading(leading: boolean): void {
+    const { outbox } = this.shard.machine;
+    // A leader installs no snapshot, so it keeps this outbox for its whole term.
+    outbox.watch(leading ? (target) => this.#newLanes.push(target) : undefined);
+    this.#newLanes = leading ? Array.from(outbox.lanes, ({ target }) => target) : [];
+    super.setLeading(leading);
+  }
+
   /** Why transfers to a partition are failing; `undefined` if no attempt has failed. */
   failureTo(target: TransferTarget): string | undefined {
     return this.lastFailure(this.keyOf(target));
   }
 
-  protected override *tasks(): Generator<TransferTarget> {
-    for (const { target } of this.shard.machine.outbox.lanes) yield target;
+  protected override tasks(): Iterable<TransferTarget> {
+    if (this.#newLanes.length > 0) {
+      for (const target of this.#newLanes.splice(0)) this.#scheduler.add(target);
+    }
+    return this.#scheduler.take();
   }
 
-  protected override keyOf({ queue, partition }: TransferTarget): string {
-    return `${partition}/${queue}`;
+  protected override ended(target: TransferTarget): boolean {
+    this.#scheduler.remove(target);
+    const isPending = this.leading && this.shard.machine.outbox.lane(target) !== undefined;
+    if (isPending) this.#newLanes.push(target);
+    return isPending;
+  }
+
+  protected override keyOf(target: TransferTarget): string {
+    return laneKey(target);
   }
 
   protected override fieldsOf(target: TransferTarget): LogFields {
@@ -110,17 +134,25 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     return { queue: target.queue, messages };
   }
 
-  /** Moves one batch. */
-  protected override async execute(target: TransferTarget, term: AbortSignal): Promise<void> {
+  protected override execute(target: TransferTarget, term: AbortSignal): Promise<void> {
+    return this.#scheduler.run(target, () => this.#moveBatch(target, term));
+  }
+
+  async #moveBatch(target: TransferTarget, term: AbortSignal): Promise<void> {
     const { client, log } = this.host;
+    // The lane may have been emptied while it waited for its turn.
+    if (this.shard.machine.outbox.lane(target) === undefined) return;
     // A stale cache entry may have caused the last failure.
     if (this.failureTo(target) !== undefined) this.#queues.delete(target.queue);
-    const place = await this.#locate(target);
+    const { newestId: knownId } = this.shard.machine.outbox;
+    const place = this.#localPlace(target) ?? await this.#locate(target);
     const lane = this.shard.machine.outbox.lane(target);
     if (term.aborted || lane === undefined) return;
     const { transfers } = lane;
     if (place === undefined) {
-      const ids = transfers.keys().take(BATCH_COUNT_MAX).toArray();
+      // Later transfers may be for a queue that was created after the lookup.
+      const ids = transfers.keys().take(BATCH_COUNT_MAX).filter((id) => id <= knownId).toArray();
+      if (ids.length === 0) return;
       // For a reply queue this is routine: no client is waiting for these replies.
       log[isReplyQueue(target.queue) ? "debug" : "info"](
         "Dropping messages for a deleted queue",
@@ -257,6 +289,17 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     }
   }
 
+  /**
+   * Locates the target of a topic's copies in this shard's own catalog. Subscribers outnumber the
+   * lookup cache, and a cached entry may be that of a replaced queue.
+   */
+  #localPlace(target: TransferTarget): PartitionLocation | undefined {
+    const { catalog, outbox } = this.shard.machine;
+    if (outbox.lane(target)?.transfers.values().next().value?.topic === undefined) return undefined;
+    const queue = catalog?.find(target.queue);
+    return queue?.state === "ready" ? locationIn(queue, target.partition) : undefined;
+  }
+
   /** Locates a partition; `undefined` if it no longer exists. */
   async #locate(target: TransferTarget): Promise<PartitionLocation | undefined> {
     const { queue: name, partition } = target;
@@ -306,7 +349,8 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
 
 /**
  * Adds a message to a batch in the form that its target stores. A message published with an ack is
- * unchanged, and a fan-out copy loses only its deduplication key. Other messages keep only the
+ * unchanged, and a fan-out copy only loses its deduplication key and gains the name of its topic.
+ * Other messages keep only the
  * priority option; a replayed one also gets its full TTL again. A redriven message loses its
  * dead-letter headers.
  *
@@ -320,7 +364,7 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
 export function addTransferred(
   messages: PublishBatch,
   source: LogDates,
-  { target, death, replayOf, as, position }: Transfer,
+  { target, death, replayOf, as, position, topic }: Transfer,
   data: Uint8Array,
   { start, end }: MessageBounds,
   firstPartitionId = 0,
@@ -336,7 +380,9 @@ export function addTransferred(
   }
   const { key, headers: given, options: all, body } = decodeMessage(data, start, end);
   const unanswered = isReplyQueue(target.queue) ? given : withoutRequestHeaders(given);
-  const headers = forwardedBatchHeaders(unanswered, death ?? replayOf);
+  const forwarded = forwardedBatchHeaders(unanswered, death ?? replayOf);
+  const isLabeled = topic === undefined || forwarded[TOPIC_HEADER] === topic;
+  const headers = isLabeled ? forwarded : { ...forwarded, [TOPIC_HEADER]: topic };
   // A request's TTL is its reply timeout. Drop it, or a redriven dead letter would soon expire.
   const { ttlMs: _waitMs, ...lasting } = all;
   const options: MessageOptions = unanswered === given ? all : lasting;

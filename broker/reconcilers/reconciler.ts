@@ -80,6 +80,14 @@ export abstract class Reconciler<T> {
     return task;
   }
 
+  /**
+   * Called when an attempt and its retry delay are over. Returns whether the task still waits for
+   * its turn, in which case its failures are kept.
+   */
+  protected ended(_task: T): boolean {
+    return false;
+  }
+
   /** Extra log fields for a task. */
   protected fieldsOf(_task: T): LogFields {
     return {};
@@ -176,9 +184,10 @@ export abstract class Reconciler<T> {
       }
     }
     this.#busy.delete(key);
+    const isQueued = this.ended(task);
     this.check();
     // If `check()` did not restart the task, forget its failures.
-    if (!this.#busy.has(key)) this.#failures.delete(key);
+    if (!isQueued && !this.#busy.has(key)) this.#failures.delete(key);
   }
 
   /** Records a failure. Returns the retry delay in milliseconds. */

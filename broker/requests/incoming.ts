@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { TransferLane, TransferTarget } from "../../queue/mod.ts";
 import {
   type Departure,
   type IncomingPage,
@@ -34,7 +33,7 @@ export async function listIncoming(
   clock: Clock,
 ): Promise<IncomingPage> {
   const { machine, store } = shard;
-  const lanes = lanesTo(machine.outbox.lanes, queue);
+  const lanes = [...machine.outbox.lanesTo(queue)];
   const all = lanes.flatMap(({ transfers }) => [...transfers.values()])
     .filter(({ death }) => diedIn === undefined || death?.queue === diedIn);
   const obstacle = all.length === 0
@@ -102,8 +101,4 @@ export function departureOf(
     };
   }
   return undefined;
-}
-
-function lanesTo(lanes: Iterable<TransferLane>, queue: TransferTarget["queue"]): TransferLane[] {
-  return [...lanes].filter(({ target }) => target.queue === queue);
 }

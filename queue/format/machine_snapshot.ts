@@ -454,6 +454,8 @@ export interface CopiesPart extends OffsetRuns {
   readonly partition: number;
   /** See `WaitingCopies`. */
   readonly grownAt?: number;
+  /** In a topic: the queue waits for its turn (`topic_copies.ts`). */
+  readonly isDue?: boolean;
 }
 
 /** Deduplication keys and their messages. Some of the messages may be gone. */

@@ -29,6 +29,8 @@ export interface Transfer {
    * Requires feature level 2. `member`: an ack added it to a job batch. Requires feature level 3.
    */
   readonly as?: "copy" | "return" | "redrive" | "member";
+  /** For a copy from a topic: the topic's name, which becomes a header. Requires feature level 3. */
+  readonly topic?: string;
 }
 
 /** Why a message was dead-lettered. It is the value of the header `flowmq-dead-reason`. */

@@ -380,7 +380,14 @@ export class ShardMachine {
   /** The messages in transit from this shard to other queues. */
   get outbox(): Pick<
     Outbox,
-    "size" | "newestId" | "lane" | "lanes" | "freeCapacityFor" | "admitsDeadLetter"
+    | "size"
+    | "newestId"
+    | "lane"
+    | "lanes"
+    | "lanesTo"
+    | "watch"
+    | "freeCapacityFor"
+    | "admitsDeadLetter"
   > {
     return this.#tables.outbox;
   }
@@ -392,11 +399,7 @@ export class ShardMachine {
   /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */
   copiesTo(queue: string): number {
     let count = 0;
-    for (const { copies } of this.#tables.waitingForOutbox) {
-      for (const { target, offsets } of copies?.waiting ?? []) {
-        if (target.queue === queue) count += offsets.size;
-      }
-    }
+    for (const { copies } of this.#tables.waitingForOutbox) count += copies?.sizeFor(queue) ?? 0;
     return count;
   }
 

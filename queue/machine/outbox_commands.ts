@@ -171,8 +171,9 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
 
 /** Removes completed transfers from the outbox. */
 export function transferDone(tables: ShardTables, command: CommandOf<"transferDone">): Reply {
+  const freed = tables.outbox.queuesOf(command.ids);
   for (const id of command.ids) tables.outbox.done(id);
-  tables.sendPending();
+  tables.sendPending(freed);
   return OK;
 }
 
@@ -188,7 +189,7 @@ export function rerouteTransfers(
     return refused("invalidArgument", `Cannot reroute keys from partition ${from} to ${to}`);
   }
   tables.outbox.reroute({ queue, partition: from }, to, ids, takenId);
-  tables.sendPending();
+  tables.sendPending([queue]);
   return OK;
 }
 
@@ -197,9 +198,10 @@ export function answerRequest(tables: ShardTables, command: CommandOf<"answerReq
   const { id, queue } = command;
   const problem = queueNameProblem(queue);
   if (problem !== undefined) return refused("invalidArgument", problem);
+  const freed = tables.outbox.queuesOf([id]);
   tables.outbox.forwardToRequester(id, { queue, partition: 0 });
   // Parked dead letters must not depend on the reply queue, which may be blocked.
-  if (hasFeature(tables.level, "parkedDeadLetters")) tables.sendPending();
+  if (hasFeature(tables.level, "parkedDeadLetters")) tables.sendPending(freed);
   return OK;
 }
 

@@ -167,15 +167,18 @@ export class ShardTables {
     return [...this.#waitingForOutbox].sort((a, b) => a.identity.id - b.identity.id);
   }
 
-  /** Sends parked dead letters and pending fan-out copies. Called when the outbox has freed capacity. */
-  sendPending(): void {
+  /**
+   * Sends parked dead letters and pending fan-out copies. Called when transfers to the queues in
+   * `freed` have left the outbox.
+   */
+  sendPending(freed: readonly string[]): void {
     // A deadline may have parked messages earlier in this command, after the index was updated.
     for (const partition of this.#touched) {
       if (partition.waitsForOutbox) this.#waitingForOutbox.add(partition);
     }
     if (this.#waitingForOutbox.size === 0) return;
     for (const partition of this.waitingForOutbox) {
-      partition.sendPending();
+      partition.sendPending(freed);
       this.touch(partition);
     }
   }

@@ -161,9 +161,7 @@ export class LiveEntries {
 
 /** Adds the offsets that the set lacks. A message is listed once per fan-out target partition. */
 function addRuns(set: OffsetSet, runs: OffsetRuns): void {
-  for (const [start, end] of offsetRanges(runs)) {
-    for (let offset = start; offset < end; offset++) if (!set.has(offset)) set.add(offset);
-  }
+  for (const [start, end] of offsetRanges(runs)) set.addRange(start, end);
 }
 
 /**

@@ -51,7 +51,7 @@ export interface PartitionShard {
   readonly jobBudget: JobBudget;
   readonly outbox: Pick<
     Outbox,
-    "deadLetter" | "admitsDeadLetter" | "replay" | "copy" | "isFullAbove"
+    "deadLetter" | "admitsDeadLetter" | "replay" | "copy" | "isFullAbove" | "isFullForCopies"
   >;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
@@ -75,6 +75,7 @@ export const NO_SHARD: PartitionShard = {
     replay: () => false,
     copy: () => true,
     isFullAbove: () => false,
+    isFullForCopies: false,
   },
   sessions: new Map(),
   tally: NULL_TALLY,

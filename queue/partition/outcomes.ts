@@ -19,7 +19,7 @@ import { backoffMs } from "../messages/backoff.ts";
 import { Cancellations } from "./cancellations.ts";
 import { CANCELED_REQUEST } from "../format/cancellation.ts";
 import type { Consumer } from "../messages/consumer.ts";
-import type { Copies } from "./copies.ts";
+import type { Copies } from "../fanout/copies.ts";
 import { HistoryEventKind } from "./history_events.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
@@ -205,12 +205,16 @@ export class Outcomes {
    */
   copy(copies: Copies, firstOffset: number, entryIndex: number, labels: MessageLabels): void {
     const { feedsOnly } = this.#partition.identity.settings;
-    for (let offset = firstOffset; offset < this.#messages.nextOffset; offset++) {
-      // Deduplicated, so not stored.
-      if (!this.#messages.has(offset)) continue;
-      const isTaken = copies.copy({ offset, entryIndex, position: offset - firstOffset }, labels);
-      if (isTaken && feedsOnly) this.#endFannedOut(offset);
-    }
+    copies.copy({
+      firstOffset,
+      count: this.#messages.nextOffset - firstOffset,
+      entryIndex,
+      labels,
+      isStored: (offset) => this.#messages.has(offset),
+      routed: (offset, isMatched) => {
+        if (isMatched && feedsOnly) this.#endFannedOut(offset);
+      },
+    });
   }
 
   /** Ends a new message that was fanned out. It counts as acked, but cannot be replayed. */

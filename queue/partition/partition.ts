@@ -17,7 +17,7 @@ import {
 } from "../format/commands.ts";
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import { CanceledStage, Cancellations } from "./cancellations.ts";
-import type { Copies } from "./copies.ts";
+import type { Copies } from "../fanout/copies.ts";
 import { Debouncer } from "./debounce.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { MessageLabels } from "../format/feeds.ts";
@@ -627,10 +627,14 @@ export class Partition {
     this.#retention.freeEnded(hasMoved);
   }
 
-  /** Moves parked dead letters and pending fan-out copies to the outbox while it has capacity. */
-  sendPending(): void {
+  /**
+   * Moves parked dead letters and pending fan-out copies to the outbox while it has capacity.
+   *
+   * @param freed The queues whose transfers have left the outbox, if known.
+   */
+  sendPending(freed?: readonly string[]): void {
     this.#outcomes.sendParked(this.#shard.nowMs);
-    this.#retention.sendCopies();
+    this.#retention.sendCopies(freed);
     this.freeEnded();
   }
 

@@ -9,7 +9,7 @@
  */
 
 import type { PartitionConsumers } from "../messages/consumer.ts";
-import type { WaitingCopies } from "./copies.ts";
+import type { WaitingCopies } from "../fanout/copies.ts";
 import { drainByDueTime } from "../messages/delayed_messages.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { HistoryState } from "./history.ts";

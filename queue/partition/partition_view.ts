@@ -8,7 +8,7 @@
 import type { KeyCountsPage, KeyRange } from "../keys/key_counts.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import { type HappeningName, HistoryEventKind } from "./history_events.ts";
-import type { Copies } from "./copies.ts";
+import type { Copies } from "../fanout/copies.ts";
 import type { History, HistoryReport, PartitionShard } from "./history.ts";
 import { hashKey, NO_KEY } from "../keys/key_hash.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";

@@ -8,7 +8,8 @@
  * @module
  */
 
-import { Copies } from "./copies.ts";
+import type { Copies } from "../fanout/copies.ts";
+import { FeedCopies } from "../fanout/feed_copies.ts";
 import { History, type PartitionShard } from "./history.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MessageLocation } from "./message_view.ts";
@@ -57,7 +58,7 @@ export class Retention {
 
   /** Returns the fan-out state, creating it if needed. */
   ensureCopies(): Copies {
-    return this.#copies ??= new Copies(this.#shard.outbox);
+    return this.#copies ??= new FeedCopies(this.#shard.outbox);
   }
 
   /** Applies the queue's settings. */
@@ -85,9 +86,9 @@ export class Retention {
     return count;
   }
 
-  /** Moves pending fan-out copies to the outbox while it has capacity. */
-  sendCopies(): void {
-    this.#copies?.flush((offset) => this.#locate(offset));
+  /** Moves pending fan-out copies to the outbox while it has capacity: see `Copies.flush`. */
+  sendCopies(freed: readonly string[] | undefined): void {
+    this.#copies?.flush((offset) => this.#locate(offset), freed);
     this.#discardUnused();
   }
 

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { FILTER_BOUNDS } from "../format/topic.ts";
 import { type Filter, FilterIndex, type RoutingLabels } from "./filter_index.ts";
 import { PatternTrie } from "./pattern_trie.ts";
 import { type TargetSet, union } from "./target_set.ts";
@@ -84,12 +85,19 @@ export class Router {
 
   /** The matching targets, each once, sorted by name. The array may be shared between calls. */
   match(labels: RoutingLabels): readonly string[] {
+    return union(this.matchingSets(labels));
+  }
+
+  /** The targets of each matching filter, in no defined order. */
+  matchingSets(labels: RoutingLabels): TargetSet[] {
     const found: TargetSet[] = [];
     this.#anyKey.collect(labels, found);
     const routingKey = labels.routingKey ?? "";
     this.#byKey.get(routingKey)?.collect(labels, found);
+    // Only a raw header can hold a longer key, whose words would multiply the cost of each pattern.
+    if (routingKey.length > FILTER_BOUNDS.routingKeyBytesMax) return found;
     for (const index of this.#byPattern.match(routingKey)) index.collect(labels, found);
-    return union(found);
+    return found;
   }
 
   #indexOf({ routingKey, pattern }: Route): FilterIndex | undefined {

@@ -37,6 +37,11 @@ export class OffsetSet {
     return this.#size;
   }
 
+  /** The number of allocated pages. Equal sets have equal counts. */
+  get pageCount(): number {
+    return this.#pages.size;
+  }
+
   /** The lowest offset; `Infinity` if the set is empty. */
   get lowest(): number {
     if (this.#size === 0) return Infinity;
@@ -70,6 +75,27 @@ export class OffsetSet {
     page.size++;
     this.#size++;
     if (offset < this.#low) this.#low = offset;
+  }
+
+  /** Adds those offsets in `[start, end)` that are not in the set, a word at a time. */
+  addRange(start: number, end: number): void {
+    for (let offset = start; offset < end;) {
+      const bit = offset % PAGE_BITS;
+      const count = Math.min(32 - (bit & 31), end - offset);
+      const page = this.#ownPage((offset - bit) / PAGE_BITS);
+      this.#addBits(page, bit >>> 5, ~0 >>> (32 - count) << (bit & 31));
+      offset += count;
+    }
+    this.#low = Math.min(this.#low, start);
+  }
+
+  /** Adds those offsets of another set that are not in this one. */
+  addAll(other: OffsetSet): void {
+    for (const [number, { words }] of other.#pages) {
+      const page = this.#ownPage(number);
+      for (let at = 0; at < PAGE_WORDS; at++) this.#addBits(page, at, words[at]!);
+    }
+    this.#low = Math.min(this.#low, other.#low);
   }
 
   /** Removes an offset, which must be in the set. */
@@ -189,6 +215,14 @@ export class OffsetSet {
       size += bits;
     }
     invariant(size === this.#size, "The set's size matches its pages");
+  }
+
+  #addBits(page: BitPage, at: number, bits: number): void {
+    let count = 0;
+    for (let fresh = bits & ~page.words[at]!; fresh !== 0; fresh &= fresh - 1) count++;
+    page.words[at]! |= bits;
+    page.size += count;
+    this.#size += count;
   }
 
   #ownPage(number: number): BitPage {

@@ -31,6 +31,12 @@ export interface TransferLane {
   readonly transfers: ReadonlyMap<number, Transfer>;
 }
 
+interface Lane extends TransferLane {
+  readonly transfers: Map<number, Transfer>;
+}
+
+const NO_LANES: ReadonlyMap<number, Lane> = new Map();
+
 /**
  * The transfers of one shard.
  *
@@ -53,8 +59,11 @@ export class Outbox {
   /** By id. Ids increase, so insertion order is id order. */
   readonly #transfers = new Map<number, Transfer>();
   /** By target, each with its oldest transfer first. */
-  readonly #lanes = new Map<string, { target: TransferTarget; transfers: Map<number, Transfer> }>();
+  readonly #lanes = new Map<string, Lane>();
+  /** The same lanes, by queue and partition. */
+  readonly #byQueue = new Map<string, Map<number, Lane>>();
   #nextId = 1;
+  #onNewLane: ((target: TransferTarget) => void) | undefined;
 
   /** @param deadLettersMax The limit per dead-letter queue: see `admitsDeadLetter`. */
   constructor(capacity: number, deadLettersMax = capacity) {
@@ -87,7 +96,20 @@ export class Outbox {
 
   /** The transfers to a partition, if any. */
   lane(target: TransferTarget): TransferLane | undefined {
-    return this.#lanes.get(laneKey(target));
+    return this.#byQueue.get(target.queue)?.get(target.partition);
+  }
+
+  /** The transfers to a queue, grouped by partition. */
+  lanesTo(queue: string): IteratorObject<TransferLane> {
+    return (this.#byQueue.get(queue) ?? NO_LANES).values();
+  }
+
+  /**
+   * Sets the function that is called when a target gets its first transfer. It runs in the middle
+   * of a command, and must not change the state.
+   */
+  watch(onNewLane: ((target: TransferTarget) => void) | undefined): void {
+    this.#onNewLane = onNewLane;
   }
 
   /**
@@ -157,11 +179,43 @@ export class Outbox {
     return Math.max(0, Math.ceil(left / LANE_SHARES - waiting));
   }
 
-  /** Adds a fan-out copy. Returns `false` if there is no capacity. */
-  copy(target: TransferTarget, entryIndex: number, position: number): boolean {
-    if (this.freeCapacityFor(target) === 0) return false;
-    this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy" });
+  /** Whether no target has capacity for a copy. Otherwise, every target without transfers has. */
+  get isFullForCopies(): boolean {
+    return this.#transfers.size * 2 >= this.#capacity;
+  }
+
+  /**
+   * The same as `freeCapacityFor`, for the copies of topics. Thousands of subscribers may stall at
+   * once, so only the first quarter of the outbox is handed out in large shares. The second gives a
+   * few transfers to each of more than 10,000 targets.
+   */
+  #freeCapacityForTopics(target: TransferTarget): number {
+    const { size } = this.#transfers;
+    const large = (this.#capacity / 4 - size) / LANE_SHARES;
+    const small = (this.#capacity / 2 - size) / SMALL_LANE_SHARES;
+    const waiting = this.lane(target)?.transfers.size ?? 0;
+    return Math.max(0, Math.ceil(Math.max(large, small) - waiting));
+  }
+
+  /** Adds a copy from a queue's `feeds`, or from a topic. Returns `false` if there is no capacity. */
+  copy(target: TransferTarget, entryIndex: number, position: number, topic?: string): boolean {
+    if (topic === undefined) {
+      if (this.freeCapacityFor(target) === 0) return false;
+      this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy" });
+    } else {
+      if (this.#freeCapacityForTopics(target) === 0) return false;
+      this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy", topic });
+    }
     return true;
+  }
+
+  /** Drops the copies from topics to a deleted queue. Returns whether there were any. */
+  dropTopicCopies(queue: string): boolean {
+    const { size } = this;
+    for (const { transfers } of this.lanesTo(queue)) {
+      for (const { id, topic } of transfers.values()) if (topic !== undefined) this.done(id);
+    }
+    return this.size < size;
   }
 
   /**
@@ -211,18 +265,28 @@ export class Outbox {
       moved.push(rerouted);
     }
     if (moved.length === 0) return;
-    if (source!.transfers.size === 0) this.#lanes.delete(laneKey(from));
+    if (source!.transfers.size === 0) this.#deleteLane(from);
     const all = [...this.lane(target)?.transfers.values() ?? [], ...moved]
       .sort((a, b) => a.id - b.id);
     const transfers = new Map(all.map((transfer) => [transfer.id, transfer]));
-    this.#lanes.set(laneKey(target), { target, transfers });
+    this.#setLane({ target, transfers });
   }
 
   /** Whether any partition with a higher number than the target has no capacity for copies. */
   isFullAbove({ queue, partition }: TransferTarget): boolean {
-    return this.lanes.some(({ target }) =>
-      target.queue === queue && target.partition > partition && this.freeCapacityFor(target) === 0
+    return this.lanesTo(queue).some(({ target }) =>
+      target.partition > partition && this.freeCapacityFor(target) === 0
     );
+  }
+
+  /** The queues that these transfers go to, each once. Unknown ids are ignored. */
+  queuesOf(ids: Iterable<number>): string[] {
+    const queues = new Set<string>();
+    for (const id of ids) {
+      const transfer = this.#transfers.get(id);
+      if (transfer !== undefined) queues.add(transfer.target.queue);
+    }
+    return [...queues];
   }
 
   /** Removes a completed transfer. Idempotent. */
@@ -230,10 +294,10 @@ export class Outbox {
     const transfer = this.#transfers.get(id);
     if (transfer === undefined) return;
     this.#transfers.delete(id);
-    const key = laneKey(transfer.target);
-    const { transfers } = this.#lanes.get(key)!;
+    const { queue, partition } = transfer.target;
+    const { transfers } = this.#byQueue.get(queue)!.get(partition)!;
     transfers.delete(id);
-    if (transfers.size === 0) this.#lanes.delete(key);
+    if (transfers.size === 0) this.#deleteLane(transfer.target);
   }
 
   /** The transfers, sorted by id. */
@@ -272,7 +336,8 @@ export class Outbox {
     }
     invariant(lastId < this.#nextId, "The next transfer id is unused");
     let inLanes = 0;
-    for (const { transfers } of this.#lanes.values()) {
+    for (const { target, transfers } of this.#lanes.values()) {
+      invariant(this.lane(target)?.transfers === transfers, "A lane is indexed by its queue");
       invariant(transfers.size > 0, "Only lanes with transfers are kept");
       let lastOfLane = 0;
       for (const id of transfers.keys()) {
@@ -290,15 +355,33 @@ export class Outbox {
   #add(transfer: Transfer): void {
     const { id, target } = transfer;
     this.#transfers.set(id, transfer);
-    const key = laneKey(target);
-    const lane = this.#lanes.get(key);
-    if (lane === undefined) this.#lanes.set(key, { target, transfers: new Map([[id, transfer]]) });
+    const lane = this.#byQueue.get(target.queue)?.get(target.partition);
+    if (lane === undefined) this.#setLane({ target, transfers: new Map([[id, transfer]]) });
     else lane.transfers.set(id, transfer);
+  }
+
+  #setLane(lane: Lane): void {
+    const { target } = lane;
+    this.#lanes.set(laneKey(target), lane);
+    const lanes = this.#byQueue.get(target.queue);
+    if (lanes === undefined) this.#byQueue.set(target.queue, new Map([[target.partition, lane]]));
+    else lanes.set(target.partition, lane);
+    this.#onNewLane?.(target);
+  }
+
+  #deleteLane(target: TransferTarget): void {
+    this.#lanes.delete(laneKey(target));
+    const lanes = this.#byQueue.get(target.queue)!;
+    lanes.delete(target.partition);
+    if (lanes.size === 0) this.#byQueue.delete(target.queue);
   }
 }
 
 /** Roughly how many partitions can stall before the others have half their capacity. */
 const LANE_SHARES = 50;
+
+/** The same for the small shares of topics. */
+const SMALL_LANE_SHARES = 5_000;
 
 /** The retry delay when the outbox is full: for a replay, and for a dead letter that is not parked. */
 export const FULL_RETRY_MS = 1_000;

@@ -11,9 +11,9 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     name: "copies-overtake-those-that-wait",
     breaks: "fan-out copies keep message order, even if some had to wait for outbox capacity",
     edits: [{
-      file: "queue/partition/copies.ts",
-      find: "      if (waiting !== undefined) waiting.offsets.add(offset);\n      else if (",
-      replace: "      if (",
+      file: "queue/fanout/copies.ts",
+      find: "    if (lane === undefined && this.#barrierOf(target) === Infinity) {",
+      replace: "    if (this.#barrierOf(target) === Infinity) {",
     }],
     foundBy: "model",
     why: "the outbox of a simulated cluster never fills up",
@@ -45,7 +45,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     breaks: "waiting copies resume when the outbox has capacity",
     edits: [{
       file: "queue/machine/outbox_commands.ts",
-      find: "tables.outbox.done(id);\n  tables.sendPending();\n",
+      find: "tables.outbox.done(id);\n  tables.sendPending(freed);\n",
       replace: "tables.outbox.done(id);\n",
     }],
     foundBy: "model",
