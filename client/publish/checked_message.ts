@@ -16,6 +16,7 @@ import {
   RequestHeader,
   utf8Length,
   withoutBatchHeaders,
+  withoutDeathHistory,
   withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
@@ -121,7 +122,7 @@ function headersOf(
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }
-  let headers = given && withoutJobId(withoutBatchHeaders(given));
+  let headers = given && withoutDeathHistory(withoutJobId(withoutBatchHeaders(given)));
   if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
   if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
   return headers === undefined ? undefined : encodeHeaders(withoutRequestHeaders(headers));

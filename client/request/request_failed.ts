@@ -11,8 +11,8 @@ import { FlowMQError } from "../common/errors.ts";
 export class RequestFailedError extends FlowMQError {
   /** The queue that the request was sent to. */
   readonly queue: string;
-  /** `rejected`: a worker rejected the request. `maxDeliveries`: its retries are exhausted. */
-  readonly reason: "rejected" | "maxDeliveries";
+  /** `rejected`: a worker rejected the request. `maxDeliveries`: its retries are exhausted. `overflow`: a full queue removed it. */
+  readonly reason: "rejected" | "maxDeliveries" | "overflow";
   /** The worker's last error message, if any. */
   readonly detail: string | undefined;
   /** The number of delivery attempts. */
@@ -26,6 +26,8 @@ export class RequestFailedError extends FlowMQError {
   constructor({ queue, reason, detail, deliveryCount }: DeathNote) {
     const how = reason === "rejected"
       ? "was rejected by a worker"
+      : reason === "overflow"
+      ? "was removed because the queue was full"
       : `failed after ${deliveryCount} ${deliveryCount === 1 ? "attempt" : "attempts"}`;
     super(
       `The request to queue ${JSON.stringify(queue)} ${how}` +
@@ -34,7 +36,7 @@ export class RequestFailedError extends FlowMQError {
     );
     this.name = "RequestFailedError";
     this.queue = queue;
-    this.reason = reason === "rejected" ? reason : "maxDeliveries";
+    this.reason = reason === "expired" ? "maxDeliveries" : reason;
     this.detail = detail;
     this.deliveryCount = deliveryCount;
   }

@@ -15,6 +15,7 @@ interface Failure {
 const REASON_TITLES: ReadonlyMap<string, string> = new Map([
   ["maxDeliveries", "Out of attempts"],
   ["rejected", "Rejected"],
+  ["overflow", "Queue was full"],
   ["expired", "Expired"],
 ]);
 

@@ -26,6 +26,7 @@ import {
   type PlaceOf,
   type WaitingCopies,
 } from "./copies.ts";
+import { cycleQueuesOf } from "../format/death_history.ts";
 
 /** The shard state that a topic depends on. */
 export interface TopicShard {
@@ -156,7 +157,7 @@ export class TopicCopies extends Copies {
 
 /** What the router needs to know about a message with these headers. */
 function messageToRoute(headers: { readonly [name: string]: string }): RoutedMessage {
-  return { routingKey: headers[ROUTING_KEY_HEADER], headers };
+  return { routingKey: headers[ROUTING_KEY_HEADER], headers, excluded: cycleQueuesOf(headers) };
 }
 
 /** The positions of a batch's messages for each partition, sorted by partition. */

@@ -19,7 +19,7 @@
 import { QUEUE_SETTINGS } from "./settings.ts";
 
 /**
- * How a job can end. Append only. The three death reasons are dead letters, and `forwarded` is a
+ * How a job can end. Append only. The death reasons are dead letters, and `forwarded` is a
  * message that left by fan-out or redrive without being delivered.
  */
 export const JOB_ENDINGS = [
@@ -33,6 +33,7 @@ export const JOB_ENDINGS = [
   "removed",
   "forwarded",
   "replaced",
+  "overflow",
 ] as const;
 export type JobEnding = (typeof JOB_ENDINGS)[number];
 

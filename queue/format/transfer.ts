@@ -34,10 +34,18 @@ export interface Transfer {
 }
 
 /** Why a message was dead-lettered. It is the value of the header `flowmq-dead-reason`. */
-export type DeathReason = "maxDeliveries" | "rejected" | "expired";
+export type DeathReason = "maxDeliveries" | "rejected" | "expired" | "overflow";
 
 /** Why a message was dead-lettered, with the consumer's last error if there is one. */
 export type DeathCause = Pick<DeadLetterRecord, "reason" | "detail" | "stack">;
+
+/** How a dead letter is routed: see `dead_letter_route.ts`. */
+export interface DeadLetterRoute {
+  /** Replaces the message's routing key. */
+  readonly routingKey?: string;
+  /** The target ends in `{routingKey}`, which the reconciler has yet to resolve. */
+  readonly byKey?: true;
+}
 
 /** The record of a dead-lettered message. */
 export interface DeadLetterRecord {
@@ -57,6 +65,8 @@ export interface DeadLetterRecord {
   readonly stack?: string;
   /** In a queue with job records: the job's first message (`jobOrigin`). */
   readonly origin?: number;
+  /** Set if the target is a topic or an ordinary queue. Needs the feature `deadLetterRoutes`. */
+  readonly route?: DeadLetterRoute;
   /** When it was dead-lettered. */
   readonly atMs: number;
 }

@@ -21,6 +21,7 @@ import { PART_ITEMS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
+import type { DeathReason } from "../format/transfer.ts";
 
 /** The offset in `Effects.jobsEnded` that stands for any job of the partition. */
 export const ANY_JOB = -1;
@@ -73,8 +74,9 @@ const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
 ]);
 
 /** The endings of dead letters. */
-export function isFailure(ending: JobEnding): ending is "maxDeliveries" | "rejected" | "expired" {
-  return ending === "maxDeliveries" || ending === "rejected" || ending === "expired";
+export function isFailure(ending: JobEnding): ending is DeathReason {
+  return ending === "maxDeliveries" || ending === "rejected" || ending === "expired" ||
+    ending === "overflow";
 }
 
 /** The shard state that a job table depends on. */

@@ -19,6 +19,7 @@ const STATES: { readonly [Ending in JobEnding]: JobState } = {
   maxDeliveries: "failed",
   rejected: "failed",
   expired: "failed",
+  overflow: "failed",
   canceled: "canceled",
   discarded: "expired",
   dropped: "dropped",

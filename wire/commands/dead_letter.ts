@@ -11,6 +11,8 @@ import type { DeadLetterRecord, DeathReason } from "../../queue/format/transfer.
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { JOB_ID_HEADER, placeOfOrigin } from "../../queue/format/job_record.ts";
+import { DEATH_HISTORY_HEADER, deathHistoryOf } from "../../queue/format/death_history.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 export { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 export { DEATH_REASONS };
 
@@ -18,7 +20,7 @@ const prefix = "flowmq-dead-";
 
 /** The headers of a dead letter. */
 export const DeadLetterHeader = {
-  /** `maxDeliveries`, `rejected` or `expired`. */
+  /** `maxDeliveries`, `rejected`, `expired` or `overflow`. */
   reason: `${prefix}reason`,
   /** The source queue. */
   queue: `${prefix}queue`,
@@ -127,6 +129,30 @@ export function withoutJobId(headers: MessageHeaders): MessageHeaders {
 }
 
 /**
+ * Removes the history from a message that is republished. With it, the message's next expiry could
+ * count as a cycle.
+ *
+ * @returns The same object if there is nothing to remove.
+ */
+export function withoutDeathHistory(headers: MessageHeaders): MessageHeaders {
+  if (headers?.[DEATH_HISTORY_HEADER] === undefined) return headers;
+  const { [DEATH_HISTORY_HEADER]: _, ...others } = headers;
+  return others;
+}
+
+/** Restores the topic and routing key that a routed dead letter had in its source queue. */
+function withFormerRoute(headers: MessageHeaders): MessageHeaders {
+  const [last] = deathHistoryOf(headers);
+  if (last === undefined) return headers;
+  const { [TOPIC_HEADER]: _, [ROUTING_KEY_HEADER]: __, ...others } = headers;
+  return {
+    ...others,
+    ...(last.topic === undefined ? {} : { [TOPIC_HEADER]: last.topic }),
+    ...(last.routingKey === undefined ? {} : { [ROUTING_KEY_HEADER]: last.routingKey }),
+  };
+}
+
+/**
  * The headers of a dead letter that is redriven to `queue`. In its source queue, it continues its job.
  *
  * @param firstPartitionId The id of the queue's partition 0. Ids only increase, so a dead letter with
@@ -137,7 +163,7 @@ export function redrivenHeaders(
   queue: string,
   firstPartitionId: number,
 ): MessageHeaders {
-  const own = withoutDeadLetterHeaders(withoutJobId(headers));
+  const own = withoutDeadLetterHeaders(withoutJobId(withFormerRoute(headers)));
   const job = headers[DeadLetterHeader.job];
   const continues = job !== undefined && headers[DeadLetterHeader.queue] === queue &&
     Number(headers[DeadLetterHeader.partitionId]) >= firstPartitionId;

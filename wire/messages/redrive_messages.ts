@@ -13,7 +13,12 @@ import type {
 import { boolean, type Reader, record, text, u32, uint, word } from "../format/readers.ts";
 
 /** The reasons for which a message is dead-lettered. */
-export const DEATH_REASONS: readonly DeathReason[] = ["maxDeliveries", "rejected", "expired"];
+export const DEATH_REASONS: readonly DeathReason[] = [
+  "maxDeliveries",
+  "rejected",
+  "expired",
+  "overflow",
+];
 
 export const deathReason: Reader<DeathReason> = word(...DEATH_REASONS);
 

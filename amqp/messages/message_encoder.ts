@@ -1,0 +1,126 @@
+/**
+ * Converts a published AMQP message to the headers and options of a FlowMQ message.
+ *
+ * @module
+ */
+
+import type { MessageHeaders } from "../../client/mod.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
+import {
+  AmqpError,
+  editProperties,
+  encodedPropertyOf,
+  type FieldTable,
+  NO_BYTES,
+  propertyOf,
+  splitTable,
+} from "../codec/mod.ts";
+import { PROPERTIES_HEADER, viewsOf } from "./views.ts";
+
+/** The values that publishing needs. */
+export interface EncodedMessage {
+  /** Do not modify them: equal messages share this object. */
+  readonly headers: MessageHeaders;
+  /** From `expiration`. It may be 0. */
+  readonly ttlMs: number | undefined;
+  readonly priority: number | undefined;
+  readonly replyTo: string | undefined;
+  readonly userId: string | undefined;
+  /** From the headers `CC` and `BCC`. */
+  readonly extraRoutingKeys: readonly string[];
+}
+
+/** RabbitMQ's limit: ten years of 365 days. */
+const EXPIRATION_MAX = 315_360_000_000;
+
+const NO_KEYS: readonly string[] = [];
+
+/** Caches the last message, because a publisher usually repeats its properties. */
+export class MessageEncoder {
+  #properties = NO_BYTES;
+  #replyTo: string | undefined;
+  #topic: string | undefined;
+  #routingKey = "";
+  #last: EncodedMessage | undefined;
+
+  /**
+   * @param topic The topic of the exchange; `undefined` for the default exchange.
+   * @param properties Validated by the channel. They must not change afterward.
+   * @param replyTo Replaces the property `reply-to`.
+   * @throws {AmqpError} `PRECONDITION_FAILED` for an invalid `expiration`, `CC` or `BCC`.
+   */
+  encode(
+    topic: string | undefined,
+    routingKey: string,
+    properties: Uint8Array,
+    replyTo?: string,
+  ): EncodedMessage {
+    let message = this.#last;
+    if (
+      message === undefined || replyTo !== this.#replyTo || topic !== this.#topic ||
+      !areEqual(properties, this.#properties)
+    ) {
+      const edited = replyTo === undefined ? properties : editProperties(properties, { replyTo });
+      message = encode(topic, routingKey, edited);
+      this.#properties = properties;
+      this.#replyTo = replyTo;
+      this.#topic = topic;
+    } else if (routingKey !== this.#routingKey) {
+      message = { ...message, headers: { ...message.headers, [ROUTING_KEY_HEADER]: routingKey } };
+    }
+    this.#routingKey = routingKey;
+    return this.#last = message;
+  }
+}
+
+function areEqual(one: Uint8Array, other: Uint8Array): boolean {
+  if (one.length !== other.length) return false;
+  for (let i = 0; i < one.length; i++) if (one[i] !== other[i]) return false;
+  return true;
+}
+
+function encode(
+  topic: string | undefined,
+  routingKey: string,
+  properties: Uint8Array,
+): EncodedMessage {
+  let table = propertyOf(properties, "headers");
+  const extraRoutingKeys = table !== undefined && (table.has("CC") || table.has("BCC"))
+    ? [...routingKeysIn(table, "CC"), ...routingKeysIn(table, "BCC")]
+    : NO_KEYS;
+  if (table?.has("BCC")) {
+    const others = splitTable(encodedPropertyOf(properties, "headers")!);
+    others.delete("BCC");
+    properties = editProperties(properties, { headers: table = others });
+  }
+  const headers = viewsOf(properties, table);
+  headers[PROPERTIES_HEADER] = properties.toBase64({ omitPadding: true });
+  if (topic !== undefined) headers[TOPIC_HEADER] = topic;
+  headers[ROUTING_KEY_HEADER] = routingKey;
+  return {
+    headers,
+    ttlMs: ttlOf(propertyOf(properties, "expiration")),
+    priority: propertyOf(properties, "priority"),
+    replyTo: propertyOf(properties, "replyTo"),
+    userId: propertyOf(properties, "userId"),
+    extraRoutingKeys,
+  };
+}
+
+function routingKeysIn(table: FieldTable, name: "CC" | "BCC"): readonly string[] {
+  const keys = table.get(name);
+  if (keys === undefined) return NO_KEYS;
+  if (Array.isArray(keys)) return keys.filter((key) => typeof key === "string");
+  throw new AmqpError("PRECONDITION_FAILED", `invalid message: header ${name} must be an array`);
+}
+
+function ttlOf(expiration: string | undefined): number | undefined {
+  if (expiration === undefined) return undefined;
+  if (/^\+?\d+$/.test(expiration) && Number(expiration) <= EXPIRATION_MAX) {
+    return Number(expiration);
+  }
+  throw new AmqpError(
+    "PRECONDITION_FAILED",
+    `invalid expiration '${expiration}': it must be 0 to ${EXPIRATION_MAX} milliseconds`,
+  );
+}

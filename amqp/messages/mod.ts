@@ -1,0 +1,12 @@
+/**
+ * Maps AMQP messages to FlowMQ messages and back.
+ *
+ * A message stores its encoded properties in one header, so that AMQP consumers get them exactly as
+ * sent. Other clients and header subscriptions use **views**: copies of the values as text headers.
+ *
+ * @module
+ */
+
+export { type EncodedMessage, MessageEncoder } from "./message_encoder.ts";
+export { MessageRenderer, type RenderedMessage, type StoredMessage } from "./message_renderer.ts";
+export { headerName, headerText, PROPERTIES_HEADER } from "./views.ts";

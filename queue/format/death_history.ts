@@ -1,0 +1,134 @@
+/**
+ * The history of a message that is dead-lettered repeatedly, and the detection of cycles in it.
+ *
+ * The history is a JSON array in one header, with an entry per queue and reason, most recent first.
+ * Expiry and overflow are **automatic**: they need no consumer, so a cycle of them would never end.
+ * The **automatic run** is the entries since the last failure in a consumer.
+ *
+ * @module
+ */
+
+import type { DeathReason } from "./transfer.ts";
+
+/** The header that holds the history. Clients remove it from messages that they publish. */
+export const DEATH_HISTORY_HEADER = "flowmq-dead-history";
+
+export const DEATH_HISTORY_BOUNDS = {
+  entriesMax: 64,
+  /** The length of the header's value, in UTF-16 code units. */
+  lengthMax: 16_384,
+  /** How often an automatic run may pass through one topic with one routing key. */
+  topicPassesMax: 3,
+} as const;
+
+/** How often a message was dead-lettered in one queue for one reason. */
+export interface DeathEntry {
+  readonly queue: string;
+  readonly reason: DeathReason;
+  readonly count: number;
+  /** When it first happened, in milliseconds since 1970. The fields below are from that time too. */
+  readonly atMs: number;
+  /** The topic that the message came from. */
+  readonly topic?: string;
+  readonly routingKey?: string;
+  /** The message's own TTL, which it lost. */
+  readonly ttlMs?: number;
+  /** Marks the message's first entry, which is never evicted. */
+  readonly first?: true;
+}
+
+type Headers = { readonly [name: string]: string };
+
+const IS_AUTOMATIC: { readonly [Reason in DeathReason]: boolean } = {
+  maxDeliveries: false,
+  rejected: false,
+  expired: true,
+  overflow: true,
+};
+
+/** Parses the history. A malformed one is empty, because a publisher may have set the header. */
+export function deathHistoryOf(headers: Headers): readonly DeathEntry[] {
+  const text = headers[DEATH_HISTORY_HEADER];
+  if (text === undefined || text.length > DEATH_HISTORY_BOUNDS.lengthMax) return [];
+  try {
+    const entries: unknown = JSON.parse(text);
+    const isValid = Array.isArray(entries) && entries.length <= DEATH_HISTORY_BOUNDS.entriesMax &&
+      entries.every(isEntry);
+    return isValid ? entries : [];
+  } catch {
+    return [];
+  }
+}
+
+function isEntry(value: unknown): value is DeathEntry {
+  const { queue, reason, count, atMs, topic = "", routingKey = "", ttlMs = 0 } = Object(value);
+  return [queue, reason, topic, routingKey].every((text) => typeof text === "string") &&
+    [count, atMs, ttlMs].every((number) => Number.isSafeInteger(number) && number >= 0) &&
+    Object.hasOwn(IS_AUTOMATIC, reason);
+}
+
+/** Adds a death to a history, regardless of its bounds. */
+export function withDeath(
+  history: readonly DeathEntry[],
+  death: Omit<DeathEntry, "count" | "first">,
+): readonly DeathEntry[] {
+  const known = history.find(({ queue, reason }) =>
+    queue === death.queue && reason === death.reason
+  );
+  const entry: DeathEntry = known === undefined
+    ? { ...death, count: 1, ...(history.length === 0 ? { first: true } : {}) }
+    : { ...known, count: known.count + 1 };
+  return [entry, ...history.filter((one) => one !== known)];
+}
+
+/** The value of the header. Evicts the least recent entries that exceed the bounds. */
+export function formatDeathHistory(history: readonly DeathEntry[]): string {
+  const kept = [...history];
+  while (kept.length > 1 && !fits(kept)) {
+    kept.splice(kept.at(-1)!.first && kept.length > 2 ? -2 : -1, 1);
+  }
+  return JSON.stringify(kept);
+}
+
+function fits(history: readonly DeathEntry[]): boolean {
+  const { entriesMax, lengthMax } = DEATH_HISTORY_BOUNDS;
+  return history.length <= entriesMax && JSON.stringify(history).length <= lengthMax;
+}
+
+function automaticRunOf(history: readonly DeathEntry[]): readonly DeathEntry[] {
+  const end = history.findIndex(({ reason }) => !IS_AUTOMATIC[reason]);
+  return end < 0 ? history : history.slice(0, end);
+}
+
+/** The queues that a dead letter must not enter, because that would close an automatic cycle. */
+export function cycleQueuesOf(headers: Headers): readonly string[] | undefined {
+  if (headers[DEATH_HISTORY_HEADER] === undefined) return undefined;
+  const run = automaticRunOf(deathHistoryOf(headers));
+  return run.length === 0 ? undefined : run.map(({ queue }) => queue);
+}
+
+/**
+ * Whether a dead letter must be dropped to end an automatic cycle.
+ *
+ * @param before The history before this death.
+ * @param to Its destination: a topic or a queue.
+ */
+export function isInCycle(
+  before: readonly DeathEntry[],
+  death: Omit<DeathEntry, "count" | "first">,
+  to: { readonly topic: string; readonly routingKey: string } | { readonly queue: string },
+): boolean {
+  if (!IS_AUTOMATIC[death.reason]) return false;
+  // The message has returned by a link that does not check for cycles, such as `feeds`.
+  if (automaticRunOf(before).some(({ queue }) => queue === death.queue)) return true;
+  const history = withDeath(before, death);
+  const run = automaticRunOf(history);
+  // Evicting a part of the run would hide a cycle.
+  if (!fits(history.filter((entry) => entry.first || run.includes(entry)))) return true;
+  if ("queue" in to) return run.some(({ queue }) => queue === to.queue);
+  // With n queues that expire into their own topic, a message would otherwise take n! paths.
+  const passes = run.filter(({ topic, routingKey }) =>
+    topic === to.topic && routingKey === to.routingKey
+  );
+  return passes.length >= DEATH_HISTORY_BOUNDS.topicPassesMax;
+}
