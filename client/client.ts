@@ -17,8 +17,10 @@ import { untilAborted } from "../runtime/waiting.ts";
 import { compareReplicas, type ShardComparison } from "./manage/comparison.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
+import { deleteQueue, deleteQueueIf, type DeleteQueueOptions } from "./cluster/queue_deletion.ts";
+import { createTemporaryQueue, deleteTemporaryQueues } from "./cluster/temporary_queues.ts";
 import { Deadline } from "./common/deadline.ts";
-import { awaitRemoval, hasCode, QueueNotFoundError } from "./common/errors.ts";
+import { hasCode, QueueNotFoundError } from "./common/errors.ts";
 import { explain } from "./manage/explain.ts";
 import type { Explanation } from "./manage/explanation.ts";
 import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
@@ -102,7 +104,15 @@ export type SomeQueueSettings = {
 };
 
 /** Options for `createQueue()`: queue settings, timeout and abort signal. */
-export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {}
+export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {
+  /**
+   * Deletes the queue when this client closes or its session expires. A failover does not delete
+   * it. Backups do not restore it.
+   *
+   * @default {false}
+   */
+  readonly temporary?: boolean | undefined;
+}
 
 /** Options for `editQueue()`: the settings to change, timeout and abort signal. */
 export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {}
@@ -122,7 +132,7 @@ const queueOptionNames: OptionNames<AnyQueueOptions> = ["schema", "resultSchema"
 
 /** Extracts the queue settings that the caller specified. */
 function settingsOf(options: CreateQueueOptions): GivenSettings {
-  const { signal: _signal, timeoutMs: _timeoutMs, ...settings } = options;
+  const { signal: _signal, timeoutMs: _timeoutMs, temporary: _temporary, ...settings } = options;
   for (const tags of [options.tags, options.changeTags]) {
     // Fail here, because nodes reject the whole frame if it contains the key `__proto__`.
     if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
@@ -256,6 +266,9 @@ export class Client implements AsyncDisposable {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async createQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
+    if (options.temporary) {
+      return await createTemporaryQueue(this.#core, name, settingsOf(options), waitOf(options));
+    }
     return await this.#core.queues.create(name, settingsOf(options), false, waitOf(options));
   }
 
@@ -337,14 +350,34 @@ export class Client implements AsyncDisposable {
    * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {RequestTimeoutError} when the request times out.
    */
-  async deleteQueue(name: string, options: WaitOptions = {}): Promise<void> {
-    const what = `delete queue ${JSON.stringify(name)}`;
+  deleteQueue(
+    name: string,
+    options?: WaitOptions & { ifEmpty?: never; ifUnused?: never },
+  ): Promise<void>;
+  /**
+   * Deletes a queue if it is empty, or has no consumers, or both. The check and the deletion are
+   * atomic.
+   *
+   * @param name The queue name.
+   * @param options The conditions, timeout and abort signal.
+   * @returns The number of ready and delayed messages that were deleted.
+   * @throws {FlowMQError} with code `queueNotEmpty` or `queueInUse` when a condition is not met.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   */
+  deleteQueue(name: string, options: DeleteQueueOptions): Promise<number>;
+  async deleteQueue(name: string, options: DeleteQueueOptions = {}): Promise<number | void> {
+    const { ifEmpty, ifUnused, ...wait } = options;
+    let isKept = false;
     try {
-      const removal = this.#core.shards.request(what, { kind: "deleteQueue", name }, options);
-      await awaitRemoval(removal, ErrorCode.queueNotFound);
+      if (ifEmpty === undefined && ifUnused === undefined) {
+        return await deleteQueue(this.#core, name, wait);
+      }
+      return await deleteQueueIf(this.#core, name, options);
+    } catch (error) {
+      isKept = hasCode(error, ErrorCode.queueNotEmpty, ErrorCode.queueInUse);
+      throw error;
     } finally {
-      this.#core.queues.evict(name);
-      this.#queues.deleted(name);
+      if (!isKept) invalidateQueue(this, name);
     }
   }
 
@@ -842,6 +875,7 @@ export class Client implements AsyncDisposable {
     try {
       const work = Promise.all([...parts].map((part) => part.finish()));
       await untilAborted(work, closeDeadline.signal).catch(() => {});
+      await deleteTemporaryQueues(this.#core, closeDeadline.signal);
       await this.#core.sessions.close(closeDeadline.signal);
     } finally {
       closeDeadline.end();

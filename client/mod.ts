@@ -153,6 +153,7 @@ export type { PartitionInfo, QueueInfo } from "../queue/format/queue_info.ts";
 export type { RedriveInfo, RedriveState } from "../queue/format/redrive.ts";
 export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export type { ListQueuesOptions } from "./cluster/queue_cache.ts";
+export type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
 export type { PurgeOptions } from "./manage/purge_queue.ts";
 export { JobBatch, type SealOptions } from "./job_batch.ts";
 export type {

@@ -125,6 +125,7 @@ export {
   sourceQueueOf,
 } from "./format/queue_name.ts";
 export { areReplyQueueSettings, isReplyQueue } from "./format/reply_queue.ts";
+export type { RetiredPartition } from "./format/machine_snapshot.ts";
 export type { Duplicate, ProducerPosition, Reply } from "./format/replies.ts";
 export type * from "./format/redrive.ts";
 export type * from "./format/schedule.ts";

@@ -102,6 +102,8 @@ export const PERMISSIONS: {
   moveQueue: ["queue", "manage"],
   cancelMove: ["queue", "manage"],
   deleteQueue: ["queue", "manage"],
+  createTemporaryQueue: ["queue", "manage"],
+  retirePartition: ["partition", "manage"],
   findQueue: ["queue", ...VERBS],
   listQueues: ["login"],
   queueStats: ["login"],
@@ -285,7 +287,7 @@ function targetQueuesOf(settings: Partial<QueueSettings>): readonly string[] {
 
 /** Whether a request leaves a reply queue with the standard reply queue settings. */
 function hasReplySettings(request: ClientRequest): boolean {
-  return request.kind === "createQueue"
+  return request.kind === "createQueue" || request.kind === "createTemporaryQueue"
     ? areReplyQueueSettings(request.settings)
     : request.kind !== "editQueue";
 }

@@ -1,5 +1,5 @@
 /**
- * Deletes queues that have not been consumed from for `removeUnusedMs`.
+ * Deletes queues that have been neither consumed from nor declared for `removeUnusedMs`.
  *
  * Shards track the last use of their partitions (`broker/clients/last_uses.ts`). The reconciler
  * polls them, and tracks how long a queue's result has been unchanged. None of this is in the log,
@@ -43,6 +43,8 @@ export class UnusedQueueReconciler extends Reconciler<"look"> {
   #names: Set<string> | undefined;
   /** By name. */
   readonly #watched = new Map<string, Watched>();
+  /** The queues whose deletion is proposed, but not yet applied. */
+  readonly #expired = new Set<string>();
 
   override setLeading(leading: boolean): void {
     this.#names = undefined;
@@ -53,6 +55,12 @@ export class UnusedQueueReconciler extends Reconciler<"look"> {
   /** Call when a queue that expires when idle is created or changed. */
   watch(queue: string): void {
     this.#names?.add(queue);
+  }
+
+  /** Restarts the idle timer of a queue. Returns `false` if that is too late. */
+  use(queue: string): boolean {
+    this.#watched.delete(queue);
+    return !this.#expired.has(queue);
   }
 
   protected override tasks(): readonly "look"[] {
@@ -133,8 +141,10 @@ export class UnusedQueueReconciler extends Reconciler<"look"> {
 
   #delete({ name, id: queueId, revision }: QueueInfo, unusedMs: number): void {
     this.#watched.delete(name);
+    this.#expired.add(name);
     // The ID and revision make this a no-op if the queue was changed or recreated meanwhile.
     this.shard.proposeOwn({ kind: "deleteQueue", name, queueId, revision }, (outcome) => {
+      this.#expired.delete(name);
       if (outcome.kind !== "applied" || outcome.reply.kind !== "ok") return;
       this.host.log.info("Deleted an unused queue", {
         queue: name,

@@ -70,7 +70,7 @@ import {
   proposeSchedule,
   resumeSchedule,
 } from "./schedule_requests.ts";
-import { isForQueue, serveUnchangedQueue } from "./unchanged_queue.ts";
+import { isForQueue, recordUse, serveUnchangedQueue } from "./unchanged_queue.ts";
 import { queuePage } from "./queue_page.ts";
 import { serveQueueStats } from "./queue_stats.ts";
 import { cancelRedrive, listRedrives, startRedrive } from "./redrive_requests.ts";
@@ -141,7 +141,12 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   attachSession,
   closeSession,
   attachConsumer,
-  detachConsumer: (call, request) => call.propose(request),
+  /** If that deletes the queue (`autoDelete`), responds once its name no longer refers to it. */
+  detachConsumer: (call, request) =>
+    call.propose(request, (done) => {
+      const { retirements } = call.shard.reconcilers;
+      retirements.whenInCatalog(request.partitionId, () => call.respondDone(done));
+    }),
 
   // Sessionless receives.
 
@@ -157,11 +162,25 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     // An implicit creation on first use is recognized by `acceptExisting`, which only a publish to
     // an unknown queue sets, or by the lack of the `manage` permission.
     const isFirstUse = acceptExisting || !call.canManage(name);
+    if (!recordUse(call, name)) return;
     if (isFirstUse && !autoCreate) return findQueue(call, name);
     if (rejectInvalidSettings(call, request.settings)) return;
     const settings = queueSettings(request.settings);
     const shardCount = call.host.shardCount();
     call.propose({ ...request, settings, shardCount }, ({ reply }) => {
+      const created = reply.kind === "queue" && reply.created;
+      whenReady(call, name, () => respondWithQueue(call, name, created));
+    });
+  },
+
+  createTemporaryQueue(call, { name, settings: given, sessionId: owner }) {
+    if (!hasFeature(call.shard.machine.level, "queueLifetimes")) {
+      return rejectUnsupported(call.link, call.frame, call.shard, "queueLifetimes");
+    }
+    if (rejectInvalidSettings(call, given) || !recordUse(call, name)) return;
+    const queue = { name, settings: queueSettings(given), owner, acceptExisting: false };
+    const shardCount = call.host.shardCount();
+    call.propose({ kind: "createQueue", ...queue, shardCount }, ({ reply }) => {
       const created = reply.kind === "queue" && reply.created;
       whenReady(call, name, () => respondWithQueue(call, name, created));
     });
@@ -199,7 +218,20 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
       whenReady(call, request.name, () => call.respondDone(done));
     }),
 
-  findQueue: (call, { name }) => findQueue(call, name),
+  retirePartition(call, request) {
+    if (!hasFeature(call.shard.machine.level, "queueLifetimes")) {
+      return rejectUnsupported(call.link, call.frame, call.shard, "queueLifetimes");
+    }
+    call.propose(request, ({ reply, term, index }) => {
+      if (reply.kind !== "purged") return call.rejectWithReply(reply);
+      const { retirements } = call.shard.reconcilers;
+      retirements.whenInCatalog(request.partitionId, () => call.respond({ ...reply, term, index }));
+    });
+  },
+
+  findQueue(call, { name, use }) {
+    if (!use || recordUse(call, name)) findQueue(call, name);
+  },
 
   listQueues: (call, { after }) =>
     call.read(() => {

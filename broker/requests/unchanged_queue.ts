@@ -23,6 +23,21 @@ export function isForQueue(request: ClientRequest): request is QueueRequest {
 }
 
 /**
+ * Restarts the idle timer of a queue that a client declares. Rejects the request and returns `false`
+ * if the queue has just expired: the client must retry, and find it deleted.
+ */
+export function recordUse(call: ShardCall, name: string): boolean {
+  const { link, shard: { authorizer, reconcilers: { unusedQueues } } } = call;
+  // Monitoring does not keep a queue alive.
+  const mayUse = USING_VERBS.some((verb) => authorizer.allows(link, verb, name));
+  if (!mayUse || unusedQueues === undefined || unusedQueues.use(name)) return true;
+  call.reject("queueDeleting", `Queue ${JSON.stringify(name)} is being deleted`);
+  return false;
+}
+
+const USING_VERBS = ["publish", "consume", "manage"] as const;
+
+/**
  * Responds to a client that may not manage the queue.
  *
  * @param call A `findQueue` call, which the client must be permitted to make.
@@ -37,6 +52,7 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
   if (reconciler === undefined) return deny();
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
+  if (isCreation && !recordUse(call, name)) return;
   call.read(() => {
     reconciler.whenUpToDate(name, (isUpToDate) => {
       if (!isUpToDate) return rejectCatalogMoved(call.link, call.frame);

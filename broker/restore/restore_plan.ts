@@ -78,8 +78,10 @@ export class RestorePlan {
    */
   constructor(saved: readonly QueueInfo[], choice: RestoreChoice) {
     const { queues, as, isPaused = false } = choice;
-    // Skip reply queues: no client is waiting for those replies any more.
-    const usable = saved.filter(({ name, state }) => state !== "deleting" && !isReplyQueue(name));
+    // Skip reply queues and temporary queues: their clients are gone.
+    const usable = saved.filter(({ name, state, owner }) =>
+      state !== "deleting" && !isReplyQueue(name) && owner === undefined
+    );
     const all = usable.filter(({ restoration }) => restoration === undefined);
     const isWanted = queues === undefined ? () => true : queueSelector(queues, all);
     const [missing] = unmatchedPatterns(queues ?? [], all);

@@ -15,6 +15,7 @@ import { MoveReconciler } from "../reconcilers/move_reconciler.ts";
 import { OutboxReconciler } from "../reconcilers/outbox_reconciler.ts";
 import { RedriveReconciler } from "../reconcilers/redrive_reconciler.ts";
 import { RestoreReconciler } from "../reconcilers/restore_reconciler.ts";
+import { RetirementReconciler } from "../reconcilers/retirement_reconciler.ts";
 import { ScheduleReconciler } from "../reconcilers/schedule_reconciler.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -25,6 +26,9 @@ export class ShardReconcilers {
   readonly all: readonly Reconciler<unknown>[];
   readonly outbox: OutboxReconciler;
   readonly moves: MoveReconciler;
+  readonly retirements: RetirementReconciler;
+  /** Deletes idle queues. Shard 0 only. */
+  readonly unusedQueues: UnusedQueueReconciler | undefined;
   /** Reconciles the Raft configuration with the member list. */
   readonly members: MemberReconciler;
   /** Executes catalog changes. Shard 0 only. */
@@ -41,6 +45,8 @@ export class ShardReconcilers {
     this.moves = new MoveReconciler(shard, host);
     this.members = new MemberReconciler(shard, host);
     const unused = shard.id === 0 ? new UnusedQueueReconciler(shard, host) : undefined;
+    this.unusedQueues = unused;
+    this.retirements = new RetirementReconciler(shard, host);
     this.catalog = unused && new CatalogReconciler(shard, host, unused);
     this.userCopies = shard.id === 0 ? new AccessReconciler(shard, host) : undefined;
     this.addShards = this.userCopies && new ShardCountReconciler(shard, host, this.userCopies);
@@ -51,6 +57,7 @@ export class ShardReconcilers {
       this.outbox,
       new JobBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
+      this.retirements,
       this.moves,
       this.members,
       ...[this.catalog, this.userCopies, this.addShards, this.restores, unused]

@@ -46,6 +46,15 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   leaseMs: { flag: "lease", show: (ms) => `lease ${formatMs(ms)}` },
   maxMessages: { flag: "maxMessages", show: (count) => `at most ${formatMany(count, "message")}` },
   maxBytes: { flag: "maxBytes", show: (bytes) => `at most ${formatBytes(bytes)}` },
+  maxReady: {
+    flag: "maxReady",
+    show: (count) =>
+      count < 0 ? "no limit on ready messages" : `at most ${formatMany(count, "ready message")}`,
+  },
+  maxReadyBytes: {
+    flag: "maxReadyBytes",
+    show: (bytes) => bytes < 0 ? "no limit on ready bytes" : `at most ${formatBytes(bytes)} ready`,
+  },
   overflow: { flag: "overflow", show: (choice) => `overflow ${choice}` },
   maxDeliveries: {
     flag: "maxDeliveries",
@@ -121,6 +130,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "removeUnused",
     show: (ms) => ms === 0 ? "never deleted when idle" : `deleted when idle for ${formatMs(ms)}`,
   },
+  autoDelete: {
+    flag: "autoDelete",
+    show: (on) => on ? "deleted with its last consumer" : "kept without consumers",
+  },
   messageBytesMax: {
     // Not `messageBytesMax`, because `FLOWMQ_MESSAGE_BYTES_MAX` already configures `flowmq serve`.
     flag: "maxMessageBytes",
@@ -187,7 +200,9 @@ function flagOf(name: Name, defaultText: string): Flag {
     return durationFlag({ help, defaultText, minimumMs: minimum, maximumMs: maximum });
   }
   const makeFlag = /bytes/i.test(name) ? sizeFlag : integerFlag;
-  return makeFlag({ help, defaultText, minimum, maximum });
+  const flag = makeFlag({ help, defaultText, minimum: Math.max(0, minimum), maximum });
+  if (minimum >= 0) return flag;
+  return { ...flag, parse: (text: string) => text === "-1" ? -1 : flag.parse(text) };
 }
 
 /** Formats a value in command-line form. */

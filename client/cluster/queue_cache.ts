@@ -37,7 +37,7 @@ const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNa
 
 /** A request about one queue, whose response contains the queue's info. */
 type QueueRequest = TypedRequest<
-  "findQueue" | "createQueue" | "editQueue" | "moveQueue" | "cancelMove"
+  "findQueue" | "createQueue" | "createTemporaryQueue" | "editQueue" | "moveQueue" | "cancelMove"
 >;
 
 /**
@@ -164,6 +164,17 @@ export class QueueCache {
       const detail = "the cluster does not create queues automatically";
       throw new QueueNotFoundError(name, { cause: error.cause, detail });
     }
+  }
+
+  /** Creates a queue that belongs to a session: see `temporary_queues.ts`. */
+  async createTemporary(
+    name: string,
+    settings: GivenSettings,
+    sessionId: number,
+    options: WaitOptions,
+  ): Promise<QueueInfo> {
+    const request = { kind: "createTemporaryQueue", name, settings, sessionId } as const;
+    return this.#store(await this.request("create", request, options));
   }
 
   /** Changes settings of a queue, pauses it or resumes it. */

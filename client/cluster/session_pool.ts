@@ -42,8 +42,8 @@ export class SessionPool {
     return session;
   }
 
-  /** Opens a session for one named producer. It closes when its last member leaves. */
-  open(shard: number, producer: string): Session {
+  /** Opens a session of its own, as for a named producer. It closes when its last member leaves. */
+  open(shard: number, producer?: string): Session {
     const session = new Session(shard, this.#cluster, producer);
     this.#others.add(session);
     return session;

@@ -48,6 +48,8 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   backoffJitterPercent: { group: "failure", name: "Jitter" },
   maxMessages: { group: "limits", name: "Max messages" },
   maxBytes: { group: "limits", name: "Max bytes" },
+  maxReady: { group: "limits", name: "Max ready messages" },
+  maxReadyBytes: { group: "limits", name: "Max ready bytes" },
   overflow: { group: "limits", name: "Overflow" },
   messageBytesMax: { group: "limits", name: "Max message size" },
   ttlMs: { group: "limits", name: "Time to live" },
@@ -67,6 +69,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   resultBytesMax: { group: "memory", name: "Max result size" },
   purgeDeduplication: { group: "memory", name: "Purge resets deduplication" },
   removeUnusedMs: { group: "memory", name: "Delete when unused" },
+  autoDelete: { group: "memory", name: "Delete with the last consumer" },
   tags: { group: "notes", name: "Tags", example: "team=mail,cost=12" },
 };
 
@@ -138,9 +141,12 @@ export function dataLossWarnings(
   const next = { ...now, ...changes };
   const losses: string[] = [];
   const isTighter = next.maxMessages > 0 && next.maxMessages < waiting ||
-    next.maxBytes > 0 && next.maxBytes !== now.maxBytes;
+    next.maxBytes > 0 && next.maxBytes !== now.maxBytes ||
+    next.maxReady >= 0 && next.maxReady < waiting ||
+    next.maxReadyBytes >= 0 && next.maxReadyBytes !== now.maxReadyBytes;
   const hasChanged = next.overflow !== now.overflow || next.maxMessages !== now.maxMessages ||
-    next.maxBytes !== now.maxBytes;
+    next.maxBytes !== now.maxBytes || next.maxReady !== now.maxReady ||
+    next.maxReadyBytes !== now.maxReadyBytes;
   if (next.overflow === "dropOldest" && hasChanged && isTighter) {
     losses.push("The oldest messages will be dropped until the queue is within its limits.");
   }
@@ -165,6 +171,9 @@ export function dataLossWarnings(
   }
   if (next.removeUnusedMs > 0 && next.removeUnusedMs !== now.removeUnusedMs) {
     losses.push("The queue and its messages will be deleted if it has no consumers for this long.");
+  }
+  if (next.autoDelete && !now.autoDelete) {
+    losses.push("The queue and its messages will be deleted when its last consumer leaves.");
   }
   return losses;
 }

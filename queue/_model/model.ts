@@ -273,6 +273,8 @@ export class Model implements ModelShard {
         if (partition === undefined) return refused("partitionNotFound");
         return { kind: "purged", count: partition.purge(command.leased) };
       }
+      case "retirePartition":
+        throw new Error(`The model does not know ${command.kind}`);
       case "deletePartition":
         this.#deletePartition(command.partitionId);
         return { kind: "ok" };

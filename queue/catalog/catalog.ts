@@ -37,6 +37,7 @@ import type { CatalogCounters, QueueSnapshot } from "../format/machine_snapshot.
 import { planMoves } from "./moving_queues.ts";
 import { extrasOf } from "./extras.ts";
 import { NO_MAP } from "../structures/empty_collections.ts";
+import { OwnedQueues, ownerRejection } from "./owned_queues.ts";
 import { PartitionCounts } from "./partition_counts.ts";
 import type { PartitionTask } from "./partition_task.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
@@ -45,8 +46,8 @@ import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import { isStaged, type OpenRestore, RestoreIndex } from "./restore_index.ts";
 import {
-  concurrencyProblem,
   editProblem,
+  partitionsProblem,
   type QueueSettings,
   queueSettingsProblem,
   settingsConflict,
@@ -62,6 +63,7 @@ export class Catalog {
   /** By name. */
   readonly #queues = new Map<string, CatalogQueue>();
   readonly #restorations = new RestoreIndex();
+  readonly #owned = new OwnedQueues();
   /** The queue of each partition that has a pending task. */
   readonly #tasks = new Map<number, CatalogQueue>();
   readonly #growing = new GrowingQueues({
@@ -141,6 +143,8 @@ export class Catalog {
     const settingsProblem = queueSettingsProblem(settings);
     if (settingsProblem !== undefined) return refused("settingsInvalid", settingsProblem);
     if (existing !== undefined) {
+      const rejection = ownerRejection(existing, command.owner);
+      if (rejection !== undefined) return rejection;
       const problem = settingsConflict(existing, settings);
       if (problem !== undefined) return refused("queueExists", problem);
       this.#ensureDeadLetterQueue(existing.settings.deadLetterQueue, shardCount);
@@ -150,10 +154,14 @@ export class Catalog {
       return refused("invalidArgument", `Invalid shard count: ${shardCount}`);
     }
     const wanted = sharedSettings(this.#links.asTarget(name, settings));
-    const problem = concurrencyProblem(wanted) ?? this.#links.problem(name, wanted);
+    const problem = partitionsProblem(wanted) ?? this.#links.problem(name, wanted);
     if (problem !== undefined) return refused("settingsInvalid", problem);
     const queue = this.#addQueue(name, wanted, shardCount);
     if ("kind" in queue) return queue;
+    if (command.owner !== undefined) {
+      this.#change(queue, { owner: command.owner });
+      this.#owned.add(queue);
+    }
     for (const partition of queue.info.partitions) this.#addTask(queue, partition, "create");
     const reply = created(queue.info);
     this.#ensureDeadLetterQueue(wanted.deadLetterQueue, shardCount);
@@ -415,8 +423,14 @@ export class Catalog {
     return OK;
   }
 
+  /** Starts deleting the temporary queues of a session. */
+  deleteOwnedBy(sessionId: number): void {
+    for (const queue of this.#owned.of(sessionId)) this.#delete(queue);
+  }
+
   #delete(queue: CatalogQueue): void {
     if (queue.info.state === "deleting") return;
+    this.#owned.remove(queue);
     this.#restorations.removeStaged(queue);
     const { growingFrom: _, restoration: __, ...info } = queue.info;
     // Whether or not its move completes, a partition must be removed from both shards.
@@ -530,10 +544,12 @@ export class Catalog {
     const basics = { id, name, settings, paused, revision, partitions: known, state };
     const info: QueueInfo = {
       ...basics,
+      ...(saved.owner === undefined ? {} : { owner: saved.owner }),
       ...(growingFrom === undefined ? {} : { growingFrom }),
       ...(restoration === undefined ? {} : { restoration }),
     };
     const queue: CatalogQueue = { info, tasks: NO_MAP, growth: undefined };
+    this.#owned.add(queue);
     if (saved.isShadow) this.#restorations.addShadow(queue);
     else {
       this.#queues.set(info.name, queue);

@@ -468,6 +468,13 @@ export const COMMANDS = {
   },
   /** Delete a partition with everything in it. Idempotent. */
   deletePartition: { code: 12, from: ["node"], fields: { partitionId: "uint" } },
+  /** Delete the only partition of a queue if it meets the conditions. The queue is deleted next. */
+  retirePartition: {
+    code: 155,
+    from: ["client"],
+    level: FEATURES.queueLifetimes,
+    fields: { partitionId: "uint", ifEmpty: "boolean", ifUnused: "boolean" },
+  },
 
   // Partition moves. The move reconciler proposes these; `flowmq restore` imports partitions the
   // same way.
@@ -513,6 +520,8 @@ export const COMMANDS = {
       shardCount: "uint",
       /** Accept an existing queue with any settings. For clients that only want to publish. */
       acceptExisting: "boolean",
+      /** The session that owns a temporary queue. Requires feature level 3. */
+      owner: "uint?",
     },
   },
   /** Update a queue. Absent fields are unchanged. */
@@ -530,7 +539,7 @@ export const COMMANDS = {
   /** Delete a queue. The catalog reconciler then deletes its partitions. */
   deleteQueue: {
     code: 14,
-    from: ["client", "leader"],
+    from: ["client", "leader", "node"],
     fields: {
       name: "text",
       /** Delete only if the queue id and revision still match. Requires feature level 2. */

@@ -127,6 +127,10 @@ export const FEATURES = {
   jobBatches: 3,
   /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */
   queueConcurrency: 3,
+  /** Temporary queues, `autoDelete`, and conditional deletion (`owned_queues.ts`, `retirePartition`). */
+  queueLifetimes: 3,
+  /** Size limits that count only ready messages (`partition_limits.ts`). */
+  readyLimits: 3,
   /** Job records, results and progress (`job_table.ts`). */
   jobRecords: 3,
   /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */

@@ -166,6 +166,15 @@ export interface ShardPart {
   readonly lastBackups?: LastBackups;
   /** The last index of each recent Raft term, oldest first. From feature level 3. */
   readonly terms?: readonly TermEnd[];
+  /** From feature level 3; absent if there are none. */
+  readonly retired?: readonly RetiredPartition[];
+}
+
+/** A deleted partition whose queue is still in the catalog. */
+export interface RetiredPartition {
+  readonly partitionId: number;
+  readonly queueId: number;
+  readonly queueName: string;
 }
 
 /** The index of the last command applied in a Raft term. */

@@ -29,6 +29,8 @@ export interface QueueInfo {
    * until it ends.
    */
   readonly restoration?: string;
+  /** For a temporary queue: the id of its client's session in shard 0. */
+  readonly owner?: number;
 }
 
 /** A partition's catalog entry. */

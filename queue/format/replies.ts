@@ -25,6 +25,10 @@ export type RejectionReason =
   /** The queue is moving to other shards. Retry after the move. */
   | "queueMoving"
   | "queueNameInvalid"
+  /** The queue exists, and has another owner or none. */
+  | "queueLocked"
+  | "queueNotEmpty"
+  | "queueInUse"
   | "settingsInvalid"
   | "partitionNotFound"
   | "sessionNotFound"

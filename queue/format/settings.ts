@@ -106,7 +106,10 @@ export interface QueueSettings {
   readonly feeds: readonly Feed[];
   /** Do not keep messages in this queue that were fanned out to another one. @default {false} */
   readonly feedsOnly: boolean;
-  /** Delete the queue and its messages after this long without consumer activity. 0 means never. @default {0} */
+  /**
+   * Delete the queue and its messages after this long without consumer activity, and without being declared again. 0
+   * means never. @default {0}
+   */
   readonly removeUnusedMs: number;
   /** Name-value pairs for labeling and finding queues. They do not affect delivery. @default {{}} */
   readonly tags: Tags;
@@ -137,6 +140,21 @@ export interface QueueSettings {
    * partitions, and must be at least their number. 0 means no limit. @default {0}
    */
   readonly maxConcurrency: number;
+  /**
+   * Delete the queue and its messages when its last consumer closes or its session expires. It needs a queue with
+   * one partition. @default {false}
+   */
+  readonly autoDelete: boolean;
+  /**
+   * Maximum number of ready messages, split evenly across the partitions. Leased and delayed messages do not count.
+   * -1 means no limit. @default {-1}
+   */
+  readonly maxReady: number;
+  /**
+   * Maximum total size of ready messages in bytes, split evenly across the partitions. -1 means no limit.
+   * @default {-1}
+   */
+  readonly maxReadyBytes: number;
 }
 
 /** The settings given when creating or updating a queue. All are optional. */
@@ -194,6 +212,12 @@ export const QUEUE_SETTINGS = {
   resultTtlMs: since("jobRecords", integerSetting({ default: 0, min: 0, max: 366 * DAY_MS })),
   resultBytesMax: since("jobRecords", integerSetting({ default: 65_536, min: 1, max: 1_048_576 })),
   maxConcurrency: since("queueConcurrency", integerSetting({ default: 0, min: 0, max: 1_000_000 })),
+  autoDelete: since("queueLifetimes", booleanSetting()),
+  maxReady: since("readyLimits", integerSetting({ default: -1, min: -1, max: 1_000_000_000_000 })),
+  maxReadyBytes: since(
+    "readyLimits",
+    integerSetting({ default: -1, min: -1, max: 1_000_000_000_000_000 }),
+  ),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */
@@ -328,16 +352,19 @@ export function queueSettingsProblem(given: GivenSettings): string | undefined {
 export function editProblem(current: QueueSettings, wanted: QueueSettings): string | undefined {
   // Validate the tags again, because after merging they may exceed the size limit.
   if (wanted.partitions >= current.partitions) {
-    return tagsProblem(wanted.tags) ?? concurrencyProblem(wanted);
+    return tagsProblem(wanted.tags) ?? partitionsProblem(wanted);
   }
   return `Cannot reduce the number of partitions from ${current.partitions} to ${wanted.partitions}: ` +
     "it can only be increased";
 }
 
-/** Returns an error message if the concurrency limit would leave a partition without a share. */
-export function concurrencyProblem(
-  { maxConcurrency, partitions }: QueueSettings,
+/** Returns an error message if a setting does not work with the number of partitions. */
+export function partitionsProblem(
+  { autoDelete, maxConcurrency, partitions }: QueueSettings,
 ): string | undefined {
+  if (autoDelete && partitions > 1) {
+    return `Setting autoDelete needs a queue with 1 partition: current value is ${partitions}`;
+  }
   if (maxConcurrency === 0 || maxConcurrency >= partitions) return undefined;
   return `Cannot split a maxConcurrency of ${maxConcurrency} across ${partitions} partitions: ` +
     `each needs at least 1. Set maxConcurrency to ${partitions} or more, or use a queue with ` +

@@ -40,7 +40,12 @@ export function admittedCount(partition: Partition, command: PublishCommand): nu
   if (partition.fits(count, count * each)) return count;
   if (partition.isFull && partition.onlyReplaces(count, details)) return count;
   let admitted = 0;
-  while (partition.fits(admitted + 1, (admitted + 1) * each)) admitted++;
+  // Bisect, because a limit on ready bytes makes each check linear in the leases.
+  for (let tooMany = count; tooMany - admitted > 1;) {
+    const middle = (admitted + tooMany) >>> 1;
+    if (partition.fits(middle, middle * each)) admitted = middle;
+    else tooMany = middle;
+  }
   return admitted;
 }
 
@@ -102,10 +107,12 @@ export function hasMovedKey(
 
 /** The rejection for a full partition. */
 export function queueFull({ queueName, settings }: PartitionIdentity): Reply {
-  const { maxMessages, maxBytes } = settings;
+  const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
   const limits = [
     ...(maxMessages > 0 ? [`${maxMessages} message${maxMessages === 1 ? "" : "s"}`] : []),
     ...(maxBytes > 0 ? [`${maxBytes} byte${maxBytes === 1 ? "" : "s"}`] : []),
+    ...(maxReady >= 0 ? [`${maxReady} ready message${maxReady === 1 ? "" : "s"}`] : []),
+    ...(maxReadyBytes >= 0 ? [`${maxReadyBytes} ready byte${maxReadyBytes === 1 ? "" : "s"}`] : []),
   ];
   return refused(
     "queueFull",

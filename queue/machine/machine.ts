@@ -31,7 +31,7 @@ import {
 import type { MemberList } from "../format/member_list.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
-import type { LastBackups, SnapshotPart } from "../format/machine_snapshot.ts";
+import type { LastBackups, RetiredPartition, SnapshotPart } from "../format/machine_snapshot.ts";
 import type { JobMemory } from "../format/job_memory.ts";
 import { measureJobMemory } from "./job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
@@ -54,6 +54,7 @@ import {
   purgePartition,
   receive,
   replay,
+  retirePartition,
   settle,
   updatePartition,
 } from "./partition_commands.ts";
@@ -81,6 +82,7 @@ import {
   detachSession,
   expireSessions,
   openSession,
+  ownerRejection,
 } from "./session_commands.ts";
 import type { SessionInfo } from "../sessions/session_table.ts";
 import { changeMembers } from "./member_commands.ts";
@@ -362,6 +364,11 @@ export class ShardMachine {
     return this.#tables.members?.list;
   }
 
+  /** The deleted partitions whose queues the catalog has yet to delete, by id. */
+  get retired(): ReadonlyMap<number, RetiredPartition> {
+    return this.#tables.retired;
+  }
+
   /** The schedules of the local partitions. */
   get schedules(): Pick<ScheduleTable, "find" | "list" | "firstDueMs" | "dueBy"> {
     return this.#tables.schedules;
@@ -600,8 +607,11 @@ export class ShardMachine {
         return purgePartition(tables, command);
       case "deletePartition":
         return deletePartition(tables, command.partitionId);
+      case "retirePartition":
+        return retirePartition(tables, command);
       case "createQueue":
-        return tables.catalog?.create(tables.shardNumbers!.withCurrentCount(command)) ??
+        return ownerRejection(tables, command.owner) ??
+          tables.catalog?.create(tables.shardNumbers!.withCurrentCount(command)) ??
           notCatalog(this.shard);
       case "editQueue":
         return tables.catalog?.edit(tables.shardNumbers!.withCurrentCount(command)) ??

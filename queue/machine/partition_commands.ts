@@ -323,21 +323,31 @@ export function purgePartition(tables: ShardTables, command: CommandOf<"purgePar
  */
 export function deletePartition(tables: ShardTables, partitionId: number): Reply {
   if (!isIntegerIn(partitionId, 1, COMMAND_BOUNDS.u32Max)) return badPartitionId(partitionId);
-  tables.tombstones.add(partitionId);
-  tables.publishers.deletePartition(partitionId);
-  tables.schedules.deletePartition(partitionId);
-  tables.arrivals.get(partitionId)?.abandon();
-  tables.arrivals.delete(partitionId);
+  tables.retired.delete(partitionId);
+  tables.deletePartition(partitionId);
+  return forgetDeparture(tables, partitionId);
+}
+
+/** Deletes the only partition of a queue if it meets the conditions, and counts its waiting messages. */
+export function retirePartition(tables: ShardTables, command: CommandOf<"retirePartition">): Reply {
+  const { partitionId, ifEmpty, ifUnused } = command;
   const partition = tables.partition(partitionId);
-  if (partition === undefined) return forgetDeparture(tables, partitionId);
-  for (const consumer of partition.consumers) {
-    const { sessionId, consumerId } = consumer;
-    tables.sessions.get(sessionId)!.removeConsumer(consumer);
-    tables.effects.consumersEnded.push({ sessionId, consumerId, partitionId });
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const { queueName, settings: { partitions } } = partition.identity;
+  const { ready, delayed, leased, consumers } = partition.stats();
+  const what = `Cannot delete queue "${queueName}"`;
+  if (partitions > 1) {
+    return refused(
+      "invalidArgument",
+      `${what} conditionally: it has ${partitions} partitions, and only 1 can be checked atomically`,
+    );
   }
-  tables.removePartition(partition);
-  tables.effects.available.push(partitionId);
-  return OK;
+  if (ifUnused && consumers > 0) return refused("queueInUse", `${what}: it has consumers`);
+  if (ifEmpty && (ready + delayed + leased > 0 || partition.waitsForOutbox)) {
+    return refused("queueNotEmpty", `${what}: it has messages`);
+  }
+  tables.retire(partition);
+  return { kind: "purged", count: ready + delayed };
 }
 
 /**

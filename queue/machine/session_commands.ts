@@ -16,6 +16,7 @@ import type { CommandMeta, CommandOf } from "../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import type { Failure } from "../partition/outcomes.ts";
+import type { Partition } from "../partition/partition.ts";
 import { limitReached, OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
@@ -112,6 +113,13 @@ export function detachSession(tables: ShardTables, command: CommandOf<"detachSes
   return OK;
 }
 
+/** Rejects a session that cannot own a temporary queue now. */
+export function ownerRejection(tables: ShardTables, owner?: number): Reply | undefined {
+  if (owner === undefined) return undefined;
+  const session = tables.sessions.get(owner);
+  return session === undefined || session.state === "ended" ? sessionNotFound(owner) : undefined;
+}
+
 /** Closes a session. A named producer's windows are kept for its next session. */
 export function closeSession(tables: ShardTables, sessionId: number): Reply {
   const session = tables.sessions.get(sessionId);
@@ -121,6 +129,7 @@ export function closeSession(tables: ShardTables, sessionId: number): Reply {
     return OK;
   }
   endConsumers(tables, session, undefined);
+  tables.catalog?.deleteOwnedBy(sessionId);
   if (session.state !== "ended") tables.sessions.end(session, tables.nowMs);
   return OK;
 }
@@ -199,6 +208,7 @@ export function expireSessions(tables: ShardTables): void {
     }
     left -= endConsumers(tables, session, "sessionTimedOut", left);
     if (session.consumerCount > 0) return;
+    tables.catalog?.deleteOwnedBy(session.id);
     tables.sessions.end(session, tables.nowMs);
     tables.effects.sessionsEnded.push({ sessionId: session.id });
   }
@@ -220,6 +230,7 @@ function detachConsumers(tables: ShardTables, session: Session): void {
 /** Deletes a session and all its state immediately. */
 export function deleteSession(tables: ShardTables, session: Session): void {
   endConsumers(tables, session, undefined);
+  tables.catalog?.deleteOwnedBy(session.id);
   tables.publishers.deleteSession(session.id);
   tables.sessions.delete(session);
 }
@@ -255,6 +266,14 @@ function endConsumer(
   partition.detach(consumer, failure, tables.nowMs);
   session.removeConsumer(consumer);
   tables.touch(partition);
+  retireIfAbandoned(tables, partition);
+}
+
+/** Applies `autoDelete` after a consumer has left. No other consumer can attach in between. */
+function retireIfAbandoned(tables: ShardTables, partition: Partition): void {
+  if (partition.identity.settings.autoDelete && partition.stats().consumers === 0) {
+    tables.retire(partition);
+  }
 }
 
 function setReceiving(tables: ShardTables, consumer: Consumer, receiving: boolean): void {

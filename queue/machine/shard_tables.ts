@@ -21,6 +21,7 @@ import { MachineCapture } from "./machine_capture.ts";
 import {
   type LastBackups,
   type PartitionPart,
+  type RetiredPartition,
   type ShardPart,
   SNAPSHOT_VERSION,
   SNAPSHOT_VERSION_0,
@@ -91,6 +92,8 @@ export class ShardTables {
   /** The partitions that are moving here, by id, in start order. */
   readonly arrivals = new Map<number, Arrival>();
   readonly terms = new TermHistory();
+  /** The deleted partitions whose queues the catalog has yet to delete, by id. */
+  readonly retired = new Map<number, RetiredPartition>();
   appliedIndex = 0;
   /** Log time. */
   nowMs = 0;
@@ -204,6 +207,30 @@ export class ShardTables {
     return Partition.restore(part, this);
   }
 
+  /** Deletes a partition, or what has arrived of it, and ends its consumers. */
+  deletePartition(partitionId: number): void {
+    this.tombstones.add(partitionId);
+    this.publishers.deletePartition(partitionId);
+    this.schedules.deletePartition(partitionId);
+    this.arrivals.get(partitionId)?.abandon();
+    this.arrivals.delete(partitionId);
+    const partition = this.partition(partitionId);
+    if (partition === undefined) return;
+    for (const consumer of partition.consumers) {
+      const { sessionId, consumerId } = consumer;
+      this.sessions.get(sessionId)!.removeConsumer(consumer);
+      this.effects.consumersEnded.push({ sessionId, consumerId, partitionId });
+    }
+    this.removePartition(partition);
+    this.effects.available.push(partitionId);
+  }
+
+  /** Deletes a partition ahead of its queue: see `broker/reconcilers/retirement_reconciler.ts`. */
+  retire({ identity: { id: partitionId, queueId, queueName } }: Partition): void {
+    this.deletePartition(partitionId);
+    this.retired.set(partitionId, { partitionId, queueId, queueName });
+  }
+
   removePartition(partition: Partition): void {
     const { id } = partition.identity;
     this.partitions.delete(partition);
@@ -235,6 +262,7 @@ export class ShardTables {
       // The command that touched the partition may also have deleted it.
       if (!partition.isBusy) continue;
       partition.dispatcher.dispatch(this.nowMs, this.effects);
+      if (partition.dropUndelivered()) partition.dispatcher.dispatch(this.nowMs, this.effects);
       this.#watchOrQuiesce(partition);
     }
     // Unlike setting the length, this keeps the array's capacity.
@@ -277,6 +305,7 @@ export class ShardTables {
       ...(members === undefined ? {} : { members }),
       ...(this.lastBackups === undefined ? {} : { lastBackups: this.lastBackups }),
       ...(hasFeature(this.level, "termHistory") ? { terms: this.terms.capture() } : {}),
+      ...(this.retired.size === 0 ? {} : { retired: [...this.retired.values()] }),
     };
     return new MachineCapture([
       [head],
@@ -302,6 +331,7 @@ export class ShardTables {
     this.calendarAheadMs = part.calendarAheadMs ?? 0;
     this.lastBackups = part.lastBackups;
     this.terms.restore(part.terms ?? []);
+    for (const one of part.retired ?? []) this.retired.set(one.partitionId, one);
     for (const id of part.tombstones) this.tombstones.add(id);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);

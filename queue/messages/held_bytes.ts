@@ -66,6 +66,11 @@ export class HeldBytes {
     this.#bytes += count * each;
   }
 
+  /** The size of a live message; 0 while not tracking. */
+  sizeOf(offset: number): number {
+    return this.#sizes.at(offset) ?? 0;
+  }
+
   /** Subtracts the size of a message that is gone. */
   subtract(offset: number): void {
     if (this.#isCounting) this.#bytes -= this.#sizes.at(offset)!;

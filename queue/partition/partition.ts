@@ -218,7 +218,31 @@ export class Partition {
 
   /** Whether a batch fits within the size limits. */
   fits(count: number, bytes: number): boolean {
-    return this.#limits?.fits(count, bytes) ?? true;
+    if (this.#limits === undefined) return true;
+    return this.#limits.fits(count, bytes) &&
+      this.readyCapacity(count, Math.ceil(bytes / (count || 1))) === count;
+  }
+
+  /** How many of `count` new messages of `each` bytes fit within the limits on ready messages. */
+  readyCapacity(count: number, each: number): number {
+    const { paused, settings: { maxReady, maxReadyBytes } } = this.#identity;
+    if (maxReady < 0 && maxReadyBytes < 0) return count;
+    let credit = 0;
+    // If messages are ready although a consumer has credit, new ones would wait too.
+    for (const { prefetch, held } of paused || this.ready > 0 ? [] : this.#consumers.ring) {
+      if ((credit += prefetch - held) >= count) break;
+    }
+    return this.#limits!.readyCapacity(count, each, credit);
+  }
+
+  /**
+   * Enforces the limits on ready messages, and returns whether any were dropped. It follows the
+   * dispatch, so that a message for which a consumer has credit never counts.
+   */
+  dropUndelivered(): boolean {
+    if (!this.#limits?.dropExcessReady(this.#outcomes)) return false;
+    this.freeEnded();
+    return true;
   }
 
   /** The oldest log entry that it needs, if any. */
@@ -839,7 +863,8 @@ export class Partition {
     const { queueName, settings, growingFrom = settings.partitions } = this.#identity;
     this.isDeadLetterPartition = isDeadLetterQueue(queueName, settings);
     this.#messages.setKeyLimits(settings, this.#shard.level);
-    if (settings.maxMessages > 0 || settings.maxBytes > 0) {
+    const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
+    if (maxMessages > 0 || maxBytes > 0 || maxReady >= 0 || maxReadyBytes >= 0) {
       this.#limits ??= new PartitionLimits(this.#messages, this.#ranges.ownHeld);
     }
     // An old partition of a growing queue keeps its previous capacity and rate limit.

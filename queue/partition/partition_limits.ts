@@ -6,6 +6,7 @@
 
 import { hasFeature } from "../format/feature_level.ts";
 import type { HeldBytes } from "../messages/held_bytes.ts";
+import { MessageState } from "../messages/message_table.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
@@ -20,6 +21,13 @@ interface Thresholds {
   readonly dropAboveBytes: number;
 }
 
+/** The limits on ready messages. */
+interface ReadyLimits {
+  readonly count: number;
+  readonly bytes: number;
+  readonly drops: boolean;
+}
+
 /** The size limits of one partition. */
 export class PartitionLimits {
   readonly #messages: Messages;
@@ -27,6 +35,7 @@ export class PartitionLimits {
   readonly #held: HeldBytes;
   /** `undefined` if the queue has no limit. */
   #max: Thresholds | undefined;
+  #ready: ReadyLimits | undefined;
 
   constructor(messages: Messages, held: HeldBytes) {
     this.#messages = messages;
@@ -34,7 +43,8 @@ export class PartitionLimits {
   }
 
   /** Applies the settings, dividing the limits by `partitions`. */
-  set({ maxMessages, maxBytes, overflow }: QueueSettings, partitions: number): void {
+  set(settings: QueueSettings, partitions: number): void {
+    const { maxMessages, maxBytes, maxReady, maxReadyBytes, overflow } = settings;
     const share = (max: number) => max === 0 ? Infinity : Math.max(1, Math.floor(max / partitions));
     this.#max = maxMessages === 0 && maxBytes === 0 ? undefined : {
       fullAt: overflow === "reject" ? share(maxMessages) : Infinity,
@@ -42,12 +52,20 @@ export class PartitionLimits {
       dropAbove: overflow === "dropOldest" ? share(maxMessages) : Infinity,
       dropAboveBytes: overflow === "dropOldest" ? share(maxBytes) : Infinity,
     };
+    const readyShare = (max: number) => max < 0 ? Infinity : max === 0 ? 0 : share(max);
+    this.#ready = maxReady < 0 && maxReadyBytes < 0 ? undefined : {
+      count: readyShare(maxReady),
+      bytes: readyShare(maxReadyBytes),
+      drops: overflow === "dropOldest",
+    };
     const { lowOffset, nextOffset, count: live, bytesPublished } = this.#messages;
-    if (maxBytes > 0) this.#held.begin({ lowOffset, nextOffset, live, bytesPublished });
-    else this.#held.end();
+    if (maxBytes > 0 || maxReadyBytes >= 0) {
+      this.#held.begin({ lowOffset, nextOffset, live, bytesPublished });
+    } else this.#held.end();
   }
 
   get isFull(): boolean {
+    if (this.#ready !== undefined && this.#isAtReadyLimit(this.#ready)) return true;
     const max = this.#max;
     if (max === undefined) return false;
     return this.#messages.count >= max.fullAt || this.#held.bytes >= max.fullAtBytes;
@@ -57,7 +75,59 @@ export class PartitionLimits {
     return this.#held.bytes >= (this.#max?.fullAtBytes ?? Infinity);
   }
 
-  /** Whether a batch can be added without exceeding a limit. */
+  /**
+   * How many of `count` new messages of `each` bytes stay within the limits on ready messages.
+   *
+   * @param credit The number of messages that would be delivered at once.
+   */
+  readyCapacity(count: number, each: number, credit: number): number {
+    const max = this.#ready;
+    if (max === undefined) return count;
+    const isNearBytes = this.#held.bytes + count * each > max.bytes;
+    const byBytes = isNearBytes ? Math.floor((max.bytes - this.#readyBytes) / (each || 1)) : count;
+    const free = Math.min(max.count - this.#messages.ready, byBytes);
+    return Math.min(count, credit + Math.max(0, free));
+  }
+
+  /**
+   * Drops the oldest ready messages while the limits on ready messages are exceeded.
+   * Returns whether it did.
+   */
+  dropExcessReady(outcomes: { end(offset: number, state: "dropped"): void }): boolean {
+    const max = this.#ready;
+    const messages = this.#messages;
+    const { ready: before } = messages;
+    if (max === undefined || !max.drops || before === 0) return false;
+    let bytes = this.#held.bytes > max.bytes ? this.#readyBytes : 0;
+    while (messages.ready > max.count || bytes > max.bytes) {
+      const offset = messages.oldestReady;
+      bytes -= this.#held.sizeOf(offset);
+      outcomes.end(offset, "dropped");
+    }
+    return messages.ready < before;
+  }
+
+  /** With a limit of 0, publishers wait only while a message is ready, or none could ever be stored. */
+  #isAtReadyLimit({ count, bytes, drops }: ReadyLimits): boolean {
+    const { ready } = this.#messages;
+    if (drops || ready === 0) return false;
+    return ready >= count || this.#held.bytes >= bytes && this.#readyBytes >= bytes;
+  }
+
+  /** Computed on demand, so that deliveries need not count bytes. Linear in the unready messages. */
+  get #readyBytes(): number {
+    const { ready, delayed, leases, table, lowOffset } = this.#messages;
+    if (ready === 0) return 0;
+    let { bytes } = this.#held;
+    for (const offset of leases.offsets()) bytes -= this.#held.sizeOf(offset);
+    if (delayed === 0) return bytes;
+    for (const offset of table.offsets(lowOffset, Infinity, MessageState.delayed)) {
+      bytes -= this.#held.sizeOf(offset);
+    }
+    return bytes;
+  }
+
+  /** Whether a batch can be added without exceeding a limit on all unacked messages. */
   fits(count: number, bytes: number): boolean {
     const max = this.#max;
     if (max === undefined) return true;

@@ -145,6 +145,12 @@ export const ErrorCode = {
   topicExists: 88,
   /** The topic cannot be deleted, because it has subscriptions or pending copies. */
   topicInUse: 89,
+  /** The name belongs to a temporary queue of another client, or to a queue that is not temporary. */
+  queueLocked: 92,
+  /** The queue was not deleted, because it has messages. */
+  queueNotEmpty: 93,
+  /** The queue was not deleted, because it has consumers. */
+  queueInUse: 94,
   /** A bug in the broker. */
   internal: 99,
 } as const;

@@ -124,6 +124,7 @@ const queue: Reader<QueueInfo> = record({
   state: word("creating", "ready", "deleting"),
   "growingFrom?": uint,
   "restoration?": text,
+  "owner?": uint,
 });
 
 export const partitionCounts: Reader<PartitionCounts> = record({
@@ -168,7 +169,22 @@ export const queueRequests = {
     "queueReply",
   ],
   deleteQueue: [31, { name: text }, "done"],
-  findQueue: [32, { name: text }, "queueReply", "reads"],
+  /** Creates a queue that is deleted with a session of shard 0. */
+  createTemporaryQueue: [
+    13,
+    { name: text, settings: requestedSettings, sessionId: uint },
+    "queueReply",
+    { needs: "queueLifetimes" },
+  ],
+  /** Deletes the queue of this partition, if it has no other and meets the conditions. */
+  retirePartition: [
+    14,
+    { partitionId: u32, ifEmpty: boolean, ifUnused: boolean },
+    "purged",
+    { needs: "queueLifetimes" },
+  ],
+  /** With `use`, the lookup restarts the idle timer of `removeUnusedMs`, as `createQueue` does. */
+  findQueue: [32, { name: text, "use?": boolean }, "queueReply", "reads"],
   /** With `after`, returns the page after that name, or the first page if it is empty. */
   listQueues: [33, { "after?": text }, "queueList", "reads"],
   queueStats: [

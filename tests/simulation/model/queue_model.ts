@@ -414,6 +414,7 @@ export class ShardModel implements PartitionHost, ShardHost {
         const what = `${JSON.stringify(reply)} for ${purged} messages`;
         return this.violated("a purge removes all unleased messages", entry, what);
       }
+      case "retirePartition":
       case "deletePartition":
         this.partitions.delete(command.partitionId);
         for (const [text, { partitionId }] of this.#cluster.timedTexts) {
