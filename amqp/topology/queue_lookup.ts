@@ -1,0 +1,80 @@
+/**
+ * Resolves the queue that an AMQP method names.
+ *
+ * @module
+ */
+
+import { coreOf } from "../../client/client.ts";
+import { ownsQueue } from "../../client/cluster/temporary_queues.ts";
+import { hasCode } from "../../client/common/errors.ts";
+import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+import { AmqpError } from "../common/errors.ts";
+
+/**
+ * Looks a queue up in the catalog, bypassing the client's cache.
+ *
+ * @param given The AMQP name; empty for the queue that the channel declared last.
+ * @throws {AmqpError} 404 if it does not exist, or 405 if it is exclusive to another connection.
+ */
+export async function findQueue(channel: ChannelContext, given: string): Promise<QueueInfo> {
+  const name = queueNameOf(channel, given);
+  const queue = await lookUpQueue(channel, name);
+  if (queue === undefined) throw queueNotFound(channel, name);
+  return queue;
+}
+
+/**
+ * Like {@linkcode findQueue}, but a missing queue is `undefined`.
+ *
+ * @param use Restarts the timer of `x-expires`.
+ */
+export async function lookUpQueue(
+  channel: ChannelContext,
+  name: string,
+  use = false,
+): Promise<QueueInfo | undefined> {
+  const core = coreOf(channel.client);
+  const request = { kind: "findQueue", name: channel.virtualHost.toNative(name), use } as const;
+  let queue: QueueInfo;
+  try {
+    queue = await core.queues.request("look up", request, {});
+  } catch (error) {
+    if (hasCode(error, ErrorCode.queueNotFound)) return undefined;
+    throw withAccessText(channel, name, error);
+  }
+  if ("topic" in queue) return undefined;
+  if (queue.owner !== undefined && !ownsQueue(core, queue)) throw queueLocked(channel, name);
+  return queue;
+}
+
+/** Replaces an empty name by that of the queue that the channel declared last. */
+export function queueNameOf({ lastQueue }: ChannelContext, given: string): string {
+  if (given !== "") return given;
+  if (lastQueue === undefined) throw new AmqpError("NOT_FOUND", "no previously declared queue");
+  return lastQueue;
+}
+
+export function queueNotFound({ virtualHost }: ChannelContext, name: string): AmqpError {
+  return new AmqpError("NOT_FOUND", `no ${virtualHost.describe("queue", name)}`);
+}
+
+export function queueLocked({ virtualHost }: ChannelContext, name: string): AmqpError {
+  return new AmqpError(
+    "RESOURCE_LOCKED",
+    `cannot obtain exclusive access to locked ${virtualHost.describe("queue", name)}. It could ` +
+      "be originally declared on another connection or the exclusive property value does not " +
+      "match that of the original declaration.",
+  );
+}
+
+/** Gives a denial RabbitMQ's text, followed by the missing permission. Returns other errors as is. */
+export function withAccessText(channel: ChannelContext, name: string, error: unknown): unknown {
+  if (!hasCode(error, ErrorCode.permissionDenied)) return error;
+  const { virtualHost, connection: { user } } = channel;
+  const fix = error.message.slice(Math.max(0, error.message.lastIndexOf("this requires ")));
+  return new AmqpError(
+    "ACCESS_REFUSED",
+    `access to ${virtualHost.describe("queue", name)} refused for user '${user}': ${fix}`,
+  );
+}
