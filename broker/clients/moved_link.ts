@@ -182,7 +182,7 @@ export class MovedLink implements ClientLink {
     this.#send(encode, (reply) => {
       const isAttached = reply.type !== ReplyType.error &&
         this.#sessions.get(sessionId!) === "attached";
-      if (request.kind === "attachConsumer" && isAttached) {
+      if ((request.kind === "attachConsumer" || request.kind === "controlConsumer") && isAttached) {
         this.#consumers.set(request.consumerId, request.sessionId);
       }
       this.#respond(correlationId, reply, sessionId);

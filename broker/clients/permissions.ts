@@ -13,7 +13,8 @@
  * - A user with the permission to join may add nodes. Shard 0 counts the joins.
  * - A user who can see a queue may declare it with its current settings: `unchanged_queue.ts`.
  * - A reply queue belongs to the user in its name, who cannot choose its settings. An ack may
- *   publish to any reply queue that it names, so every recipient of a request can reply.
+ *   publish to any reply queue that it names, so every recipient of a request can reply. A
+ *   user who may consume can also look it up by name, and publish messages that contain the name.
  *
  * A denial does not reveal whether a named queue exists. A partition of an invisible queue is
  * reported as not found.
@@ -30,10 +31,14 @@ import {
   type ShardMachine,
   sourceQueueOf,
 } from "../../queue/mod.ts";
+import { CommandLabels } from "../../wire/commands/message_labels.ts";
+import { REPLY_QUEUE_HEADER } from "../../wire/commands/request_headers.ts";
 import {
+  checkPublishCommand,
   type ClientRequest,
   commandPartitionId,
   decodeSettleAndPublish,
+  defaultLimits,
   type ErrorName,
   isReadOnly,
   publishSessionId,
@@ -87,6 +92,7 @@ export const PERMISSIONS: {
   attachSession: ["login"],
   closeSession: ["login"],
   attachConsumer: ["partition", "consume"],
+  controlConsumer: ["partition", "consume"],
   detachConsumer: ["login"],
 
   publish: ["partition", "publish"],
@@ -166,6 +172,7 @@ const NOT_AUDITED: ReadonlySet<ClientRequest["kind"]> = new Set([
   "settleAndPublish",
   "reportProgress",
   "attachConsumer",
+  "controlConsumer",
   "receive",
   "awaitMessages",
   "createBatch",
@@ -228,6 +235,7 @@ export function denialOf(
     return isVisible ? undefined : denied(user, VERBS, request.queue);
   }
   if (request.kind === "joinCluster" && access.joinsLeft(user) !== undefined) return undefined;
+  if (isReplyByName(request, machine) && access.allowsSome(user, "consume")) return undefined;
   const hasDefaultSettings = request.kind === "createQueue" &&
     Object.keys(request.settings).length === 0;
   const [about, ...verbs] = hasDefaultSettings ? FIRST_USE : PERMISSIONS[request.kind];
@@ -275,6 +283,20 @@ export function denialOf(
   const forbidden = decodeSettleAndPublish(request.command).targets
     .find(({ queue }) => !isReplyQueue(queue) && !access.allows(user, "publish", queue));
   return forbidden === undefined ? undefined : denied(user, ["publish"], forbidden.queue);
+}
+
+/**
+ * Whether a request looks up a reply queue or publishes to it, and contains its secret name. A
+ * partition id alone proves nothing, because it is easy to guess.
+ */
+function isReplyByName(request: ClientRequest, machine: ShardMachine): boolean {
+  if (request.kind === "findQueue") return isReplyQueue(request.name);
+  if (request.kind !== "publish") return false;
+  const queue = machine.identity(commandPartitionId(request.command))?.queueName;
+  if (queue === undefined || !isReplyQueue(queue)) return false;
+  // Authorization precedes validation.
+  checkPublishCommand(request.command, defaultLimits);
+  return new CommandLabels(request.command).headersOf(0)[REPLY_QUEUE_HEADER] === queue;
 }
 
 /** The queues that these settings route messages to. */

@@ -134,6 +134,7 @@ function requestsOf(
     attachSession: { kind: "attachSession", sessionId },
     closeSession: { kind: "closeSession", sessionId },
     attachConsumer: { kind: "attachConsumer", ...consumer, prefetch: 1, drain: false, held: [] },
+    controlConsumer: { kind: "controlConsumer", ...consumer, prefetch: 0, drain: false },
     detachConsumer: { kind: "detachConsumer", ...consumer },
     publish: { kind: "publish", command: publish },
     settle: { kind: "settle", command: encodeCommand({ ...settle, ...consumer }) },
@@ -250,6 +251,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     attachSession: everybody,
     closeSession: everybody,
     attachConsumer: "consume admin",
+    controlConsumer: "consume admin",
     detachConsumer: everybody,
     publish: "publish admin",
     settle: "consume admin",
@@ -469,6 +471,7 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
   const callerName = "publish admin";
   assertEquals(allowed, {
     attachConsumer: callerName,
+    controlConsumer: callerName,
     publish: "admin",
     settle: callerName,
     // The ack is in `orders`: a user who may ack a request there may also publish its reply.
@@ -480,7 +483,8 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     moveQueue: callerName,
     cancelMove: callerName,
     deleteQueue: callerName,
-    findQueue: callerName,
+    // A replier finds the queue by its secret name.
+    findQueue: "publish consume admin",
     purgePartition: callerName,
     emptyPartition: callerName,
     removeMessage: callerName,
@@ -509,6 +513,16 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     messageHistory: callerName,
     incoming: callerName,
   });
+  const repliersWith = (proof: string) =>
+    USERS.filter((user) => {
+      const command = encodePublishCommand(
+        { sessionId: sessions.get(user)!, partitionId: replies, baseSequence: 0 },
+        [{ body: new Uint8Array(1), headers: { "flowmq-reply-queue": proof } }],
+      );
+      return !denialOf(user, { kind: "publish", command }, machine);
+    }).join(" ");
+  assertEquals(repliersWith(own), "consume admin");
+  assertEquals(repliersWith(replyQueueOf("0".repeat(32), "publish")), "admin");
   const make = (settings: { readonly maxMessages?: number }) => {
     const request = { kind: "createQueue", name: own, settings, acceptExisting: false } as const;
     return denialOf("publish", request, machine)?.name;

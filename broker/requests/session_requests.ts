@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { CommandOf } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { type Applied, rejectConflict } from "../clients/responses.ts";
@@ -70,8 +71,17 @@ export function closeSession(call: ShardCall, request: RequestOf<"closeSession">
 }
 
 export function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
+  const { held: _, partitionCount: __, jobSettings: ___, ...command } = request;
+  proposeAttach(call, command, request, (done) => call.respondDone(done));
+}
+
+function proposeAttach(
+  call: ShardCall,
+  command: CommandOf<"attachConsumer" | "controlConsumer">,
+  { held, partitionCount, jobSettings }: RequestOf<"attachConsumer" | "controlConsumer">,
+  respond: (done: Applied) => void,
+): void {
   const { link, frame, shard: { clients } } = call;
-  const { held, partitionCount, jobSettings, ...command } = request;
   const { sessionId, consumerId, partitionId } = command;
   // Another connection may be attaching the session. This command would then lease new messages to
   // the consumer before the client has reported its leases over that connection.
@@ -80,10 +90,47 @@ export function attachConsumer(call: ShardCall, request: RequestOf<"attachConsum
   }
   call.propose(command, (done) => {
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
-    call.respondDone(done);
+    respond(done);
     clients.uses.record(partitionId);
     clients.notifyIfGrown(sessionId, consumerId, partitionId, partitionCount);
     if (jobSettings !== undefined) clients.jobNotices.sendSettings(command, jobSettings);
-    clients.deliverMissing(sessionId, consumerId, partitionId, held);
+    if (held !== undefined) clients.deliverMissing(sessionId, consumerId, partitionId, held);
+  });
+}
+
+export function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">): void {
+  const { shard } = call;
+  const { partitionId } = request;
+  const { uses, longPolls } = shard.clients;
+  const isPlainPull = request.pull === true && request.held === undefined &&
+    request.unseen === undefined;
+  if (!isPlainPull || shard.hasBegunTerm && longPolls.hasUnclaimed(partitionId)) {
+    return proposeControl(call, request);
+  }
+  // Polling an empty partition writes nothing to the log.
+  call.read(() => {
+    const ready = shard.machine.stats(partitionId)?.ready;
+    if (ready !== 0) return proposeControl(call, request);
+    uses.record(partitionId);
+    longPolls.claim(partitionId)();
+    call.respond({ kind: "consumerControlled", ready, pulled: false });
+  });
+}
+
+function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">): void {
+  const { shard } = call;
+  const { held: _, partitionCount: __, jobSettings: ___, ...command } = request;
+  proposeAttach(call, command, request, () => {
+    const { deliveries } = shard.machine.effects;
+    let pulled = false;
+    for (let i = 0; request.pull === true && i < deliveries.count; i++) {
+      pulled ||= deliveries.sessionId[i] === request.sessionId &&
+        deliveries.consumerId[i] === request.consumerId;
+    }
+    const ready = shard.machine.stats(request.partitionId)?.ready;
+    const respond = () => call.respond({ kind: "consumerControlled", ready: ready ?? 0, pulled });
+    if (ready !== undefined) return respond();
+    // Stopping the last consumer has deleted the queue (`autoDelete`).
+    shard.reconcilers.retirements.whenInCatalog(request.partitionId, respond);
   });
 }

@@ -80,7 +80,13 @@ import {
   restorePartition,
   restoreQueue,
 } from "./restore_requests.ts";
-import { attachConsumer, attachSession, closeSession, openSession } from "./session_requests.ts";
+import {
+  attachConsumer,
+  attachSession,
+  closeSession,
+  controlConsumer,
+  openSession,
+} from "./session_requests.ts";
 import { awaitMessages, endWait, receive } from "./receive_requests.ts";
 import type { Shard } from "../shard/shard.ts";
 import { serveTrend } from "./trend.ts";
@@ -141,6 +147,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   attachSession,
   closeSession,
   attachConsumer,
+  controlConsumer,
   /** If that deletes the queue (`autoDelete`), responds once its name no longer refers to it. */
   detachConsumer: (call, request) =>
     call.propose(request, (done) => {

@@ -109,6 +109,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "maxConcurrency",
     show: (count) => count === 0 ? "no concurrency limit" : `concurrency limit ${count}`,
   },
+  singleActiveConsumer: {
+    flag: "singleActiveConsumer",
+    show: (isOn) => isOn ? "single active consumer" : "all consumers active",
+  },
   deadLetterQueue: {
     flag: "deadLetterQueue",
     show: (name) => name === "" ? "default dead-letter queue" : `dead-letter queue ${name}`,

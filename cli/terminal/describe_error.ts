@@ -50,6 +50,7 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.batchNotFound]: [ExitCode.notFound],
   [ErrorCode.batchSealed]: [ExitCode.refused],
   [ErrorCode.batchRunning]: [ExitCode.refused],
+  [ErrorCode.exclusiveConsumer]: [ExitCode.refused],
   [ErrorCode.redriveNotFound]: [
     ExitCode.notFound,
     " (list them with: flowmq queue dlq redrives)",

@@ -50,6 +50,11 @@ export interface ConsumeOptions {
   readonly drain?: boolean | undefined;
   /** Creates the queue with the default settings if it does not exist. @default {false} */
   readonly create?: boolean | undefined;
+  /**
+   * Makes this the only consumer of its partitions. It fails with the code `exclusiveConsumer` if
+   * there are others, and so do later ones until it stops. @default {false}
+   */
+  readonly exclusive?: boolean | undefined;
 }
 
 const consumeOptionNames: OptionNames<ConsumeOptions> = [
@@ -60,6 +65,7 @@ const consumeOptionNames: OptionNames<ConsumeOptions> = [
   "signal",
   "drain",
   "create",
+  "exclusive",
 ];
 
 /** Validated consumer options, with defaults. */
@@ -76,15 +82,10 @@ export function checkConsumeOptions(options: ConsumeOptions) {
   const { prefetch = 100 } = options;
   const leaseMs = wholeMs(options.leaseMs);
   const extendForMs = wholeMs(options.extendForMs ?? clientLimits.extendForMsDefault);
-  const { partitions, drain = false, create = false } = options;
+  const { partitions, drain = false, create = false, exclusive = false } = options;
   const signal = signalOf(options.signal);
-  if (!Number.isSafeInteger(prefetch) || prefetch < 1 || prefetch > prefetchMax) {
-    throw argumentRangeError(
-      `Cannot consume messages: prefetch must be an integer from 1 to ${prefetchMax}, ` +
-        `but is ${showValue(prefetch)}`,
-    );
-  }
-  for (const [name, value] of Object.entries({ drain, create })) {
+  checkPrefetch(prefetch, 1);
+  for (const [name, value] of Object.entries({ drain, create, exclusive })) {
     if (typeof value === "boolean") continue;
     throw argumentTypeError(
       `Cannot consume messages: ${name} must be true or false, but is ${showValue(value)}`,
@@ -112,7 +113,16 @@ export function checkConsumeOptions(options: ConsumeOptions) {
         "expected a non-empty array of distinct partition numbers",
     );
   }
-  return { prefetch, partitions, leaseMs, extendForMs, signal, drain, create };
+  return { prefetch, partitions, leaseMs, extendForMs, signal, drain, create, exclusive };
+}
+
+/** @throws {RangeError} when the prefetch is out of range. */
+export function checkPrefetch(prefetch: number, min: number): void {
+  if (Number.isSafeInteger(prefetch) && prefetch >= min && prefetch <= prefetchMax) return;
+  throw argumentRangeError(
+    `Cannot consume messages: prefetch must be an integer from ${min} to ${prefetchMax}, ` +
+      `but is ${showValue(prefetch)}`,
+  );
 }
 
 function arePartitionNumbers(numbers: readonly number[]): boolean {

@@ -11,6 +11,7 @@ import { sleep, withTimeout } from "../../runtime/waiting.ts";
 import {
   checkConsumeOptions,
   type CheckedConsumeOptions,
+  checkPrefetch,
   type ConsumeOptions,
 } from "./consume_options.ts";
 import { ConsumerBatch } from "./consumer_batch.ts";
@@ -116,6 +117,7 @@ export class Consumer<Value = unknown>
   /** The loop state for direct calls to `next()`. */
   readonly #directLoop: LoopState = {};
   #queueId = 0;
+  #prefetch: number;
   /** The queue's `maxDeliveries`; 0 means unlimited. */
   #maxDeliveries = 0;
   /** The last known partition count. */
@@ -142,6 +144,7 @@ export class Consumer<Value = unknown>
     resultSchema?: MessageSchema<unknown>,
   ) {
     this.#options = checkConsumeOptions(options);
+    this.#prefetch = this.#options.prefetch;
     this.#schema = schema;
     this.#resultSchema = resultSchema;
     if (core.isClosed) throw new ClientClosedError();
@@ -322,6 +325,23 @@ export class Consumer<Value = unknown>
   }
 
   /**
+   * Changes the prefetch. The consumer keeps the messages that it has, and gets no more until it is
+   * below the new limit. 0 pauses it, which requires FlowMQ 0.4.0 on all nodes.
+   *
+   * @param prefetch The maximum number of unsettled messages, across all partitions.
+   * @throws {RangeError} when `prefetch` is not an integer from 0 to 65,536.
+   */
+  setPrefetch(prefetch: number): void {
+    checkPrefetch(prefetch, 0);
+    this.#prefetch = prefetch;
+    this.allow(this.#prefetchOfEach(this.#partitions.length));
+  }
+
+  #prefetchOfEach(partitions: number): number {
+    return this.#prefetch === 0 ? 0 : Math.max(1, Math.floor(this.#prefetch / partitions));
+  }
+
+  /**
    * Sets the prefetch of each partition to this value.
    *
    * @ignore
@@ -460,7 +480,7 @@ export class Consumer<Value = unknown>
     this.#maxDeliveries = info.settings.maxDeliveries;
     const known = this.#partitions.length;
     const partitionCount = info.partitions.length;
-    const prefetch = Math.max(1, Math.floor(this.#options.prefetch / partitions.length));
+    const prefetch = this.#prefetchOfEach(partitions.length);
     const share = { prefetch, partitionCount };
     this.#partitionCount = Math.max(this.#partitionCount, partitionCount);
     if (partitions.length > known) { for (const one of this.#partitions) one.setShare(share); }
@@ -475,6 +495,7 @@ export class Consumer<Value = unknown>
         drain,
         leaseMs: isPinned ? leaseMs : undefined,
         renewer,
+        exclusive: this.#options.exclusive,
         jobSettings: jobSettingsOf(this.queue, info.settings),
         resultSchema: this.#resultSchema,
       };

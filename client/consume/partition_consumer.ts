@@ -20,6 +20,8 @@ import {
   isFromFormerLeader,
   isRetryable,
   type PushOf,
+  type ReplyTo,
+  type RequestOf,
   type Settled,
   SettleOperation,
   SettleStatus,
@@ -83,6 +85,15 @@ export interface PartitionConsumerEvents {
   settling?(): void;
   /** Called when the last leased message has been settled. */
   idle?(): void;
+  /** Called when the cluster has confirmed an attach. */
+  attached?(): void;
+}
+
+/** A one-time addition to a consumer's state; see the command `controlConsumer`. */
+export interface ConsumerChange {
+  /** Pairs of offset and delivery count. The consumer forgets them, even if the request fails. */
+  readonly unseen?: readonly number[];
+  readonly pull?: boolean;
 }
 
 /** Why a consumer released its leases. Appears in the error of a later ack. */
@@ -93,9 +104,12 @@ export interface LeaseEnd {
 
 /** The part of the queue consumer's prefetch that one partition gets. */
 export interface ConsumerShare {
+  /** 0 pauses the consumer. */
   readonly prefetch: number;
   /** The last known partition count of the queue. */
   readonly partitionCount: number;
+  /** The consumer keeps its leases, but no longer counts as a consumer. This is permanent. */
+  readonly stopped?: boolean;
 }
 
 export interface PartitionConsumerOptions {
@@ -105,6 +119,7 @@ export interface PartitionConsumerOptions {
   /** The lease duration, or `undefined` to follow the queue's setting. */
   readonly leaseMs: number | undefined;
   readonly renewer: LeaseRenewer;
+  readonly exclusive?: boolean;
   /** As last looked up. The cluster reports changes. @default {no limits and no results} */
   readonly jobSettings?: JobSettings;
   readonly resultSchema?: MessageSchema<unknown> | undefined;
@@ -148,6 +163,10 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
    */
   #latestShard: number;
   #onClosed: (() => void)[] = [];
+  /** The highest number of leases that the consumer was ever allowed. */
+  #prefetchPeak: number;
+  /** The number of times that the session became ready. */
+  #readyCount = 0;
 
   /** The consumer attaches as soon as its session is ready. */
   constructor(
@@ -161,6 +180,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#core = core;
     this.#options = options;
     this.#share = options.share;
+    this.#prefetchPeak = options.share.prefetch;
     this.#events = events;
     this.jobs = new ConsumerJobs(
       {
@@ -441,7 +461,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
 
   /** See `delivered()`. */
   get #heldMax(): number {
-    return Math.max(1_000, 4 * this.#options.share.prefetch);
+    return Math.max(1_000, 4 * this.#prefetchPeak);
   }
 
   settling(): void {
@@ -512,6 +532,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
 
   ready(): void {
     const connection = this.#session.connection!;
+    this.#readyCount++;
     if (this.#state === "open" || this.#state === "lingering") void this.#attach(connection);
     this.jobs.resend();
     // Settles are checked against the leases in the log, so they need not wait for the attach
@@ -597,7 +618,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     });
     // A consumer that never settles keeps receiving messages as its leases expire, so `#held` must
     // be bounded. Entries older than several times the prefetch cannot still be leased. Use the
-    // initial prefetch: the share shrinks when partitions are added, but existing leases remain.
+    // highest prefetch: the share shrinks when partitions are added, but existing leases remain.
     this.#held.dropOldest(this.#heldMax);
   }
 
@@ -631,9 +652,66 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
 
   /** Reattaches with a new share of the prefetch. */
   setShare(share: ConsumerShare): void {
-    this.#share = share;
+    this.#useShare(share);
     const connection = this.#session.connection;
     if (this.#state === "open" && connection !== undefined) void this.#attach(connection);
+  }
+
+  #useShare(share: ConsumerShare): void {
+    this.#share = share;
+    this.#prefetchPeak = Math.max(this.#prefetchPeak, share.prefetch);
+  }
+
+  /**
+   * Like `setShare()`, but without listing the leases, so its cost does not depend on their number.
+   * The share outlasts a failure, but the change is not retried: an attach follows, and resends the
+   * deliveries that are still leased.
+   *
+   * @param flush Whether to wait for all deliveries that were sent before the response.
+   * @returns `undefined` after a failure.
+   */
+  async control(
+    share: ConsumerShare,
+    change: ConsumerChange,
+    flush: boolean,
+  ): Promise<ReplyTo<"controlConsumer"> | undefined> {
+    this.#useShare(share);
+    const { unseen = [], pull = false } = change;
+    for (let at = 0; at < unseen.length; at += 2) this.#held.remove(unseen[at]!, unseen[at + 1]!);
+    if (pull) this.#prefetchPeak = Math.max(this.#prefetchPeak, this.#held.size + 1);
+    const { connection } = this.#session;
+    if (connection === undefined || this.#isVerifyingPartition || this.#state !== "open") {
+      return undefined;
+    }
+    const { shard } = this.partition;
+    const readyCount = this.#readyCount;
+    try {
+      const request = { ...this.#controlRequest(), ...change };
+      const reply = await connection.request(request, shard);
+      if (flush || reply.pulled) await this.#flush(connection, shard);
+      const isSame = readyCount === this.#readyCount && this.#session.connection === connection;
+      return isSame ? reply : undefined;
+    } catch (thrown) {
+      this.#attachFailed(connection, asFlowMQError(thrown));
+      return undefined;
+    }
+  }
+
+  /**
+   * Settles a delivery without creating a promise for it.
+   *
+   * @returns Its batch, or `undefined` if the lease is lost.
+   */
+  settleOffset(
+    operation: SettleOperation,
+    offset: number,
+    deliveryCount: number,
+    options: SettleOptions,
+  ): SettleBatch | undefined {
+    if (this.#isStale(this.#incarnation)) return undefined;
+    const batch = this.#settler.batchFor(operation, options, this.#consumerId);
+    batch.add(offset, deliveryCount);
+    return batch;
   }
 
   ended({ partitionId, reason }: PushOf<"consumerEnded">): void {
@@ -676,18 +754,15 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   async #attach(connection: Connection): Promise<void> {
     if (this.#isVerifyingPartition) return;
     const isLingering = this.#state === "lingering";
-    const { partitionId, shard } = this.partition;
+    const { shard } = this.partition;
     this.#flushedOn = undefined;
+    const { prefetch, stopped } = this.#share;
+    // Older nodes know only `attachConsumer`.
+    const isPlain = prefetch > 0 && stopped !== true && this.#options.exclusive !== true;
     try {
       await connection.request(
         {
-          kind: "attachConsumer",
-          sessionId: this.#session.id,
-          consumerId: this.#consumerId,
-          partitionId,
-          prefetch: isLingering ? 1 : this.#share.prefetch,
-          drain: this.#state === "open" && this.#options.drain,
-          ...(this.#options.leaseMs === undefined ? {} : { leaseMs: this.#options.leaseMs }),
+          ...(isPlain ? this.#attachRequest() : this.#controlRequest()),
           partitionCount: this.#share.partitionCount,
           jobSettings: this.jobs.settings,
           held: [...this.#held],
@@ -697,20 +772,46 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
           if (this.partition.shard === shard) this.#latestShard = home;
         },
       );
+      this.#events.attached?.();
       this.#followMove();
       if (!isLingering || this.partition.shard !== shard) return;
-      // Use any request as a barrier: messages sent under the old prefetch arrive before its
-      // response.
-      await connection.request({ kind: "queueStats", partitionIds: [] }, shard);
+      await this.#flush(connection, shard);
       this.#flushedOn = connection;
     } catch (thrown) {
-      const error = asFlowMQError(thrown);
-      if (needsAttach(error)) {
-        this.#session.reattach(connection, error);
-      } else {
-        this.#fail(error);
-      }
+      this.#attachFailed(connection, asFlowMQError(thrown));
     }
+  }
+
+  #attachRequest(): Omit<RequestOf<"attachConsumer">, "held"> {
+    return {
+      kind: "attachConsumer",
+      sessionId: this.#session.id,
+      consumerId: this.#consumerId,
+      partitionId: this.partition.partitionId,
+      prefetch: this.#state === "lingering" ? 1 : this.#share.prefetch,
+      drain: this.#state === "open" && this.#options.drain,
+      ...(this.#options.leaseMs === undefined ? {} : { leaseMs: this.#options.leaseMs }),
+    };
+  }
+
+  #controlRequest(): RequestOf<"controlConsumer"> {
+    const isStopped = this.#share.stopped === true || this.#state === "lingering";
+    return {
+      ...this.#attachRequest(),
+      kind: "controlConsumer",
+      ...(this.#options.exclusive === true && { exclusive: true }),
+      ...(isStopped && { stopped: true }),
+    };
+  }
+
+  /** A barrier: the deliveries that were sent earlier arrive before its response. */
+  #flush(connection: Connection, shard: number): Promise<unknown> {
+    return connection.request({ kind: "queueStats", partitionIds: [] }, shard);
+  }
+
+  #attachFailed(connection: Connection, error: FlowMQError): void {
+    if (needsAttach(error)) this.#session.reattach(connection, error);
+    else this.#fail(error);
   }
 
   /** Called when a settle is no longer pending. */

@@ -172,6 +172,24 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
     this.#value = new UnreadValue(read);
   }
 
+  /**
+   * The body without a copy. The caller must neither change nor transfer it.
+   *
+   * @ignore
+   */
+  get borrowedBody(): Uint8Array {
+    return this.#memory.records.subarray(this.#bodyStart, this.#end);
+  }
+
+  /**
+   * The size of the stored message.
+   *
+   * @ignore
+   */
+  get recordBytes(): number {
+    return this.#end - this.#start;
+  }
+
   get #bodyStart(): number {
     return findBody(this.#memory.records, this.#start, this.#end);
   }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { GivenSettings } from "../../queue/format/settings.ts";
 import { ErrorCode, type QueueInfo, replyQueueOf } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
@@ -21,7 +22,7 @@ import { LeaseRenewer } from "../consume/lease_renewer.ts";
 import { PartitionConsumer } from "../consume/partition_consumer.ts";
 
 /** Replies are never dead-lettered, and the queue is deleted after five minutes without use. */
-const SETTINGS = { maxDeliveries: 0, removeUnusedMs: 300_000 };
+export const REPLY_QUEUE_SETTINGS: GivenSettings = { maxDeliveries: 0, removeUnusedMs: 300_000 };
 
 /** The maximum number of replies in flight. */
 const PREFETCH = 4_096;
@@ -29,7 +30,7 @@ const PREFETCH = 4_096;
 /** Replies are acked on each sweep, or once there are this many. */
 const ACK_BATCH_COUNT = 256;
 
-const SECRET_BYTES = 16;
+export const SECRET_BYTES = 16;
 
 export class ReplyQueue {
   readonly #core: ClientCore;
@@ -167,7 +168,7 @@ export class ReplyQueue {
 
   async #create(name: string, timeoutMs: number): Promise<QueueInfo> {
     try {
-      return await this.#core.queues.create(name, SETTINGS, false, { timeoutMs });
+      return await this.#core.queues.create(name, REPLY_QUEUE_SETTINGS, false, { timeoutMs });
     } catch (error) {
       // Older nodes support neither these settings nor failure replies for dead-lettered requests.
       if (!hasCode(error, ErrorCode.settingsInvalid, ErrorCode.unknownRequest)) throw error;

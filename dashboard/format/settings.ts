@@ -40,6 +40,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   ratePerSecond: { group: "delivery", name: "Rate limit", example: "5/m" },
   rateBurst: { group: "delivery", name: "Burst" },
   maxConcurrency: { group: "delivery", name: "Concurrency limit" },
+  singleActiveConsumer: { group: "delivery", name: "Single active consumer" },
   receiveWaitMs: { group: "delivery", name: "Long-poll time" },
   maxDeliveries: { group: "failure", name: "Max deliveries" },
   backoffFirstMs: { group: "failure", name: "Initial backoff" },

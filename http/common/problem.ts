@@ -73,6 +73,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   redriveRunning: 409,
   batchSealed: 409,
   batchRunning: 409,
+  exclusiveConsumer: 409,
   batchInDoubt: 409,
   debounceUnsupported: 409,
   userExists: 409,

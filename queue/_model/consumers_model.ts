@@ -52,27 +52,44 @@ export class ConsumersModel {
     return this.all.filter((consumer) => consumer.sessionId === sessionId);
   }
 
-  attach(command: CommandOf<"attachConsumer">): void {
+  /** The consumers that have not stopped. */
+  get counted(): ModelConsumer[] {
+    return this.all.filter(({ stopped }) => !stopped);
+  }
+
+  /** Returns the consumer, or `undefined` if exclusivity rejects it. */
+  attach(command: CommandOf<"attachConsumer" | "controlConsumer">): ModelConsumer | undefined {
+    const { exclusive = false, stopped = false } = command.kind === "controlConsumer"
+      ? command
+      : {};
     const { sessionId, consumerId, partitionId, prefetch, drain, leaseMs = 0 } = command;
     let consumer = this.find(sessionId, consumerId);
     if (consumer === undefined) {
+      if (!stopped && this.counted.some((other) => exclusive || other.exclusive)) return undefined;
       const name = { sessionId, consumerId, partitionId };
-      consumer = { ...name, prefetch, attached: true, draining: false, leaseMs };
+      consumer = { ...name, prefetch, attached: true, draining: false, leaseMs, exclusive };
       this.all.push(consumer);
     }
     const lasted = this.leaseMs(consumer);
     consumer.leaseMs = leaseMs;
     if (this.leaseMs(consumer) !== lasted) this.extendAll(consumer);
-    consumer.prefetch = prefetch;
+    consumer.stopped ||= stopped;
+    consumer.prefetch = consumer.stopped ? 0 : prefetch;
     consumer.draining = drain;
     consumer.attached = true;
-    this.updateTurn(consumer);
+    this.updateTurns();
+    return consumer;
+  }
+
+  updateTurns(): void {
+    for (const consumer of this.all) this.updateTurn(consumer);
   }
 
   /** Removes a consumer, without releasing its leases. */
   remove(consumer: ModelConsumer): void {
     this.all.splice(this.all.indexOf(consumer), 1);
     this.#turns = this.#turns.filter((other) => other !== consumer);
+    if (this.#partition.settings.singleActiveConsumer) this.updateTurns();
   }
 
   get hasNext(): boolean {
@@ -94,7 +111,9 @@ export class ConsumersModel {
   /** A consumer that gains credit joins the end of the line; one without credit leaves it. */
   updateTurn(consumer: ModelConsumer): void {
     const held = this.held(consumer);
-    const hasCredit = this.isReceiving(consumer) && held.length < consumer.prefetch &&
+    const isStandby = this.#partition.settings.singleActiveConsumer && !consumer.stopped &&
+      consumer !== this.counted[0];
+    const hasCredit = this.isReceiving(consumer) && !isStandby && held.length < consumer.prefetch &&
       !held.some(({ isPoisonCandidate }) => isPoisonCandidate);
     const inLine = this.#turns.includes(consumer);
     if (hasCredit && !inLine) this.#turns.push(consumer);

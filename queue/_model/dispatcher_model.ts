@@ -7,7 +7,8 @@
 import type { ConsumersModel } from "./consumers_model.ts";
 import { HistoryEventKind } from "../partition/history_events.ts";
 import { type KeyModel, pace } from "./key_model.ts";
-import type { ModelMessage } from "./message_model.ts";
+import type { CommandOf } from "../format/commands.ts";
+import type { ModelConsumer, ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { OutcomesModel } from "./outcomes_model.ts";
 import type { ReceivedMessage } from "../format/replies.ts";
@@ -109,6 +110,25 @@ export class DispatcherModel {
     else this.restsUntilMs = Infinity;
   }
 
+  /** Applies the `unseen` and `pull` of a `controlConsumer` command. */
+  control(consumer: ModelConsumer, { unseen = [], pull }: CommandOf<"controlConsumer">): void {
+    const { consumers } = this.#partition;
+    for (let at = 0; at + 1 < unseen.length; at += 2) {
+      const message = consumers.held(consumer)
+        .find(({ offset, deliveryCount }) =>
+          offset === unseen[at] && deliveryCount === unseen[at + 1]
+        );
+      if (message !== undefined) this.#outcomes.withdraw(message);
+    }
+    consumers.updateTurn(consumer);
+    if (!pull || !consumer.stopped) return;
+    consumer.prefetch = consumers.held(consumer).length + 1;
+    consumers.updateTurn(consumer);
+    this.#dispatchReady();
+    consumer.prefetch = 0;
+    consumers.updateTurn(consumer);
+  }
+
   #dispatchReady(): void {
     const { paused, messages, keys, consumers } = this.#partition;
     while (!paused && consumers.hasNext) {
@@ -140,7 +160,7 @@ export class DispatcherModel {
       const held = consumers.held(consumer);
       const pending = held.find(({ isPending }) => isPending);
       if (pending === undefined) continue;
-      if (paused || !consumers.isReceiving(consumer)) {
+      if (paused || !consumers.isReceiving(consumer) || consumer.prefetch === 0) {
         this.#outcomes.withdraw(pending);
         consumers.updateTurn(consumer);
       } else if (held.length === 1) {

@@ -55,6 +55,8 @@ export interface ModelConsumer {
   draining: boolean;
   /** 0 uses the queue's setting. */
   leaseMs: number;
+  exclusive?: boolean;
+  stopped?: boolean;
 }
 
 export function isLive({ state }: ModelMessage): boolean {

@@ -218,13 +218,20 @@ export class Model implements ModelShard {
       case "closeSession":
         this.sessions.close(command);
         return { kind: "ok" };
-      case "attachConsumer": {
+      case "attachConsumer":
+      case "controlConsumer": {
+        const isControl = command.kind === "controlConsumer";
+        if (isControl && this.level < 3) return refused("overloaded");
         const { sessionId, partitionId, prefetch } = command;
         const partition = this.#partition(partitionId);
         if (this.sessions.find(sessionId) === undefined) return refused("sessionNotFound");
-        if (!(prefetch >= 1 && prefetch <= 65_536)) return refused("invalidArgument");
+        if (!(prefetch >= (isControl ? 0 : 1) && prefetch <= 65_536)) {
+          return refused("invalidArgument");
+        }
         if (partition === undefined) return refused("partitionNotFound");
-        partition.consumers.attach(command);
+        const consumer = partition.consumers.attach(command);
+        if (consumer === undefined) return refused("exclusiveConsumer");
+        if (isControl) partition.dispatcher.control(consumer, command);
         return { kind: "ok" };
       }
       case "detachConsumer": {

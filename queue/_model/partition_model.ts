@@ -179,7 +179,7 @@ export class PartitionModel {
       bytesPublished: this.#bytesPublished,
       ...(this.settings.maxBytes === 0 ? {} : { bytesHeld: this.#size.bytes }),
       redelivered: this.dispatcher.redelivered,
-      consumers: this.consumers.all.length,
+      consumers: this.consumers.counted.length,
       nextOffset: this.messages.length,
       delayed: count("delayed"),
       dead: count("dead"),
@@ -666,6 +666,7 @@ export class PartitionModel {
     this.keys.update(this.messages, settings);
     this.jobs.applySettings();
     this.remember();
+    if (settings.singleActiveConsumer !== before.singleActiveConsumer) consumers.updateTurns();
     consumers.all.forEach((consumer, at) => {
       if (consumers.leaseMs(consumer) !== lastedMs[at]) consumers.extendAll(consumer);
     });

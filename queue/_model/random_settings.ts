@@ -39,6 +39,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   ratePerSecond: fc.constantFrom(0, 0, 0, 0, 0.9, 7, 30),
   rateBurst: fc.constantFrom(0, 0, 4),
   fairKeys: fc.boolean(),
+  singleActiveConsumer: fc.constantFrom(false, false, true),
   historyMs: fc.constantFrom(0, 300, 2_500),
   resultTtlMs: fc.constantFrom(0, 200, 3_000),
   feeds: fc.constantFrom<QueueSettings["feeds"]>(

@@ -108,6 +108,27 @@ const setUser = command(
   }, { requiredKeys: ["name", "create"] }).map((fields) => ({ kind: "setUser", ...fields })),
 );
 
+const sometimes = fc.constantFrom(false, false, true);
+
+const controlConsumer = ofSession(
+  fc.record({
+    consumerId,
+    partitionId: knownPartition,
+    prefetch: fc.integer({ min: 0, max: 3 }),
+    drain: sometimes,
+    exclusive: sometimes,
+    stopped: sometimes,
+    pull: fc.boolean(),
+    unseen: fc.array(fc.tuple(fc.nat(6), fc.constantFrom(1, 1, 2)), { maxLength: 5 })
+      .map((pairs) => pairs.flat()),
+  }).map((fields) =>
+    describe(
+      (sessionId: number): Command => ({ kind: "controlConsumer", sessionId, ...fields }),
+      `controlConsumer ${JSON.stringify(fields)}`,
+    )
+  ),
+);
+
 const attachConsumer = ofSession(
   fc.record({
     consumerId,
@@ -305,6 +326,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
     }),
   },
   { weight: 16, arbitrary: attachConsumer },
+  { weight: 6, arbitrary: controlConsumer },
   { weight: 7, arbitrary: openSession },
   { weight: 8, arbitrary: setUser },
   { weight: 1, arbitrary: command(userName.map((name) => ({ kind: "removeUser", name }))) },

@@ -373,6 +373,28 @@ export const COMMANDS = {
       leaseMs: "uint?",
     },
   },
+  /** Like `attachConsumer`, but the prefetch may be 0. Idempotent without `pull` and `unseen`. */
+  controlConsumer: {
+    code: 160,
+    from: ["client"],
+    level: FEATURES.consumerControl,
+    fields: {
+      sessionId: "uint",
+      consumerId: "uint",
+      partitionId: "uint",
+      prefetch: "uint",
+      drain: "boolean",
+      leaseMs: "uint?",
+      /** For a new consumer: it must be the only one until it stops. */
+      exclusive: "boolean?",
+      /** It keeps its leases, but its prefetch stays 0, and it does not count as a consumer. */
+      stopped: "boolean?",
+      /** Pairs of offset and delivery count: deliveries to requeue as if they had not happened. */
+      unseen: "uints?",
+      /** Deliver one message to a stopped consumer, if one is available. */
+      pull: "boolean?",
+    },
+  },
   /** Remove a consumer and release its leased messages immediately. */
   detachConsumer: {
     code: 8,

@@ -392,6 +392,8 @@ export interface ConsumerSnapshot {
   readonly draining: boolean;
   /** The lease duration; absent if it uses the queue's setting. */
   readonly leaseMs?: number;
+  readonly exclusive?: boolean;
+  readonly stopped?: boolean;
 }
 
 /** Batch rows: the first, then the deltas between rows (`step_codec.ts`). */

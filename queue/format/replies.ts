@@ -66,6 +66,8 @@ export type RejectionReason =
   | "batchSealed"
   /** The message is the completion job of a batch that has not finished. */
   | "batchRunning"
+  /** The queue has an exclusive consumer, or other consumers prevent one. */
+  | "exclusiveConsumer"
   | "userNotFound"
   /** A different user with this name exists. */
   | "userExists"

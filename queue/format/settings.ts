@@ -155,6 +155,11 @@ export interface QueueSettings {
    * @default {-1}
    */
   readonly maxReadyBytes: number;
+  /**
+   * Deliver each partition's messages only to its oldest consumer. The next one takes over when it leaves.
+   * @default {false}
+   */
+  readonly singleActiveConsumer: boolean;
 }
 
 /** The settings given when creating or updating a queue. All are optional. */
@@ -218,6 +223,7 @@ export const QUEUE_SETTINGS = {
     "readyLimits",
     integerSetting({ default: -1, min: -1, max: 1_000_000_000_000_000 }),
   ),
+  singleActiveConsumer: since("consumerControl", booleanSetting()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */

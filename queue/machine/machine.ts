@@ -571,6 +571,7 @@ export class ShardMachine {
       case "closeSession":
         return closeSession(tables, command.sessionId);
       case "attachConsumer":
+      case "controlConsumer":
         return attachConsumer(tables, command);
       case "detachConsumer":
         return detachConsumer(tables, command);

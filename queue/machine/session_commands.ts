@@ -138,14 +138,22 @@ export function closeSession(tables: ShardTables, sessionId: number): Reply {
  * Creates, resumes or updates a consumer. If it holds more messages than its new prefetch, it gets
  * none until it is below the limit.
  */
-export function attachConsumer(tables: ShardTables, command: CommandOf<"attachConsumer">): Reply {
+export function attachConsumer(
+  tables: ShardTables,
+  command: CommandOf<"attachConsumer" | "controlConsumer">,
+): Reply {
   const { sessionId, consumerId, partitionId, prefetch, drain, leaseMs = 0 } = command;
+  const control = command.kind === "controlConsumer" ? command : undefined;
+  if (control !== undefined && !hasFeature(tables.level, "consumerControl")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
   const session = tables.sessions.get(sessionId);
   if (session === undefined) return sessionNotFound(sessionId);
-  if (!isIntegerIn(prefetch, 1, COMMAND_BOUNDS.prefetchMax)) {
+  const prefetchMin = control === undefined ? 1 : 0;
+  if (!isIntegerIn(prefetch, prefetchMin, COMMAND_BOUNDS.prefetchMax)) {
     return refused(
       "invalidArgument",
-      `Prefetch must be 1 to ${COMMAND_BOUNDS.prefetchMax}: current value is ${prefetch}`,
+      `Prefetch must be ${prefetchMin} to ${COMMAND_BOUNDS.prefetchMax}: current value is ${prefetch}`,
     );
   }
   if (!isIntegerIn(consumerId, 0, COMMAND_BOUNDS.u32Max)) {
@@ -161,16 +169,59 @@ export function attachConsumer(tables: ShardTables, command: CommandOf<"attachCo
     if (partition.consumers.size >= consumersPerPartition) {
       return limitReached("consumers per partition", consumersPerPartition);
     }
+    const isStopped = control?.stopped === true;
+    const isExclusive = control?.exclusive === true && !isStopped;
+    if (!isStopped && !partition.admitsConsumer(isExclusive)) {
+      return inExclusiveUse(partition, isExclusive);
+    }
     consumer = new Consumer(sessionId, consumerId, partitionId, prefetch);
+    consumer.isStopped = isStopped;
+    consumer.isExclusive = isExclusive;
     session.addConsumer(consumer);
     partition.attach(consumer, tables.nowMs);
   }
-  consumer.prefetch = prefetch;
+  const isStopping = control?.stopped === true && !consumer.isStopped;
+  if (isStopping) partition.stopConsumer(consumer);
+  consumer.prefetch = consumer.isStopped ? 0 : prefetch;
   consumer.attached = true;
   partition.setLease(consumer, leaseMs, tables.nowMs);
   partition.setDraining(consumer, drain === true);
   setReceiving(tables, consumer, session.state === "attached");
+  if (control !== undefined) changeLeases(tables, partition, consumer, control);
+  if (isStopping) retireIfAbandoned(tables, partition);
   return OK;
+}
+
+/** The rejection of a new consumer that conflicts with an existing one. */
+function inExclusiveUse({ identity }: Partition, isExclusive: boolean): Reply {
+  const queue = JSON.stringify(identity.queueName);
+  return refused(
+    "exclusiveConsumer",
+    isExclusive
+      ? `Cannot consume queue ${queue} exclusively: it has other consumers. Close them first`
+      : `Cannot consume queue ${queue}: it has an exclusive consumer. Close that one first`,
+  );
+}
+
+/** Withdraws the deliveries that the application never saw, and pulls a message. */
+function changeLeases(
+  { nowMs, effects }: ShardTables,
+  partition: Partition,
+  consumer: Consumer,
+  { unseen = [], pull }: CommandOf<"controlConsumer">,
+): void {
+  for (let at = 0; at + 1 < unseen.length; at += 2) {
+    const offset = unseen[at]!;
+    if (partition.isHeld(consumer, offset, unseen[at + 1]!)) {
+      partition.dispatcher.undo(offset, nowMs);
+    }
+  }
+  if (unseen.length > 0) {
+    partition.refresh(consumer);
+    // A message whose TTL had passed is gone now.
+    partition.freeEnded();
+  }
+  if (pull === true && consumer.isStopped) partition.dispatcher.pull(consumer, nowMs, effects);
 }
 
 export function detachConsumer(tables: ShardTables, command: CommandOf<"detachConsumer">): Reply {
@@ -266,7 +317,7 @@ function endConsumer(
   partition.detach(consumer, failure, tables.nowMs);
   session.removeConsumer(consumer);
   tables.touch(partition);
-  retireIfAbandoned(tables, partition);
+  if (!consumer.isStopped) retireIfAbandoned(tables, partition);
 }
 
 /** Applies `autoDelete` after a consumer has left. No other consumer can attach in between. */

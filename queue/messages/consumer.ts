@@ -6,6 +6,9 @@
  * moves to the tail, or leaves the ring when it runs out of credit. A consumer that gains credit
  * joins at the tail. A dispatch therefore never visits a consumer without credit.
  *
+ * With `singleActiveConsumer`, only the oldest consumer that has not stopped gets credit. It keeps
+ * that role while it is disconnected, so a failover does not change it.
+ *
  * @module
  */
 
@@ -54,6 +57,13 @@ export class Consumer {
   /** It gets deliveries: both it and its session are attached. */
   receiving = false;
 
+  /** No other consumer may attach until it stops. */
+  isExclusive = false;
+  /** It only keeps and pulls leases, and does not count as a consumer. It never resumes. */
+  isStopped = false;
+  /** It waits for the single active consumer to leave. */
+  isStandby = false;
+
   /** Its lease duration; 0 uses the queue's setting. */
   leaseMs = 0;
   lane: LeaseLane | undefined = undefined;
@@ -79,7 +89,7 @@ export class Consumer {
   }
 
   get hasCredit(): boolean {
-    return this.receiving && this.held < this.prefetch &&
+    return this.receiving && this.held < this.prefetch && !this.isStandby &&
       this.poisonCandidate === NO_POISON_CANDIDATE;
   }
 }
@@ -149,16 +159,64 @@ export class PartitionConsumers {
   readonly ring = new ReadyRing();
   /** The number of consumers with `draining` set. */
   #drainingCount = 0;
+  #stoppedCount = 0;
+  #hasExclusive = false;
+  #isSingleActive = false;
 
   /** All consumers, in order of first attachment. */
   get all(): ReadonlySet<Consumer> {
     return this.#all;
   }
 
+  /** The number of consumers that have not stopped. */
+  get count(): number {
+    return this.#all.size - this.#stoppedCount;
+  }
+
+  /** Whether exclusivity allows another consumer. */
+  admits(isExclusive: boolean): boolean {
+    return isExclusive ? this.count === 0 : !this.#hasExclusive;
+  }
+
+  /** Applies the setting `singleActiveConsumer`. */
+  setSingleActive(isSingleActive: boolean): void {
+    if (this.#isSingleActive === isSingleActive) return;
+    this.#isSingleActive = isSingleActive;
+    let isFirst = true;
+    for (const consumer of this.#all) {
+      if (consumer.isStopped) continue;
+      consumer.isStandby = isSingleActive && !isFirst;
+      isFirst = false;
+      this.refresh(consumer);
+    }
+  }
+
+  /** Stops a consumer. It keeps its leases. */
+  stop(consumer: Consumer): void {
+    if (consumer.isStopped) return;
+    consumer.isStopped = true;
+    this.#stoppedCount++;
+    this.#resign(consumer);
+  }
+
+  /** Frees the roles of a consumer that has stopped or left. */
+  #resign(consumer: Consumer): void {
+    if (consumer.isExclusive) this.#hasExclusive = false;
+    const wasActive = this.#isSingleActive && !consumer.isStandby;
+    consumer.isExclusive = consumer.isStandby = false;
+    const successor = wasActive ? this.#all.values().find((one) => !one.isStopped) : undefined;
+    if (successor === undefined) return;
+    successor.isStandby = false;
+    this.refresh(successor);
+  }
+
   /** Adds a consumer, but not to the ring. */
   add(consumer: Consumer): void {
     invariant(!this.#all.has(consumer), "A consumer is attached once");
     if (this.#all === NO_SET) this.#all = new Set();
+    if (consumer.isStopped) this.#stoppedCount++;
+    else consumer.isStandby = this.#isSingleActive && this.count > 0;
+    this.#hasExclusive ||= consumer.isExclusive;
     this.#all.add(consumer);
   }
 
@@ -170,6 +228,8 @@ export class PartitionConsumers {
     consumer.receiving = false;
     this.setDraining(consumer, false);
     this.refresh(consumer);
+    if (consumer.isStopped) this.#stoppedCount--;
+    else this.#resign(consumer);
   }
 
   /** Updates a consumer's membership in the ring after its credit may have changed. */
@@ -229,6 +289,17 @@ export class PartitionConsumers {
     }
     invariant(members === inRing, "The ring's links match the inRing flags");
     invariant(draining === this.#drainingCount, "The count of draining consumers is correct");
+    const counted = [...this.#all].filter(({ isStopped }) => !isStopped);
+    invariant(counted.length === this.count, "The count of stopped consumers is correct");
+    invariant(
+      counted.every(({ isStandby }, at) => isStandby === (this.#isSingleActive && at > 0)),
+      "The single active consumer is the oldest",
+    );
+    invariant(
+      counted.some(({ isExclusive }) => isExclusive) === this.#hasExclusive &&
+        (!this.#hasExclusive || counted.length === 1),
+      "An exclusive consumer is the only one",
+    );
   }
 }
 
@@ -242,5 +313,7 @@ function snapshotOf(consumer: Consumer, place: number): ConsumerSnapshot {
     attached,
     draining,
     ...(leaseMs === 0 ? {} : { leaseMs }),
+    ...(consumer.isExclusive ? { exclusive: true } : {}),
+    ...(consumer.isStopped ? { stopped: true } : {}),
   };
 }

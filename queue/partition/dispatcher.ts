@@ -119,11 +119,33 @@ export class Dispatcher {
    * notifies draining consumers if nothing is ready.
    */
   dispatch(nowMs: number, effects: EffectBuffer): void {
+    if (this.#outcomes.poisonCandidates.size > 0) this.#deliverPoisonCandidates(nowMs, effects);
+    this.#deliverReady(nowMs, effects);
+    if (this.rate.isLimited) this.#updateThrottle(nowMs);
+    const { paused, id } = this.#partition.identity;
+    if (paused || this.#messages.ready === 0) this.#consumers.reportDrained(effects);
+    if (this.available > 0) effects.available.push(id);
+  }
+
+  /** Delivers at most one message to a stopped consumer. */
+  pull(consumer: Consumer, nowMs: number, effects: EffectBuffer): void {
+    consumer.prefetch = consumer.held + 1;
+    this.#consumers.refresh(consumer);
+    this.#deliverReady(nowMs, effects);
+    consumer.prefetch = 0;
+    this.#consumers.refresh(consumer);
+  }
+
+  /** Requeues a consumer's delivery as if it had not happened. */
+  undo(offset: number, nowMs: number): void {
+    this.#outcomes.withdraw(offset, nowMs);
+  }
+
+  #deliverReady(nowMs: number, effects: EffectBuffer): void {
     const { paused, settings: { starvationLimit } } = this.#partition.identity;
     const { ring } = this.#consumers;
     const messages = this.#messages;
     const { poisonCandidates } = this.#outcomes;
-    if (poisonCandidates.size > 0) this.#deliverPoisonCandidates(nowMs, effects);
     for (
       let consumer = ring.head;
       consumer !== undefined && messages.ready > 0 && !paused;
@@ -148,9 +170,6 @@ export class Dispatcher {
       if (consumer.held < consumer.prefetch) ring.rotate();
       else ring.leave(consumer);
     }
-    if (this.rate.isLimited) this.#updateThrottle(nowMs);
-    if (paused || messages.ready === 0) this.#consumers.reportDrained(effects);
-    if (this.available > 0) effects.available.push(this.#partition.identity.id);
   }
 
   /** An upper bound for the number of messages that `receive` can lease. */
@@ -242,7 +261,7 @@ export class Dispatcher {
     let isWithdrawn = false;
     for (const consumer of this.#consumers.all) {
       if (!consumer.isCandidatePending) continue;
-      if (this.#partition.identity.paused || !consumer.receiving) {
+      if (this.#partition.identity.paused || !consumer.receiving || consumer.prefetch === 0) {
         this.withdraw(consumer, nowMs);
         this.#consumers.refresh(consumer);
         isWithdrawn = true;

@@ -25,7 +25,7 @@ export function countLive(partitions: Iterable<Partition>): LiveCounts {
   let requeuedAtMs = Infinity;
   for (const partition of partitions) {
     const waiting = partition.ready;
-    consumers += partition.consumers.size;
+    consumers += partition.consumerCount;
     if (partition.isDeadLetterPartition) {
       dead += waiting + partition.leased + partition.delayed;
       continue;

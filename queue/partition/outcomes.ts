@@ -165,7 +165,8 @@ export class Outcomes {
 
   /**
    * Moves a live message to a terminal state. Only a purge of waiting messages and `feedsOnly`
-   * bypass this method. `by` and `deliveryCount` are recorded in the history.
+   * bypass this method. `by` and `deliveryCount` are recorded in the history. `attempts` is for the
+   * job record, and excludes a delivery that is being withdrawn.
    */
   end(
     offset: number,
@@ -174,12 +175,13 @@ export class Outcomes {
     deliveryCount?: number,
     detail?: string,
     result?: Uint8Array,
+    attempts: number | undefined = deliveryCount,
   ): void {
     this.#retention.history?.record(HistoryEventKind[state], offset, by, deliveryCount, detail);
     this.jobs?.end(
       offset,
       endingOf(state, by, detail),
-      this.#messages.deliveryCountOf(offset),
+      attempts ?? this.#messages.deliveryCountOf(offset),
       result,
     );
     if (state === "acked") this.#partition.tally.acked++;
@@ -532,7 +534,7 @@ export class Outcomes {
     if (settings.deadLetterExpired && !isForDead) {
       return this.#deadLetter(offset, deliveryCount, "expired", undefined, nowMs);
     }
-    this.end(offset, "expired");
+    this.end(offset, "expired", undefined, undefined, undefined, undefined, deliveryCount);
     return true;
   }
 

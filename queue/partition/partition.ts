@@ -115,6 +115,21 @@ export class Partition {
     return this.#consumers.all;
   }
 
+  /** The number of consumers that have not stopped. */
+  get consumerCount(): number {
+    return this.#consumers.count;
+  }
+
+  /** Whether exclusivity allows another consumer. */
+  admitsConsumer(isExclusive: boolean): boolean {
+    return this.#consumers.admits(isExclusive);
+  }
+
+  /** Stops a consumer. It keeps its leases. */
+  stopConsumer(consumer: Consumer): void {
+    this.#consumers.stop(consumer);
+  }
+
   /** Whether poison candidates are delivered alone: see `outcomes.ts`. */
   get isolatesPoison(): boolean {
     return hasFeature(this.#shard.level, "poisonCandidates");
@@ -721,7 +736,7 @@ export class Partition {
     return statsOf(
       { id, settings, nextOffset, bytesPublished, bytesHeld, redelivered },
       this.#outcomes,
-      { ready, delayed, leased, consumers: this.consumers.size },
+      { ready, delayed, leased, consumers: this.consumerCount },
     );
   }
 
@@ -863,6 +878,7 @@ export class Partition {
     const { queueName, settings, growingFrom = settings.partitions } = this.#identity;
     this.isDeadLetterPartition = isDeadLetterQueue(queueName, settings);
     this.#messages.setKeyLimits(settings, this.#shard.level);
+    this.#consumers.setSingleActive(settings.singleActiveConsumer);
     const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
     if (maxMessages > 0 || maxBytes > 0 || maxReady >= 0 || maxReadyBytes >= 0) {
       this.#limits ??= new PartitionLimits(this.#messages, this.#ranges.ownHeld);

@@ -106,6 +106,8 @@ export class PartitionRestorer {
     consumer.attached = attached;
     consumer.receiving = attached && session.state === "attached";
     consumer.leaseMs = leaseMs;
+    consumer.isExclusive = saved.exclusive === true;
+    consumer.isStopped = saved.stopped === true;
     consumers.add(consumer);
     consumers.setDraining(consumer, draining);
     messages.leases.setDuration(consumer, leaseMs || settings.leaseMs, 0);

@@ -28,6 +28,12 @@ export const ReplyHeader = {
   noValue: "flowmq-reply-empty",
 } as const;
 
+/**
+ * The name of the reply queue that a message is published to. It proves that the publisher knows
+ * the name, which replaces the permission to publish.
+ */
+export const REPLY_QUEUE_HEADER = "flowmq-reply-queue";
+
 /** Where to send the reply to a request. */
 export interface ReplyAddress {
   readonly replyTo: string;

@@ -151,6 +151,8 @@ export const ErrorCode = {
   queueNotEmpty: 93,
   /** The queue was not deleted, because it has consumers. */
   queueInUse: 94,
+  /** The queue has an exclusive consumer, or other consumers prevent one. */
+  exclusiveConsumer: 95,
   /** A bug in the broker. */
   internal: 99,
 } as const;

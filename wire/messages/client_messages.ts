@@ -134,6 +134,7 @@ export const settleByReturn = 24;
 /** Payload limits for requests that may exceed the default. */
 const LIMITS: ReadonlyMap<number, PayloadLimits> = new Map([
   [RequestType.attachConsumer, attachLimits],
+  [RequestType.controlConsumer, attachLimits],
   [RequestType.restorePartition, { ...requestLimits, bytesMax: frameBytesMax }],
   [RequestType.restoreUsers, { ...requestLimits, bytesMax: frameBytesMax }],
 ]);

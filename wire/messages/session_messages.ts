@@ -36,6 +36,28 @@ export const sessionRequests = {
     /** The deliveries from this partition that the client has received and not yet settled. */
     held: [heldDelivery],
   }, "done"],
+  /** Like `attachConsumer`, with the fields of the log command `controlConsumer`. */
+  controlConsumer: [
+    17,
+    {
+      sessionId: uint,
+      consumerId: u32,
+      partitionId: u32,
+      prefetch: u32,
+      drain: boolean,
+      "leaseMs?": uint,
+      "exclusive?": boolean,
+      "stopped?": boolean,
+      "unseen?": [uint],
+      "pull?": boolean,
+      "partitionCount?": uint,
+      "jobSettings?": jobSettings,
+      /** Absent if the consumer has already been attached over this attachment of its session. */
+      "held?": [heldDelivery],
+    },
+    "consumerControlled",
+    { needs: "consumerControl" },
+  ],
   detachConsumer: [23, { sessionId: uint, consumerId: u32, partitionId: u32 }, "done"],
 } as const;
 
@@ -47,6 +69,8 @@ export const sessionReplies = {
     term: uint,
     index: uint,
   }],
+  /** The partition's number of ready messages, and whether a `pull` leased one. */
+  consumerControlled: [152, { ready: uint, pulled: boolean }],
   /** The log entry that applied the request. */
   done: [140, { term: uint, index: uint }],
 } as const;

@@ -49,6 +49,7 @@ export class AccessModel {
       case "publish":
         return this.#check(entry, command, "publish", queueOf(command.partitionId));
       case "attachConsumer":
+      case "controlConsumer":
       case "settle":
         return this.#check(entry, command, "consume", queueOf(command.partitionId));
       case "settleAndPublish":

@@ -8,7 +8,12 @@
  */
 
 import { CANCELLATION_BOUNDS } from "../../../queue/format/cancellation.ts";
-import { isDeadLetterQueue, type QueueSettings, SHARED_CONSUMER_ID } from "../../../queue/mod.ts";
+import {
+  type CommandOf,
+  isDeadLetterQueue,
+  type QueueSettings,
+  SHARED_CONSUMER_ID,
+} from "../../../queue/mod.ts";
 import { backoffMs } from "../../../queue/messages/backoff.ts";
 import type { DeathReason } from "../../../queue/format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
@@ -450,6 +455,18 @@ export class ModelPartition {
       const { consumer, isReserved } = message.lease!;
       if (isReserved && which(consumer)) this.#withdraw(message);
     }
+  }
+
+  /** Applies what `controlConsumer` adds to an attach. */
+  control(consumer: ModelConsumer, command: CommandOf<"controlConsumer">): void {
+    const { unseen = [], stopped, pull } = command;
+    for (let at = 0; at < unseen.length; at += 2) {
+      const message = this.messages[unseen[at]!];
+      if (message?.lease?.consumer !== consumer) continue;
+      if (message.deliveryCount === unseen[at + 1]) this.#withdraw(message);
+    }
+    if (stopped) consumer.prefetch = pull ? consumer.held + 1 : 0;
+    if (stopped || consumer.prefetch === 0) this.withdraw((one) => one === consumer);
   }
 
   /** Removes a consumer and requeues its messages. They count as failed unless it was closed. */

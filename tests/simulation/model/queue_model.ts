@@ -337,9 +337,11 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#sessions.detached(command);
       case "closeSession":
         return this.#sessions.closed(command.sessionId);
-      case "attachConsumer": {
+      case "attachConsumer":
+      case "controlConsumer": {
         const { sessionId, consumerId, partitionId, prefetch, leaseMs = 0 } = command;
-        const { consumers } = this.partition(entry, partitionId);
+        const partition = this.partition(entry, partitionId);
+        const { consumers } = partition;
         const name = nameOfConsumer(command);
         const consumer = consumers.get(name);
         if (consumer === undefined) {
@@ -350,6 +352,7 @@ export class ShardModel implements PartitionHost, ShardHost {
           consumer.prefetch = prefetch;
           consumer.attached = true;
         }
+        if (command.kind === "controlConsumer") partition.control(consumers.get(name)!, command);
         return;
       }
       case "detachConsumer": {
