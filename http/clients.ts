@@ -10,7 +10,7 @@
 
 import type { RunningNode } from "../broker/mod.ts";
 import { type Client, connect, ErrorCode, FlowMQError } from "../client/mod.ts";
-import { localStreams } from "../runtime/local_streams.ts";
+import { localDialer } from "../runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
 import { hashToken } from "../wire/format/token_hash.ts";
 import type { HttpRequest } from "./common/host.ts";
@@ -135,14 +135,7 @@ export class Clients {
         clock,
         random,
         secureRandom,
-        dialer: {
-          staysWithServers: true,
-          connect: () => {
-            const [ours, theirs] = localStreams(name);
-            void this.#node.serveClient(theirs);
-            return Promise.resolve(ours);
-          },
-        },
+        dialer: localDialer(name, (stream) => void this.#node.serveClient(stream)),
       },
     });
   }

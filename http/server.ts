@@ -8,6 +8,7 @@
 import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
 import type { Renewable } from "../runtime/renewable.ts";
 import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../runtime/runtime.ts";
+import { Scheduler } from "../runtime/scheduler.ts";
 import { withTimeout } from "../runtime/waiting.ts";
 import { defaultLimits } from "../wire/format/limits.ts";
 import { Clients, tokenOf } from "./clients.ts";
@@ -27,7 +28,6 @@ import {
 import { Http1Connection } from "./transport/http1.ts";
 import { hasHttp2, Http2Connection } from "./transport/http2.ts";
 import { MemoryLimit } from "./transport/memory.ts";
-import { Scheduler } from "./transport/scheduler.ts";
 
 /** Settings of the port. */
 export interface HttpOptions {
@@ -43,6 +43,8 @@ export interface HttpOptions {
   /** Whether each request is logged. */
   readonly hasAccessLog?: boolean | undefined;
   readonly timeouts?: Partial<Timeouts> | undefined;
+  /** Measures the AMQP port for `/metrics`, if it is open. */
+  readonly measureAmqp?: HttpStats["measureAmqp"];
   readonly log: Logger;
 }
 
@@ -118,7 +120,13 @@ class Server implements HttpServer, Transport {
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);
     this.memory = new MemoryLimit(bytesMax, clock);
     this.scheduler = new Scheduler(clock);
-    this.#stats = { responses: new Map(), rejections: new Map(), inFlight: 0, memory: this.memory };
+    this.#stats = {
+      responses: new Map(),
+      rejections: new Map(),
+      inFlight: 0,
+      memory: this.memory,
+      measureAmqp: options.measureAmqp,
+    };
     const clients = this.#clients = new Clients(node, runtime);
     // The cast is safe, because handlers pass back the `Exchange` that they were given.
     const exchangeOf = (request: HttpRequest) => request as Exchange;

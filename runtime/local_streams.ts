@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ByteStream } from "./runtime.ts";
+import type { ByteStream, Dialer } from "./runtime.ts";
 
 /** One unbuffered direction. A write waits for a read, and a read for a write. */
 class Direction {
@@ -74,4 +74,21 @@ export function localStreams(name: string): [ByteStream, ByteStream] {
     remoteAddress: name,
   });
   return [end(inbound, outbound), end(outbound, inbound)];
+}
+
+/**
+ * Connects a client to a node in this process, which relays its requests to the leaders.
+ *
+ * @param name See {@linkcode localStreams}.
+ * @param serve Receives the node's end of each connection.
+ */
+export function localDialer(name: string, serve: (stream: ByteStream) => void): Dialer {
+  return {
+    staysWithServers: true,
+    connect() {
+      const [ours, theirs] = localStreams(name);
+      serve(theirs);
+      return Promise.resolve(ours);
+    },
+  };
 }

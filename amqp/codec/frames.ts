@@ -40,10 +40,6 @@ export class FrameParser {
   #end = 0;
   #wantedBytes = READ_BYTES_MIN;
 
-  get capacity(): number {
-    return this.#bytes.length;
-  }
-
   /** Where to read the next bytes. Never empty once `next()` has returned `false`. */
   space(): Uint8Array {
     const size = Math.max(this.#wantedBytes, this.#frameBytes());
@@ -66,6 +62,11 @@ export class FrameParser {
     } else if (count < this.#wantedBytes / 8) {
       this.#wantedBytes = Math.max(READ_BYTES_MIN, Math.floor(this.#wantedBytes * 0.9));
     }
+  }
+
+  /** Drops all buffered bytes. */
+  discard(): void {
+    this.#start = this.#end = 0;
   }
 
   /** Consumes bytes that are not a frame, or returns `undefined` until they have all arrived. */

@@ -9,6 +9,7 @@
  */
 
 import type { Logger } from "../../broker/mod.ts";
+import type { ClientCore } from "../../client/cluster/core.ts";
 import type { Client } from "../../client/mod.ts";
 import type { Feature } from "../../queue/format/feature_level.ts";
 import type { Clock } from "../../runtime/runtime.ts";
@@ -37,7 +38,10 @@ export interface ConnectionContext {
   readonly port: PortContext;
   /** Used by this connection alone, and authenticated as its user. Closed after the parts. */
   readonly client: Client;
+  readonly core: ClientCore;
   readonly virtualHost: VirtualHost;
+  /** The negotiated maximum size of a frame, including its overhead. */
+  readonly frameMax: number;
   /** The token's user. In an open cluster, the name that the client logged in with. */
   readonly user: string;
   /** The peer, as `host:port`. */

@@ -52,13 +52,15 @@ export interface PortConnection {
    *   anonymous.
    */
   logIn(user: string | undefined): string | undefined;
+  /** Logs a warning about the client, at most once a minute for each host and message. */
+  warn(message: string, reason: string): void;
 }
 
 /** Serves a connection until it ends, and resolves with the error that ended it, if any. Never rejects. */
 export type Protocol = (connection: PortConnection) => Promise<unknown>;
 
 export interface PortHost {
-  /** For logs, errors and metrics: `client` or `http`. */
+  /** For logs, errors and metrics: `client`, `http` or `amqp`. */
   readonly name: string;
   readonly nodeId: number;
   /** How many connections the port may have now. */
@@ -141,6 +143,7 @@ export class Port {
   }
 
   async #serve(stream: AcceptedStream, rejection: string | undefined): Promise<void> {
+    const client = hostOf(stream.remoteAddress);
     const connection: Connection = {
       stream,
       rejection,
@@ -150,8 +153,8 @@ export class Port {
       hasEnded: false,
       acceptedAtMs: this.#host.clock.monotonic(),
       logIn: (user) => this.#logIn(connection, user),
+      warn: (message, reason) => this.#warn(message, client, reason, `${client} ${message}`),
     };
-    const client = hostOf(stream.remoteAddress);
     this.#makeSpace();
     this.#anonymous.set(connection, client, 1);
     const failure = await this.#protocol(connection);
@@ -242,8 +245,13 @@ export class Port {
   /**
    * Logs a warning at most once a minute for each host and reason, because clients retry in a loop.
    */
-  #warn(message: string, client: string, reason: string): void {
-    if (!this.#throttle.allows(client === "" ? message : `${client} ${reason}`)) return;
+  #warn(
+    message: string,
+    client: string,
+    reason: string,
+    key = client === "" ? message : `${client} ${reason}`,
+  ): void {
+    if (!this.#throttle.allows(key)) return;
     this.#host.log.warn(message, { port: this.#host.name, ...(client && { client }), reason });
   }
 }

@@ -55,6 +55,9 @@ const flags = {
   secure: switchFlag({
     help: "Enable TLS and client authentication, as flowmq secure init does for production.",
   }),
+  amqp: switchFlag({
+    help: "Serve AMQP 0-9-1 on the first free ports from 5672, one for each node.",
+  }),
   config: pathFlag({
     help: "A flowmq serve config file to try out. Its sizes, limits and log settings apply " +
       "to every node. Its addresses, directories and cluster members are ignored.",
@@ -68,6 +71,7 @@ const managedSettings: readonly string[] = [
   "listen",
   "advertise",
   "peer",
+  "amqp",
   "node",
   "cluster",
   "shards",
@@ -135,12 +139,34 @@ function withHttp(settings: LocalNodeSettings): LocalNodeSettings {
 }
 
 const HTTP_FLAG = "--http=";
+const AMQP_FLAG = "--amqp=";
+
+/** The port that AMQP clients use by default. */
+const AMQP_PORT = 5_672;
+
+/** Returns a function that enables AMQP on the next free port. */
+function amqpEnabler(): (settings: LocalNodeSettings) => LocalNodeSettings {
+  let port = AMQP_PORT;
+  return (settings) => {
+    while (!isPortFree(port)) port++;
+    const address = formatAddress({ ...parseAddress(settings.clientAddress), port: port++ });
+    return { ...settings, serveArguments: [...settings.serveArguments, AMQP_FLAG + address] };
+  };
+}
+
+/** Returns the value of a flag that this command has passed to a node. */
+function flagValue({ serveArguments }: LocalNodeSettings, flag: string): string | undefined {
+  return serveArguments.find((argument) => argument.startsWith(flag))?.slice(flag.length);
+}
+
+function amqpUrl(settings: LocalNodeSettings, { secureDir }: LocalCluster): string | undefined {
+  const address = flagValue(settings, AMQP_FLAG);
+  return address && `${secureDir === undefined ? "amqp" : "amqps"}://${address}`;
+}
 
 /** Returns the dashboard URL of the first node. */
 function dashboardUrl({ nodes, secureDir }: LocalCluster): string | undefined {
-  const [address] = nodes[0]!.settings.serveArguments.flatMap((argument) => {
-    return argument.startsWith(HTTP_FLAG) ? [argument.slice(HTTP_FLAG.length)] : [];
-  });
+  const address = flagValue(nodes[0]!.settings, HTTP_FLAG);
   if (address === undefined) return undefined;
   return secureDir === undefined
     ? `http://${address}/`
@@ -157,7 +183,15 @@ function printCluster(
     for (const { settings, pid } of cluster.nodes) {
       const { id, clientAddress, peerAddress, dataDirectory, logPath } = settings;
       terminal.stdout.line(
-        JSON.stringify({ node: id, clientAddress, peerAddress, pid, dataDirectory, logPath }),
+        JSON.stringify({
+          node: id,
+          clientAddress,
+          peerAddress,
+          pid,
+          dataDirectory,
+          logPath,
+          amqpUrl: amqpUrl(settings, cluster),
+        }),
       );
     }
     return;
@@ -176,12 +210,16 @@ function printCluster(
   );
   const servers = cluster.nodes.map(({ clientAddress }) => clientAddress).join(",");
   const dashboard = dashboardUrl(cluster);
+  const amqpUrls = cluster.nodes.flatMap(({ settings }) => amqpUrl(settings, cluster) ?? []);
   const lines = [
     `${paint.bold(formatMany(cluster.nodes.length, "node"))} running; Ctrl-C stops ` +
     `${cluster.nodes.length === 1 ? "it" : "them"}${
       values.data === undefined ? " and removes the data" : ""
     }.`,
     ...(dashboard === undefined ? [] : [`Dashboard: ${paint.cyan(dashboard)}`]),
+    ...(amqpUrls.length === 0
+      ? []
+      : [`AMQP: ${amqpUrls.map((url) => paint.cyan(url)).join(", ")}`]),
     "",
     ...table,
     "",
@@ -243,6 +281,10 @@ export const dev = defineCommand({
     const values = typeof shards === "number" ? { ...ownValues, shards } : ownValues;
     const layout = await savedLayout(values, new Map([...file, ...given])) ?? newLayout(values);
     if (values.data !== undefined) await writeLayout(values.data, layout);
+    const adapters = [
+      ...(file.has("http") || file.has("noHttp") ? [] : [withHttp]),
+      ...(values.amqp || file.has("amqp") ? [amqpEnabler()] : []),
+    ];
     await using cluster = await LocalCluster.start({
       nodes: layout.ports.length,
       secure: values.secure,
@@ -252,7 +294,7 @@ export const dev = defineCommand({
         ...[...file].filter(([key]) => !managedSettings.includes(key))
           .flatMap(([key, { texts }]) => texts.map((text) => `${flagName(key)}=${text}`)),
       ],
-      ...(file.has("http") || file.has("noHttp") ? {} : { adapt: withHttp }),
+      adapt: (settings) => adapters.reduce((adapted, adapt) => adapt(adapted), settings),
       ...omitUndefined({ directory: values.data }),
     });
     printCluster(cluster, values, terminal);

@@ -79,6 +79,18 @@ export const nodeSettings = {
   }),
   httpAccessLog: switchFlag({ help: "Log each HTTP request." }),
   noHttp: switchFlag({ help: "Disable HTTP." }),
+  amqp: addressFlag({
+    help: "Serve AMQP 0-9-1 at this address, for programs written for RabbitMQ. Its usual port " +
+      "is 5672, or 5671 with TLS.",
+    allowPortZero: true,
+  }),
+  amqpBufferBytes: sizeFlag({
+    help: "Total memory for the buffers of AMQP connections. Raised to at least 16 times " +
+      "--message-bytes-max.",
+    default: "256MiB",
+    minimum: 1 << 20,
+    maximum: 2 ** 36,
+  }),
   peer: addressFlag({
     help: "The address to listen on for peers. In a cluster, defaults to this node's own entry.",
     default: "127.0.0.1:7402",
@@ -355,6 +367,7 @@ export const serve = defineCommand({
         bufferBytes: values.httpBufferBytes,
         hasAccessLog: values.httpAccessLog,
       },
+      amqp: { listen: values.amqp, bufferBytes: values.amqpBufferBytes },
       log: logger,
       ...(everyMs === undefined
         ? {}

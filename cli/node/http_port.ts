@@ -6,7 +6,7 @@
 
 import type { NodeConfig } from "../../broker/common/config.ts";
 import type { Logger, RunningNode } from "../../broker/mod.ts";
-import type { HttpServer } from "../../http/mod.ts";
+import type { HttpOptions, HttpServer } from "../../http/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";
@@ -25,6 +25,7 @@ export interface HttpSettings {
   readonly origins: readonly string[];
   readonly bufferBytes?: number | undefined;
   readonly hasAccessLog?: boolean | undefined;
+  readonly measureAmqp?: HttpOptions["measureAmqp"];
 }
 
 /** The HTTP port of a node. It opens before the node starts serving, so that health checks work. */
@@ -93,7 +94,7 @@ export class HttpPort {
     const { serveHttp } = await import("../../http/mod.ts");
     if (this.#closed.signal.aborted) return;
     const { tls, messageBytesMax, log, advertise, cluster } = this.#config;
-    const { origins, bufferBytes, hasAccessLog } = this.#settings;
+    const { origins, bufferBytes, hasAccessLog, measureAmqp } = this.#settings;
     const addresses = [listen, ...cluster.map(({ peerAddress }) => peerAddress), advertise];
     this.#server = serveHttp(node, this.#runtime, {
       listen,
@@ -103,6 +104,7 @@ export class HttpPort {
       origins,
       bufferBytes,
       hasAccessLog,
+      measureAmqp,
       names: [Deno.hostname(), ...addresses.flatMap((one) => one?.hostname ?? [])],
     });
     const scheme = tls === undefined ? "http" : "https";

@@ -29,6 +29,7 @@ import type { NodeAddressing } from "./node_addressing.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
+import { AmqpPort, type AmqpSettings } from "./amqp_port.ts";
 import { HttpPort, type HttpSettings } from "./http_port.ts";
 import { hostsOf, isValidForHost } from "./certificates.ts";
 import { listenFailure, type ListenTarget } from "./listen_failure.ts";
@@ -61,12 +62,13 @@ interface JoinCredentials extends Pick<NodeConfig, "tls" | "peerTls" | "peerSecr
  * @throws {CommandError} If the cluster rejects the node.
  */
 export async function joinNode(
-  { data: dataDirectory, join = [], listen, http, noHttp }: {
+  { data: dataDirectory, join = [], listen, http, noHttp, amqp }: {
     readonly data: string;
     readonly join?: readonly string[] | undefined;
     readonly listen: Address;
     readonly http: Address | undefined;
     readonly noHttp: boolean;
+    readonly amqp?: Address | undefined;
   },
   { cluster, peerListen }: NodeAddressing,
   access: JoinCredentials,
@@ -78,6 +80,7 @@ export async function joinNode(
     { flag: "--listen", address: listen },
     { flag: "--peer", address: peerListen },
     ...(http === undefined || noHttp ? [] : [{ flag: "--http", address: http }]),
+    ...(amqp === undefined ? [] : [{ flag: "--amqp", address: amqp }]),
   ];
   await checkBeforeJoin(targets, peerAddress.hostname, access);
   try {
@@ -133,6 +136,7 @@ interface ServeContext {
   readonly ended: AbortSignal;
   readonly log: StderrLogger;
   readonly http: HttpSettings;
+  readonly amqp?: AmqpSettings;
   /**
    * Receives the ready line (`ready_line.ts`) after the start, and after each automatic restart.
    */
@@ -149,10 +153,14 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
   const { log } = context;
   const runtime = denoNodeRuntime();
   for (;;) {
-    const http = new HttpPort(runtime, { ...config, log }, context.http);
-    const node = await start(config, runtime, context, http);
+    const amqp = new AmqpPort(runtime, { ...config, log }, context.amqp ?? {});
+    const http = new HttpPort(runtime, { ...config, log }, {
+      ...context.http,
+      measureAmqp: () => amqp.measure(),
+    });
+    const node = await start(config, runtime, context, http, amqp);
     if (node === undefined) return ExitCode.ok;
-    const failure = await runUntilStopped(node, http, config, context);
+    const failure = await runUntilStopped(node, http, amqp, config, context);
     if (failure === undefined) {
       log.info("stopped");
       return ExitCode.ok;
@@ -182,6 +190,7 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
 async function runUntilStopped(
   node: RunningNode,
   http: HttpPort,
+  amqp: AmqpPort,
   { nodeId, dataDirectory }: NodeConfig,
   { ended, log, ready }: ServeContext,
 ): Promise<Error | undefined> {
@@ -198,7 +207,7 @@ async function runUntilStopped(
   }
   const failure = await stopped;
   if (failure === undefined) log.info("stopping");
-  await http.close();
+  await Promise.all([http.close(), amqp.close()]);
   if (failure !== undefined) return failure;
   await node.stop();
   // Report a failure that occurred during the stop, such as a disk error.
@@ -209,14 +218,22 @@ async function runUntilStopped(
 async function start(
   config: NodeConfig,
   runtime: NodeRuntime,
-  { ended: interrupted, http: { listen: httpListen }, watchdog }: ServeContext,
+  { ended: interrupted, http: { listen: httpListen }, amqp: { listen: amqpListen } = {}, watchdog }:
+    ServeContext,
   http: HttpPort,
+  amqp: AmqpPort,
 ): Promise<RunningNode | undefined> {
   try {
     const node = await startNode(config, runtime, interrupted, async (node) => {
       if (watchdog !== undefined) void runWatchdog(node, watchdog, interrupted);
       await http.open(node);
     });
+    try {
+      await amqp.open(node);
+    } catch (error) {
+      await node.stop();
+      throw error;
+    }
     logAdvertisedAddress(config, node);
     warnIfFileLimitLow(node.shardCount, runtime, config.log);
     return node;
@@ -229,6 +246,7 @@ async function start(
       { flag: "--listen", address: config.listen },
       { flag: "--peer", address: config.peerListen },
       ...(httpListen === undefined ? [] : [{ flag: "--http", address: httpListen }]),
+      ...(amqpListen === undefined ? [] : [{ flag: "--amqp", address: amqpListen }]),
     ]);
   }
 }

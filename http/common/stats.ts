@@ -8,6 +8,8 @@ import type { Rejection } from "./limit_error.ts";
 
 /** Counters since the port opened. */
 export interface HttpStats {
+  /** Returns `undefined` unless the node serves AMQP. */
+  readonly measureAmqp?: (() => AmqpStats | undefined) | undefined;
   /** Finished requests by status code. 499 counts those whose client left before the response. */
   readonly responses: Map<number, number>;
   readonly rejections: Map<Rejection, number>;
@@ -18,4 +20,16 @@ export interface HttpStats {
 
 export function increment<Key>(counts: Map<Key, number>, key: Key): void {
   counts.set(key, (counts.get(key) ?? 0) + 1);
+}
+
+/** The state of the AMQP port: see `AmqpMeasures` in `amqp/server.ts`. */
+export interface AmqpStats {
+  readonly channels: number;
+  readonly published: number;
+  readonly delivered: number;
+  readonly unroutable: number;
+  readonly nacked: number;
+  readonly errors: ReadonlyMap<number, number>;
+  readonly bufferedBytes: number;
+  readonly bufferedBytesMax: number;
 }

@@ -6,7 +6,7 @@
 
 import type { PortMeasures } from "../../broker/mod.ts";
 import { type Rejection, REJECTIONS } from "../common/limit_error.ts";
-import type { HttpStats } from "../common/stats.ts";
+import type { AmqpStats, HttpStats } from "../common/stats.ts";
 import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 
 export function portMetrics(ports: readonly PortMeasures[], http: HttpStats): Metric[] {
@@ -37,5 +37,25 @@ export function portMetrics(ports: readonly PortMeasures[], http: HttpStats): Me
       "Memory limit for HTTP requests and responses",
       http.memory.bytesMax,
     ),
+    ...amqpMetrics(http.measureAmqp?.()),
+  ];
+}
+
+function amqpMetrics(amqp: AmqpStats | undefined): Metric[] {
+  if (amqp === undefined) return [];
+  const messages = (["published", "delivered", "unroutable", "nacked"] as const)
+    .map((event) => ({ value: amqp[event], labels: { event } }));
+  const errors = Array.from(amqp.errors, ([code, value]) => ({ value, labels: { code } }));
+  return [
+    gauge("amqp_channels", "Open AMQP channels", amqp.channels),
+    labeled("amqp_messages_total", "counter", "AMQP messages by event", messages),
+    labeled(
+      "amqp_errors_total",
+      "counter",
+      "AMQP channels and connections closed with an error",
+      errors,
+    ),
+    gauge("amqp_buffered_bytes", "Memory held by AMQP connections", amqp.bufferedBytes),
+    gauge("amqp_buffered_bytes_limit", "Memory limit for AMQP connections", amqp.bufferedBytesMax),
   ];
 }

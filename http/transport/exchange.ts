@@ -12,7 +12,7 @@ import { LimitError } from "../common/limit_error.ts";
 import type { Timeouts } from "../common/limits.ts";
 import { problemResponse, requestProblem } from "../common/problem.ts";
 import type { Claim, MemoryAccount, MemoryLimit } from "./memory.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { Scheduler } from "../../runtime/scheduler.ts";
 
 /** State shared by all connections of a port. */
 export interface Transport {

@@ -1,5 +1,5 @@
 /**
- * Limits how long the HTTP port occupies the event loop, which it shares with Raft and the client port.
+ * Limits how long the HTTP or AMQP port occupies the event loop, which it shares with Raft and the client port.
  *
  * A socket that always has data resolves its reads without a turn of the loop, and hundreds of
  * connections can become ready at once. Every step of work therefore calls the scheduler first.
@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock } from "./runtime.ts";
 
 const SLICE_MS = 5;
 
@@ -24,6 +24,7 @@ const MICROTASKS_PER_STEP = 16;
 /** Shares the port's time on the event loop fairly among users. */
 export class Scheduler {
   readonly #clock: Clock;
+  readonly #afterTurn: (callback: () => void) => void;
   /** The waiting steps of each user, in the order in which the users are served. */
   readonly #waiting = new Map<string, (() => void)[]>();
   #waitingCount = 0;
@@ -31,8 +32,13 @@ export class Scheduler {
   /** `undefined` until the first step of a turn. */
   #sliceEndMs: number | undefined;
 
-  constructor(clock: Clock) {
+  /** @param afterTurn Replaces `setImmediate()`, for a virtual clock. */
+  constructor(
+    clock: Clock,
+    afterTurn = (callback: () => void): void => void setImmediate(callback),
+  ) {
     this.#clock = clock;
+    this.#afterTurn = afterTurn;
   }
 
   /** Returns a promise to await before the next step, or `undefined` if it may run now. */
@@ -40,7 +46,7 @@ export class Scheduler {
     const nowMs = this.#clock.monotonic();
     if (this.#sliceEndMs === undefined) {
       this.#sliceEndMs = nowMs + SLICE_MS;
-      setImmediate(this.#endSlice);
+      this.#afterTurn(this.#endSlice);
     }
     if (nowMs < this.#sliceEndMs && this.#waitingCount === 0) return undefined;
     this.#waitingCount++;
@@ -72,6 +78,6 @@ export class Scheduler {
       steps.shift()!();
       for (let i = 0; i < MICROTASKS_PER_STEP; i++) await undefined;
     }
-    setImmediate(this.#endSlice);
+    this.#afterTurn(this.#endSlice);
   }
 }

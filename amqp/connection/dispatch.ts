@@ -1,0 +1,77 @@
+/**
+ * Passes the methods of a channel to their handlers.
+ *
+ * Publishes and acks are pipelined. Every other method first waits until they have taken effect, so
+ * that, for example, `queue.declare-ok` counts the messages published before it.
+ *
+ * @module
+ */
+
+import { AmqpError, type Method } from "../codec/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+
+export class Dispatcher {
+  readonly #channel: ChannelContext;
+
+  constructor(channel: ChannelContext) {
+    this.#channel = channel;
+  }
+
+  /** Resolves when the earlier publishes and acks have taken effect. */
+  async drained(): Promise<void> {
+    await Promise.all([
+      // STUB publish: this.#publisher?.drained(),
+
+      // STUB consume: this.#consumers?.drained(),
+    ]);
+  }
+
+  /** `properties` and `body` are the content of a `basic.publish`. */
+  dispatch(method: Method, _properties: Uint8Array, _body: Uint8Array): void | Promise<void> {
+    switch (method.kind) {
+      // STUB publish: basic.publish
+
+      // STUB consume: basic.ack, basic.nack, basic.reject
+
+      default:
+        return this.#dispatchWhenDrained(method);
+    }
+  }
+
+  async #dispatchWhenDrained(method: Method): Promise<void> {
+    const channel = this.#channel;
+    await this.drained();
+    if (method.kind === "basic.get" && channel.isCongested) {
+      await new Promise<void>((resolve) => channel.whenWritable(resolve));
+    }
+    if (!channel.isOpen) return;
+    switch (method.kind) {
+      // STUB publish: confirm.select, exchange.*, queue.bind, queue.unbind
+
+      // STUB queues: queue.declare, queue.delete, queue.purge
+
+      // STUB consume: basic.qos, consume, cancel, get, recover, recover-async
+
+      case "basic.cancel-ok":
+        // Some clients respond to the node's `basic.cancel`.
+        return;
+      case "channel.flow":
+        if (method.active) return channel.send({ kind: "channel.flow-ok", active: true });
+        throw new AmqpError("NOT_IMPLEMENTED", "active=false: cancel the consumers instead");
+      case "tx.select":
+      case "tx.commit":
+      case "tx.rollback":
+        throw new AmqpError(
+          "NOT_IMPLEMENTED",
+          "FlowMQ does not support AMQP transactions: use publisher confirms",
+        );
+      case "channel.open":
+        throw new AmqpError("CHANNEL_ERROR", "second 'channel.open' seen");
+      default:
+        throw new AmqpError(
+          "COMMAND_INVALID",
+          `unexpected '${method.kind}' on channel ${channel.number}`,
+        );
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Authenticates a connection, and gives it a client of the cluster. The password is a token, and the
+ * user name is ignored. An open cluster accepts any credentials.
+ *
+ * @module
+ */
+
+import { coreOf } from "../../client/client.ts";
+import { type Client, connect, type ConnectOptions } from "../../client/mod.ts";
+import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import { localDialer } from "../../runtime/local_streams.ts";
+import type { ByteStream } from "../../runtime/runtime.ts";
+import { hashToken } from "../../wire/format/token_hash.ts";
+import { AmqpError, ByteWriter, decodeTable, lossyUtf8Of, type MethodOf } from "../codec/mod.ts";
+import type { ConnectionHost } from "./host.ts";
+
+export const MECHANISMS = "PLAIN AMQPLAIN";
+
+/** A longer password cannot be a token, and would not fit into the client's hello. */
+const TOKEN_LENGTH_MAX = 512;
+
+/** How long the cluster keeps the unacked messages and exclusive queues of a node that has died. */
+const SESSION_TIMEOUT_MS = 10_000;
+
+/** RabbitMQ's wording comes first, because clients match it. */
+function refused(reason: string): AmqpError {
+  return new AmqpError("ACCESS_REFUSED", `Login was refused: ${reason}`, "connection");
+}
+
+/** Returns the user name and the password. */
+function credentialsOf({ mechanism, response }: MethodOf<"connection.start-ok">): [string, string] {
+  if (mechanism === "PLAIN") {
+    const [, name = "", password = ""] = lossyUtf8Of(response).split("\0");
+    return [name, password];
+  }
+  if (mechanism !== "AMQPLAIN") {
+    throw refused(`unsupported mechanism '${mechanism}'. Use PLAIN, with a token as the password`);
+  }
+  // The response is a field table without its length.
+  const writer = new ByteWriter();
+  writer.longstr(response);
+  const table = decodeTable(writer.written());
+  const [name, password] = [table.get("LOGIN"), table.get("PASSWORD")];
+  return [typeof name === "string" ? name : "", typeof password === "string" ? password : ""];
+}
+
+export class Login {
+  /** The token's user; `undefined` in an open cluster. */
+  user: string | undefined;
+  /** The user name that the client sent. */
+  claimedName = "";
+  readonly #host: ConnectionHost;
+  readonly #remoteAddress: string;
+  #token: string | undefined;
+  #tokenHash: string | undefined;
+  /** The node's end of the client's current connection. */
+  #stream: ByteStream | undefined;
+
+  constructor(host: ConnectionHost, remoteAddress: string) {
+    this.#host = host;
+    this.#remoteAddress = remoteAddress;
+  }
+
+  /** Returns an error if the token has expired or was revoked, or if one is now required. */
+  check(): AmqpError | undefined {
+    if (this.#host.node.logins.accepts(this.#tokenHash)) return undefined;
+    const reason = this.user === undefined
+      ? "the cluster now requires authentication: connect with a token as the password"
+      : `the token of user '${this.user}' has expired or was revoked`;
+    return new AmqpError("CONNECTION_FORCED", reason);
+  }
+
+  /** @throws {AmqpError} If the credentials are rejected. */
+  async start(method: MethodOf<"connection.start-ok">): Promise<void> {
+    const [name, password] = credentialsOf(method);
+    this.claimedName = name;
+    [this.#token, this.#tokenHash] = await this.#verify(password);
+    this.user = this.#host.node.logins.userOf(this.#tokenHash);
+  }
+
+  /** Replaces the token with another one of the same user. */
+  async update(secret: Uint8Array, client: Client): Promise<void> {
+    const [token, tokenHash] = await this.#verify(lossyUtf8Of(secret));
+    if (this.#host.node.logins.userOf(tokenHash) !== this.user) {
+      throw new AmqpError("NOT_ALLOWED", "the new secret belongs to another user");
+    }
+    [this.#token, this.#tokenHash] = [token, tokenHash];
+    coreOf(client).settings.token = token;
+    // The client reconnects with the new token, and keeps its sessions.
+    this.#stream?.close();
+  }
+
+  /** @param label The name that the application gave its connection, or else its library. */
+  connect(label: string | undefined, options: ConnectOptions): Promise<Client> {
+    const { node, runtime: { clock, random, secureRandom }, timeouts } = this.#host;
+    const address = `amqp ${this.#remoteAddress}`;
+    const name = label === undefined ? address : `${address} (${label})`;
+    const dialer = localDialer(address, (stream) => void node.serveClient(this.#stream = stream));
+    return connect("127.0.0.1:7400", {
+      ...options,
+      name: name.replace(/\p{Cc}/gu, " ").slice(0, COMMAND_BOUNDS.clientNameLengthMax)
+        .toWellFormed(),
+      token: this.#token,
+      connectTimeoutMs: timeouts.handshakeMs,
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      runtime: { clock, random, secureRandom, dialer },
+    });
+  }
+
+  /** Returns the token and its hash. */
+  async #verify(password: string): Promise<[string | undefined, string | undefined]> {
+    const { logins } = this.#host.node;
+    const isToken = password.trim() !== "" && password.length <= TOKEN_LENGTH_MAX;
+    const tokenHash = isToken ? hashToken(password) : undefined;
+    const denial = logins.accepts(tokenHash)
+      ? undefined
+      : await logins.denial(tokenHash, this.#remoteAddress);
+    if (denial === undefined) return [isToken ? password : undefined, tokenHash];
+    if (denial.name === "noLeader") throw new AmqpError("CONNECTION_FORCED", denial.message);
+    throw refused(
+      "the password must be a valid FlowMQ token. Create one with: flowmq token add USER",
+    );
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * The AMQP port of a node: accepts connections, checks them periodically, and shuts them down.
+ *
+ * @module
+ */
+
+import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
+import { type Feature, hasFeature } from "../queue/format/feature_level.ts";
+import type { Renewable } from "../runtime/renewable.ts";
+import type { Address, Clock, ServerTls, TimerId } from "../runtime/runtime.ts";
+import { Scheduler } from "../runtime/scheduler.ts";
+import { defaultLimits } from "../wire/format/limits.ts";
+import type { NodeStatus } from "../wire/mod.ts";
+import { AmqpError } from "./codec/mod.ts";
+import { AmqpCounters } from "./common/counters.ts";
+import { Connection } from "./connection/connection.ts";
+import type { AmqpRuntime, ConnectionHost } from "./connection/host.ts";
+import { amqpLimits, type AmqpTimeouts, defaultTimeouts } from "./connection/limits.ts";
+import { PortMemory } from "./connection/port_memory.ts";
+
+/** Settings of the port. */
+export interface AmqpOptions {
+  readonly listen: Address;
+  /** @default {that of the client port} */
+  readonly tls?: Renewable<ServerTls> | undefined;
+  readonly messageBytesMax?: number | undefined;
+  /** The memory that all connections may hold together. */
+  readonly bufferBytes?: number | undefined;
+  readonly timeouts?: Partial<AmqpTimeouts> | undefined;
+  /** Replaces `setImmediate()`, for a virtual clock. */
+  readonly afterTurn?: ((callback: () => void) => void) | undefined;
+  readonly log: Logger;
+}
+
+/** The state of the port, for metrics. */
+export interface AmqpMeasures extends Readonly<AmqpCounters> {
+  readonly channels: number;
+  readonly bufferedBytes: number;
+  readonly bufferedBytesMax: number;
+}
+
+/** A listening AMQP server. */
+export interface AmqpServer {
+  readonly address: Address;
+  measure(): AmqpMeasures;
+  /** Stops listening, confirms pending publishes, and closes all connections with code 320. */
+  close(): Promise<void>;
+}
+
+/** The memory limit is at least this many times the maximum message size. */
+const BUFFERED_MESSAGES_MIN = 16;
+
+/** Without a limit, the kernel buffers megabytes of deliveries for each client that does not read. */
+const UNSENT_BYTES_MAX = 256 * 1024;
+
+/**
+ * Opens the AMQP port of a node that has started.
+ *
+ * @throws {ListenError} If the address cannot be bound.
+ */
+export function serveAmqp(
+  node: RunningNode,
+  runtime: AmqpRuntime,
+  options: AmqpOptions,
+): AmqpServer {
+  return new Server(node, runtime, options);
+}
+
+class Server implements AmqpServer, ConnectionHost {
+  readonly address: Address;
+  readonly node: RunningNode;
+  readonly nodeId: number;
+  readonly runtime: AmqpRuntime;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly counters = new AmqpCounters();
+  readonly messageBytesMax: number;
+  readonly timeouts: AmqpTimeouts;
+  readonly memory: PortMemory;
+  readonly scheduler: Scheduler;
+  unavailable: AmqpError | undefined;
+  readonly #closePort: () => Promise<void>;
+  /** Open connections, each with a promise that resolves when it has ended. */
+  readonly #connections = new Map<Connection, Promise<unknown>>();
+  #timer: TimerId | undefined;
+  #featureLevel = 0;
+  /** How long the node has been without any leader, counted in checks. */
+  #isolatedMs = 0;
+  #isClosed = false;
+
+  constructor(node: RunningNode, runtime: AmqpRuntime, options: AmqpOptions) {
+    const { listen, tls, bufferBytes = amqpLimits.bufferBytesDefault } = options;
+    this.node = node;
+    this.nodeId = node.nodeId;
+    this.runtime = runtime;
+    this.clock = runtime.clock;
+    this.log = options.log;
+    this.messageBytesMax = options.messageBytesMax ?? defaultLimits.messageBytesMax;
+    this.timeouts = { ...defaultTimeouts, ...options.timeouts };
+    const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * this.messageBytesMax);
+    this.memory = new PortMemory(bytesMax, this.clock);
+    this.scheduler = new Scheduler(this.clock, options.afterTurn);
+    const port = node.listen("amqp", listen, (socket) => this.#serve(socket), {
+      tls,
+      unsentBytesMax: UNSENT_BYTES_MAX,
+    });
+    this.address = port.address;
+    this.#closePort = () => port.close();
+  }
+
+  /** The level never falls, and no shard raises it before all nodes support it. */
+  hasFeature(feature: Feature): boolean {
+    if (hasFeature(this.#featureLevel, feature)) return true;
+    const levels = this.node.status().shards.map(({ featureLevel = 0 }) => featureLevel);
+    this.#featureLevel = Math.max(0, ...levels);
+    return hasFeature(this.#featureLevel, feature);
+  }
+
+  uniqueName(prefix: string): string {
+    const base64 = btoa(String.fromCharCode(...this.runtime.secureRandom(16)));
+    return prefix + base64.slice(0, 22).replaceAll("+", "-").replaceAll("/", "_");
+  }
+
+  measure(): AmqpMeasures {
+    let channels = 0;
+    for (const { channelCount } of this.#connections.keys()) channels += channelCount;
+    const { bytes, bytesMax } = this.memory;
+    return { ...this.counters, channels, bufferedBytes: bytes, bufferedBytesMax: bytesMax };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.unavailable = new AmqpError("CONNECTION_FORCED", `node ${this.nodeId} is shutting down`);
+    const closed = this.#closePort();
+    for (const connection of this.#connections.keys()) connection.fail(this.unavailable);
+    await Promise.all([closed, ...this.#connections.values()]);
+    if (this.#timer !== undefined) this.clock.clearTimeout(this.#timer);
+  }
+
+  async #serve(socket: PortConnection): Promise<unknown> {
+    if (this.#isClosed) return socket.stream.close();
+    const connection = new Connection(socket, this);
+    const ended = connection.run();
+    this.#connections.set(connection, ended);
+    this.#timer ??= this.clock.setTimeout(this.#check, this.timeouts.checkMs);
+    const failure = await ended;
+    this.#connections.delete(connection);
+    return failure;
+  }
+
+  readonly #check = (): void => {
+    if (!this.#isClosed) this.#checkIsolation();
+    const nowMs = this.clock.monotonic();
+    for (const connection of this.#connections.keys()) connection.check(nowMs);
+    this.memory.check();
+    const isIdle = this.#connections.size === 0 && this.#isolatedMs === 0;
+    this.#timer = isIdle ? undefined : this.clock.setTimeout(this.#check, this.timeouts.checkMs);
+  };
+
+  /** AMQP clients fail over only when their connection ends, and heartbeats would keep it open. */
+  #checkIsolation(): void {
+    const { checkMs, isolatedMs } = this.timeouts;
+    this.#isolatedMs = reachesAnyLeader(this.node.status()) ? 0 : this.#isolatedMs + checkMs;
+    if (this.#isolatedMs <= isolatedMs) this.unavailable = undefined;
+    else if (this.unavailable === undefined) {
+      const reason = `node ${this.nodeId} has reached no leader for ${isolatedMs} ms`;
+      this.log.warn("Closing AMQP connections, so that clients fail over", { reason });
+      this.unavailable = new AmqpError("CONNECTION_FORCED", `${reason}: connect to another node`);
+    }
+  }
+}
+
+function reachesAnyLeader({ shards, peers = [] }: NodeStatus): boolean {
+  return shards.some(({ leader }) =>
+    leader !== 0 && peers.find(({ nodeId }) => nodeId === leader)?.isConnected !== false
+  );
+}
