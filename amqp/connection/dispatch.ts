@@ -9,12 +9,18 @@
 
 import { AmqpError, type Method } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
+import { ChannelConsumers } from "../consume/channel_consumers.ts";
 
 export class Dispatcher {
   readonly #channel: ChannelContext;
+  #consumers: ChannelConsumers | undefined;
 
   constructor(channel: ChannelContext) {
     this.#channel = channel;
+  }
+
+  get #ownConsumers(): ChannelConsumers {
+    return this.#consumers ??= this.#channel.part(ChannelConsumers);
   }
 
   /** Resolves when the earlier publishes and acks have taken effect. */
@@ -22,7 +28,7 @@ export class Dispatcher {
     await Promise.all([
       // STUB publish: this.#publisher?.drained(),
 
-      // STUB consume: this.#consumers?.drained(),
+      this.#consumers?.drained(),
     ]);
   }
 
@@ -31,7 +37,12 @@ export class Dispatcher {
     switch (method.kind) {
       // STUB publish: basic.publish
 
-      // STUB consume: basic.ack, basic.nack, basic.reject
+      case "basic.ack":
+        return this.#ownConsumers.ack(method);
+      case "basic.nack":
+        return this.#ownConsumers.nack(method);
+      case "basic.reject":
+        return this.#ownConsumers.reject(method);
 
       default:
         return this.#dispatchWhenDrained(method);
@@ -50,7 +61,17 @@ export class Dispatcher {
 
       // STUB queues: queue.declare, queue.delete, queue.purge
 
-      // STUB consume: basic.qos, consume, cancel, get, recover, recover-async
+      case "basic.qos":
+        return this.#ownConsumers.qos(method);
+      case "basic.consume":
+        return await this.#ownConsumers.consume(method);
+      case "basic.cancel":
+        return await this.#ownConsumers.cancel(method);
+      case "basic.get":
+        return await this.#ownConsumers.get(method);
+      case "basic.recover":
+      case "basic.recover-async":
+        return this.#ownConsumers.recover(method);
 
       case "basic.cancel-ok":
         // Some clients respond to the node's `basic.cancel`.

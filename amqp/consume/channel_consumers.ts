@@ -1,0 +1,291 @@
+/**
+ * The consuming side of a channel: consumers, `basic.get`, acks and prefetch limits.
+ *
+ * @module
+ */
+
+import { ErrorCode, type FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
+import { hasCode } from "../../client/common/errors.ts";
+import type { Delivery } from "../../client/consume/delivery.ts";
+import { withTimeout } from "../../runtime/waiting.ts";
+import type { QueueInfo } from "../../wire/mod.ts";
+import type { Method, MethodOf } from "../codec/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+import { REPLY_TO } from "../common/direct_reply.ts";
+import { AmqpError } from "../common/errors.ts";
+import { MessageRenderer, type RenderedMessage } from "../messages/mod.ts";
+import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
+import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
+import { DirectReplies } from "./direct_replies.ts";
+import { BufferedBytes, type PartitionReader, type ReaderHost } from "./partition_reader.ts";
+import { PendingSettles } from "./pending_settles.ts";
+import { QueuePoller } from "./queue_poller.ts";
+import { ACK, QueueReader, REJECT, type Settlement } from "./queue_reader.ts";
+import { type UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
+
+/** The most consumers that a channel may have. */
+export const CONSUMERS_MAX = 10_000;
+
+/** Celery shares its prefetch among a channel's consumers only if the server is named RabbitMQ. */
+const ALWAYS_GLOBAL_PRODUCT = "py-amqp";
+
+const LATE = Symbol("late");
+
+interface AmqpConsumer extends Recipient {
+  readonly queue: QueueReader;
+  readonly isForReplies: boolean;
+}
+
+export class ChannelConsumers {
+  readonly #channel: ChannelContext;
+  readonly #host: ReaderHost;
+  readonly #scheduler: DeliveryScheduler;
+  readonly #poller: QueuePoller;
+  readonly #renderer: MessageRenderer;
+  readonly #unacked = new UnackedMessages();
+  readonly #consumers = new Map<string, AmqpConsumer>();
+  /** Consumers that are being canceled. */
+  readonly #stopping = new Set<Promise<void>>();
+  /** The prefetch limit of consumers that start from now on. */
+  #consumerLimit = Infinity;
+
+  constructor(channel: ChannelContext) {
+    const buffered = channel.connection.part(BufferedBytes);
+    this.#channel = channel;
+    this.#host = { core: channel.connection.core, settles: new PendingSettles(), buffered };
+    this.#scheduler = new DeliveryScheduler(channel, buffered);
+    this.#poller = new QueuePoller(channel, this.#host);
+    this.#renderer = new MessageRenderer(channel.virtualHost, channel.connection.frameMax);
+  }
+
+  qos({ prefetchSize, prefetchCount, global }: MethodOf<"basic.qos">): void {
+    if (prefetchSize !== 0) {
+      throw new AmqpError("NOT_IMPLEMENTED", `prefetch_size!=0 (${prefetchSize})`);
+    }
+    const limit = prefetchCount || Infinity;
+    const product = this.#channel.connection.clientProperties.get("product");
+    if (global || product === ALWAYS_GLOBAL_PRODUCT) this.#scheduler.setLimit(limit);
+    else this.#consumerLimit = limit;
+    this.#channel.send({ kind: "basic.qos-ok" });
+  }
+
+  async consume(method: MethodOf<"basic.consume">): Promise<void> {
+    const channel = this.#channel;
+    const consumerTag = method.consumerTag || channel.port.uniqueName("amq.ctag-");
+    if (this.#consumers.has(consumerTag)) {
+      throw new AmqpError("NOT_ALLOWED", `attempt to reuse consumer tag '${consumerTag}'`);
+    }
+    if (this.#consumers.size >= CONSUMERS_MAX) {
+      throw new AmqpError(
+        "NOT_ALLOWED",
+        `reached maximum (${CONSUMERS_MAX}) of consumers per channel: use another channel`,
+      );
+    }
+    const queue = method.queue === REPLY_TO
+      ? await channel.part(DirectReplies).open(method)
+      : await findQueue(channel, method.queue);
+    if (!channel.isOpen) return;
+    const consumer = this.#newConsumer(consumerTag, queue, method);
+    this.#consumers.set(consumerTag, consumer);
+    await this.#inTime(
+      consumer.queue.attached(),
+      "basic.consume",
+      channel.virtualHost.fromNative(queue.name),
+    );
+    if (!channel.isOpen) return;
+    if (!method.noWait) channel.send({ kind: "basic.consume-ok", consumerTag });
+    this.#scheduler.activate(consumer);
+  }
+
+  #newConsumer(
+    consumerTag: string,
+    info: QueueInfo,
+    method: MethodOf<"basic.consume">,
+  ): AmqpConsumer {
+    const { noAck, exclusive } = method;
+    const recipient: Recipient = {
+      limit: this.#consumerLimit,
+      noAck,
+      routes: [],
+      unacked: 0,
+      isActive: false,
+      send: (route, delivery) => {
+        const { exchange, routingKey, properties } = this.#render(queue, delivery);
+        const deliver = {
+          kind: "basic.deliver",
+          consumerTag,
+          deliveryTag: this.#unacked.nextTag,
+          redelivered: delivery.deliveryCount > 1,
+          exchange,
+          routingKey,
+        } as const;
+        return this.#send(deliver, properties, queue, route.partition, route, delivery, noAck);
+      },
+    };
+    const queue: QueueReader = new QueueReader(this.#host, info, {
+      exclusive,
+      stopped: false,
+      prefetch: () => this.#scheduler.firstCredit(recipient),
+      added: (partition) => this.#scheduler.add(recipient, partition),
+      failed: (error) => this.#cancelByServer(consumerTag, error),
+    });
+    return Object.assign(recipient, { queue, isForReplies: method.queue === REPLY_TO });
+  }
+
+  /** A consumer's unacked messages stay with the channel. */
+  async cancel({ consumerTag, noWait }: MethodOf<"basic.cancel">): Promise<void> {
+    const consumer = this.#consumers.get(consumerTag);
+    if (consumer !== undefined) {
+      await this.#inTime(this.#stop(consumerTag, consumer), "basic.cancel");
+    }
+    if (!noWait) this.#channel.send({ kind: "basic.cancel-ok", consumerTag });
+  }
+
+  #stop(consumerTag: string, consumer: AmqpConsumer): Promise<void> {
+    this.#consumers.delete(consumerTag);
+    this.#scheduler.remove(consumer);
+    const stopping = consumer.queue.stop().finally(() => this.#stopping.delete(stopping));
+    this.#stopping.add(stopping);
+    if (consumer.isForReplies) void this.#channel.part(DirectReplies).close();
+    return stopping;
+  }
+
+  /** Handles a queue that was deleted, or that the user may no longer consume. */
+  #cancelByServer(consumerTag: string, error: FlowMQError): void {
+    const channel = this.#channel;
+    const consumer = this.#consumers.get(consumerTag);
+    // Before `basic.consume-ok`, the error is the response to `basic.consume`.
+    if (consumer?.isActive !== true) return;
+    if (hasCode(error, ErrorCode.loginRequired, ErrorCode.loginFailed)) return channel.fail(error);
+    void this.#stop(consumerTag, consumer);
+    if (!channel.connection.hasCapability("consumer_cancel_notify")) return;
+    channel.send({ kind: "basic.cancel", consumerTag, noWait: true });
+  }
+
+  async get({ queue: given, noAck }: MethodOf<"basic.get">): Promise<void> {
+    const channel = this.#channel;
+    const name = queueNameOf(channel, given);
+    const polled = await this.#inTime(this.#poller.poll(name), "basic.get", name);
+    // If the channel is closing, the message stays buffered, and is returned with the reader.
+    if (!channel.isOpen) return;
+    if (polled === undefined) return channel.send({ kind: "basic.get-empty" });
+    const { queue, partition, messageCount } = polled;
+    const delivery = partition.take();
+    if (delivery === undefined) return await this.get({ kind: "basic.get", queue: name, noAck });
+    const { exchange, routingKey, properties } = this.#render(queue, delivery);
+    const getOk = {
+      kind: "basic.get-ok",
+      deliveryTag: this.#unacked.nextTag,
+      redelivered: delivery.deliveryCount > 1,
+      exchange,
+      routingKey,
+      messageCount: Math.min(messageCount, 0xffff_ffff),
+    } as const;
+    this.#send(getOk, properties, queue, partition, undefined, delivery, noAck);
+  }
+
+  #render(queue: QueueReader, delivery: Delivery): RenderedMessage {
+    return this.#renderer.render(delivery, queue.deliveryCountOf(delivery));
+  }
+
+  /** Sends a message under the next tag. Returns `false` if that failed the channel. */
+  #send(
+    method: Method,
+    properties: Uint8Array,
+    queue: QueueReader,
+    partition: PartitionReader,
+    route: Route | undefined,
+    delivery: Delivery,
+    noAck: boolean,
+  ): boolean {
+    try {
+      this.#channel.sendContent(method, properties, delivery.borrowedBody);
+    } catch (error) {
+      partition.putBack(delivery);
+      this.#channel.fail(error, method.kind);
+      return false;
+    }
+    const { offset, deliveryCount } = delivery;
+    const { epoch } = partition;
+    this.#unacked.add(
+      noAck ? undefined : { queue, partition, route, epoch, offset, deliveryCount },
+    );
+    if (noAck) partition.settle(ACK.operation, offset, deliveryCount, ACK.options);
+    return true;
+  }
+
+  ack({ deliveryTag, multiple }: MethodOf<"basic.ack">): void {
+    this.#unacked.remove(deliveryTag, multiple, this.#settle, ACK);
+  }
+
+  nack({ deliveryTag, multiple, requeue }: MethodOf<"basic.nack">): void {
+    this.#unacked.remove(deliveryTag, multiple, this.#settle, requeue ? "onNack" : REJECT);
+  }
+
+  reject({ deliveryTag, requeue }: MethodOf<"basic.reject">): void {
+    this.#unacked.remove(deliveryTag, false, this.#settle, requeue ? "onNack" : REJECT);
+  }
+
+  recover({ kind, requeue }: MethodOf<"basic.recover" | "basic.recover-async">): void {
+    if (!requeue) throw new AmqpError("NOT_IMPLEMENTED", "requeue=false");
+    this.#unacked.remove(0, true, this.#settle, "onAbandon");
+    if (kind === "basic.recover") this.#channel.send({ kind: "basic.recover-ok" });
+  }
+
+  /** If the lease is lost, the message has been requeued already, and only its slot is freed. */
+  readonly #settle = (message: UnackedMessage, how: Settlement | "onNack" | "onAbandon"): void => {
+    const { partition, route } = message;
+    const { operation, options } = typeof how === "string" ? message.queue[how] : how;
+    if (message.epoch === partition.epoch) {
+      partition.settle(operation, message.offset, message.deliveryCount, options);
+    }
+    if (route !== undefined) this.#scheduler.settled(route);
+  };
+
+  /** Resolves when the acks so far have taken effect. `undefined` if none is pending. */
+  drained(): Promise<void> | undefined {
+    const done = this.#host.settles.whenDone();
+    return done && this.#inTime(done, "basic.ack").then(() => {});
+  }
+
+  /** Completes the pending acks, and requeues all unacked messages. */
+  async close(): Promise<void> {
+    this.#scheduler.close();
+    const partitions = new Set(this.#poller.close());
+    for (const [consumerTag, consumer] of this.#consumers) {
+      for (const partition of consumer.queue.partitions) partitions.add(partition);
+      // First, or the requeued messages would be delivered here again.
+      void this.#stop(consumerTag, consumer);
+    }
+    this.#unacked.remove(0, true, (message) => {
+      partitions.add(message.partition);
+      this.#settle(message, "onAbandon");
+    }, undefined);
+    const closing = [...partitions].map((partition) => partition.close());
+    const closed = Promise.all([...closing, ...this.#stopping, this.#host.settles.whenDone()]);
+    // Without a leader, closing continues in the background, or the session expires.
+    await withTimeout(closed, this.#channel.port.clock, this.#timeoutMs, undefined);
+  }
+
+  get #timeoutMs(): number {
+    return this.#host.core.settings.requestTimeoutMs;
+  }
+
+  /** Limits the wait for a leader, and reports errors about the queue in RabbitMQ's words. */
+  async #inTime<T>(work: Promise<T>, what: string, queue = ""): Promise<T> {
+    const channel = this.#channel;
+    try {
+      const result = await withTimeout(work, channel.port.clock, this.#timeoutMs, LATE);
+      if (result !== LATE) return result as T;
+    } catch (error) {
+      if (error instanceof QueueNotFoundError) throw queueNotFound(channel, queue);
+      if (!hasCode(error, ErrorCode.exclusiveConsumer)) throw withAccessText(channel, queue, error);
+      const name = channel.virtualHost.describe("queue", queue);
+      throw new AmqpError("ACCESS_REFUSED", `${name} in exclusive use`);
+    }
+    throw new AmqpError(
+      "CONNECTION_FORCED",
+      `${what} timed out after ${this.#timeoutMs} ms: check the cluster with flowmq cluster status`,
+    );
+  }
+}

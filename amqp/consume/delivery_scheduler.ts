@@ -1,0 +1,286 @@
+/**
+ * Decides when the consumers of a channel get messages, and how much credit each partition gets.
+ *
+ * Prefetch limits are enforced here, when a message is sent. Every partition under a shared limit
+ * is offered all of its free slots, because any of them may have the next message. Usually that
+ * needs no further requests: an ack frees the same slot here and in the partition.
+ *
+ * If several partitions use the offer, the excess is buffered. A partition whose excess waits for
+ * too long is *parked*: its messages go back to the queue for other workers. Parked partitions get
+ * the next free slots in turn, so none starves.
+ *
+ * Credit is also limited by a window, which grows while the socket keeps up. That bounds the memory
+ * of a consumer without a prefetch limit.
+ *
+ * @module
+ */
+
+import type { Delivery } from "../../client/consume/delivery.ts";
+import { soon } from "../../runtime/soon.ts";
+import { withTimeout } from "../../runtime/waiting.ts";
+import { prefetchMax } from "../../wire/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+import type { BufferedBytes, PartitionReader } from "./partition_reader.ts";
+
+/** The most messages of a partition that may be in transit or buffered, initially and ever. */
+const WINDOW_FIRST = 64;
+const WINDOW_MAX = 4_096;
+const WINDOW_MIN = 2;
+/** The window shrinks until recent messages would fit into this size. */
+const WINDOW_BYTES = 4 << 20;
+
+/** Above this size, a connection returns the messages that it cannot send. */
+const BUFFERED_BYTES_MAX = 32 << 20;
+
+/** How long a message may wait for a free slot before it is returned, at least. */
+const EXCESS_WAIT_MS = 100;
+
+/** How long a slot is reserved for a parked partition, whose shard may have no leader. */
+const RESERVATION_MS = 1_000;
+
+/** An AMQP consumer. */
+export interface Recipient {
+  /** Its own prefetch limit, or `Infinity`. */
+  readonly limit: number;
+  /** If set, no prefetch limit applies to it. */
+  readonly noAck: boolean;
+  readonly routes: Route[];
+  unacked: number;
+  /** Whether it is between `basic.consume-ok` and its cancellation. */
+  isActive: boolean;
+  /** Sends `basic.deliver`. Returns `false` if that failed the channel. */
+  send(route: Route, delivery: Delivery): boolean;
+}
+
+/** The way from one partition to one consumer. */
+export class Route {
+  window = WINDOW_FIRST;
+  /** The messages that were sent since the window last changed, and their size. */
+  windowCount = 0;
+  windowBytes = 0;
+  state: "open" | "parking" | "parked" = "open";
+  /** The partition's `bufferedCount` when the timer for excess messages was set. */
+  bufferedAtTimer = 0;
+
+  constructor(readonly recipient: Recipient, readonly partition: PartitionReader) {}
+}
+
+export class DeliveryScheduler {
+  readonly #channel: ChannelContext;
+  readonly #buffered: BufferedBytes;
+  readonly #routes = new Set<Route>();
+  /** The routes that may have buffered messages, in round-robin order. */
+  readonly #waiting = new Set<Route>();
+  /** Oldest first. */
+  readonly #parked = new Set<Route>();
+  /** The consumers with several partitions that have had a slot freed. */
+  readonly #shared = new Set<Recipient>();
+  /** A route that was parked, and for which one slot is reserved. */
+  #resuming: Route | undefined;
+  /** The channel's prefetch limit, and the messages that count toward it. */
+  #limit = Infinity;
+  #unacked = 0;
+  #isScheduled = false;
+  #timer: ReturnType<ChannelContext["port"]["clock"]["setTimeout"]> | undefined;
+
+  constructor(channel: ChannelContext, buffered: BufferedBytes) {
+    this.#channel = channel;
+    this.#buffered = buffered;
+  }
+
+  /** Sets the limit that the channel's consumers share, or `Infinity`. */
+  setLimit(limit: number): void {
+    this.#limit = limit;
+    for (const route of this.#routes) this.#updateCredit(route, true);
+    this.#schedule();
+  }
+
+  /** The prefetch for a new partition of a consumer. */
+  firstCredit(recipient: Recipient): number {
+    return Math.min(this.#freeSlots(recipient), WINDOW_FIRST);
+  }
+
+  /** Adds a partition, and returns the function to call when it buffers a message. */
+  add(recipient: Recipient, partition: PartitionReader): () => void {
+    const route = new Route(recipient, partition);
+    recipient.routes.push(route);
+    this.#routes.add(route);
+    return () => {
+      // Once for each run of messages.
+      if (partition.bufferedCount - partition.takenCount > 1 && this.#isScheduled) return;
+      this.#waiting.add(route);
+      this.#schedule();
+    };
+  }
+
+  /** Starts the deliveries of a consumer. */
+  activate(recipient: Recipient): void {
+    recipient.isActive = true;
+    this.#schedule();
+  }
+
+  /** Ends the deliveries of a consumer. Its unacked messages still count toward the limit. */
+  remove(recipient: Recipient): void {
+    recipient.isActive = false;
+    for (const route of recipient.routes) {
+      this.#routes.delete(route);
+      this.#waiting.delete(route);
+      this.#parked.delete(route);
+    }
+  }
+
+  /** Frees the slot of a message that the client has settled. */
+  settled(route: Route): void {
+    const { recipient } = route;
+    recipient.unacked--;
+    this.#unacked--;
+    // Immediately, so that a lower credit reaches the partition before the ack frees the old one.
+    this.#updateCredit(route, false);
+    if (recipient.routes.length > 1) this.#shared.add(recipient);
+    this.#schedule();
+  }
+
+  close(): void {
+    if (this.#timer !== undefined) this.#channel.port.clock.clearTimeout(this.#timer);
+  }
+
+  readonly #schedule = (): void => {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    soon(this.#run);
+  };
+
+  readonly #run = (): void => {
+    this.#isScheduled = false;
+    const channel = this.#channel;
+    if (!channel.isOpen) return;
+    if (this.#parked.size > 0) this.#resumeNext();
+    // A route that is added again is visited again, after the others.
+    for (const route of this.#waiting) {
+      if (channel.isCongested || !channel.isOpen) break;
+      const hasSent = this.#send(route, this.#waiting.size === 1 ? Infinity : 1);
+      const { takenCount, bufferedCount } = route.partition;
+      if (hasSent || takenCount === bufferedCount) this.#waiting.delete(route);
+      if (hasSent && takenCount < bufferedCount) this.#waiting.add(route);
+    }
+    if (!channel.isOpen) return;
+    this.#offerFreeSlots();
+    if (this.#waiting.size + this.#parked.size === 0) return;
+    if (this.#buffered.total > BUFFERED_BYTES_MAX) {
+      for (const route of this.#waiting) void this.#park(route);
+    }
+    if (channel.isCongested) channel.whenWritable(this.#schedule);
+    if (this.#waiting.size > 0) this.#watchExcess();
+  };
+
+  /** Returns whether a message was sent. */
+  #send(route: Route, countMax: number): boolean {
+    const { recipient, partition } = route;
+    if (!recipient.isActive) return false;
+    const slots = Math.min(countMax, this.#freeSlots(recipient, this.#reservedAgainst(route)));
+    let count = 0;
+    while (count < slots && !this.#channel.isCongested) {
+      const delivery = partition.take();
+      if (delivery === undefined || !recipient.send(route, delivery)) break;
+      count++;
+      route.windowBytes += delivery.recordBytes;
+    }
+    if (count === 0) return false;
+    if (!recipient.noAck) {
+      recipient.unacked += count;
+      this.#unacked += count;
+    }
+    route.windowCount += count;
+    if (route.windowCount >= route.window || route.windowBytes >= WINDOW_BYTES) resize(route);
+    this.#updateCredit(route, false);
+    return true;
+  }
+
+  #freeSlots({ noAck, limit, unacked }: Recipient, reserved?: "channel" | "consumer"): number {
+    if (noAck) return Infinity;
+    const ofChannel = this.#limit - this.#unacked - (reserved === undefined ? 0 : 1);
+    return Math.max(0, Math.min(ofChannel, limit - unacked - (reserved === "consumer" ? 1 : 0)));
+  }
+
+  /** The narrowest limit in which a slot is reserved for another route. */
+  #reservedAgainst(route: Route): "channel" | "consumer" | undefined {
+    const other = this.#resuming;
+    if (other === undefined || other === route || other.recipient.noAck) return undefined;
+    return other.recipient === route.recipient ? "consumer" : "channel";
+  }
+
+  /** Offers the slots that acks have freed to the other partitions under the same limit. */
+  #offerFreeSlots(): void {
+    if (this.#limit < Infinity) { for (const one of this.#routes) this.#updateCredit(one, false); }
+    if (this.#shared.size === 0) return;
+    for (const { routes } of this.#shared) for (const one of routes) this.#updateCredit(one, false);
+    this.#shared.clear();
+  }
+
+  /**
+   * Each change is a log entry, so credit is raised in large steps, and lowered only if it is far
+   * too high, or with `isExact`.
+   */
+  #updateCredit(route: Route, isExact: boolean): void {
+    const { recipient, partition, window } = route;
+    if (route.state !== "open" || !recipient.isActive) return;
+    const { prefetch, unsettled } = partition;
+    const ceiling = Math.min(unsettled + this.#freeSlots(recipient), prefetchMax);
+    const wanted = Math.min(ceiling, unsettled + window);
+    const isLow = prefetch < wanted && (wanted === ceiling || prefetch - unsettled <= window / 2);
+    const isHigh = prefetch > unsettled + 4 * window || isExact && prefetch > ceiling;
+    if (isLow || isHigh) partition.setPrefetch(wanted);
+  }
+
+  #watchExcess(): void {
+    if (this.#timer !== undefined) return;
+    for (const route of this.#waiting) route.bufferedAtTimer = route.partition.bufferedCount;
+    this.#timer = this.#channel.port.clock.setTimeout(() => {
+      this.#timer = undefined;
+      for (const route of this.#waiting) {
+        const hasWaited = route.partition.takenCount < route.bufferedAtTimer;
+        if (hasWaited && this.#freeSlots(route.recipient) === 0) void this.#park(route);
+      }
+      // A congested socket calls back by itself.
+      if (!this.#channel.isCongested) this.#schedule();
+    }, EXCESS_WAIT_MS);
+  }
+
+  async #park(route: Route): Promise<void> {
+    route.state = "parking";
+    this.#waiting.delete(route);
+    this.#parked.add(route);
+    await route.partition.pause();
+    route.state = "parked";
+    this.#schedule();
+  }
+
+  #resumeNext(): void {
+    if (this.#resuming !== undefined || this.#channel.isCongested) return;
+    for (const route of this.#parked) {
+      const { state, recipient } = route;
+      if (state === "parked" && recipient.isActive && this.#freeSlots(recipient) > 0) {
+        return void this.#resume(route);
+      }
+    }
+  }
+
+  async #resume(route: Route): Promise<void> {
+    const { partition, recipient, window } = route;
+    this.#parked.delete(route);
+    route.state = "open";
+    this.#resuming = route;
+    const credit = partition.unsettled + Math.min(this.#freeSlots(recipient), window);
+    const resumed = partition.resume(Math.min(credit, prefetchMax));
+    await withTimeout(resumed, this.#channel.port.clock, RESERVATION_MS, undefined);
+    this.#resuming = undefined;
+    this.#schedule();
+  }
+}
+
+/** Doubles the window of a route that has used it up, within the limit for its message size. */
+function resize(route: Route): void {
+  const fitting = Math.floor(WINDOW_BYTES * route.windowCount / Math.max(1, route.windowBytes));
+  route.window = Math.max(WINDOW_MIN, Math.min(2 * route.window, fitting, WINDOW_MAX));
+  route.windowCount = route.windowBytes = 0;
+}
