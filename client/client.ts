@@ -79,6 +79,17 @@ import {
   waitForJob,
   type WaitForJobOptions,
 } from "./jobs/job_status.ts";
+import { type TopicInfo, topicTarget } from "../queue/format/topic.ts";
+import { Topic } from "./topic.ts";
+import {
+  type CreateTopicOptions,
+  deleteTopic,
+  type DeleteTopicOptions,
+  type EditTopicOptions,
+  listTopics,
+  type ListTopicsOptions,
+  putTopic,
+} from "./topics/topic_requests.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
@@ -112,6 +123,8 @@ export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {
    * @default {false}
    */
   readonly temporary?: boolean | undefined;
+  /** If the queue exists, return it unchanged, whatever its settings. @default {false} */
+  readonly acceptExisting?: boolean | undefined;
 }
 
 /** Options for `editQueue()`: the settings to change, timeout and abort signal. */
@@ -132,7 +145,13 @@ const queueOptionNames: OptionNames<AnyQueueOptions> = ["schema", "resultSchema"
 
 /** Extracts the queue settings that the caller specified. */
 function settingsOf(options: CreateQueueOptions): GivenSettings {
-  const { signal: _signal, timeoutMs: _timeoutMs, temporary: _temporary, ...settings } = options;
+  const {
+    signal: _signal,
+    timeoutMs: _timeoutMs,
+    temporary: _temporary,
+    acceptExisting: _accepts,
+    ...settings
+  } = options;
   for (const tags of [options.tags, options.changeTags]) {
     // Fail here, because nodes reject the whole frame if it contains the key `__proto__`.
     if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
@@ -269,7 +288,13 @@ export class Client implements AsyncDisposable {
     if (options.temporary) {
       return await createTemporaryQueue(this.#core, name, settingsOf(options), waitOf(options));
     }
-    return await this.#core.queues.create(name, settingsOf(options), false, waitOf(options));
+    const { acceptExisting = false } = options;
+    return await this.#core.queues.create(
+      name,
+      settingsOf(options),
+      acceptExisting,
+      waitOf(options),
+    );
   }
 
   /**
@@ -401,6 +426,88 @@ export class Client implements AsyncDisposable {
    */
   async queueReports(options: ListQueuesOptions = {}): Promise<QueueReport[]> {
     return await this.#core.keepAlive.during(() => queueReports(this.#core, options));
+  }
+
+  /**
+   * Returns a handle for publishing to a topic and subscribing queues to it, without contacting the
+   * cluster.
+   *
+   * @param name The topic name.
+   * @returns The topic handle. `Body` types its messages, for the compiler only.
+   * @throws {TypeError} when the name is not a string.
+   */
+  topic<Body = MessageBody>(name: string): Topic<Body> {
+    if (typeof name !== "string") {
+      throw argumentTypeError(
+        `Cannot use a topic name that is not a string: current type is ${typeof name}`,
+      );
+    }
+    return new Topic(name, this.#queues);
+  }
+
+  /**
+   * Creates a topic. Creating it again with the same options does nothing.
+   *
+   * @param name Up to 249 bytes of UTF-8 without control characters.
+   * @param options Options of the topic, timeout and abort signal.
+   * @returns The topic.
+   * @throws {FlowMQError} with code `topicExists` when the topic exists with other options, or a
+   *   queue is named `topic:NAME`.
+   */
+  async createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo> {
+    return await putTopic(this.#core, "create", name, options);
+  }
+
+  /**
+   * Creates a topic, or changes the options of one that exists. Options that you do not name stay
+   * as they are.
+   *
+   * @param name Up to 249 bytes of UTF-8 without control characters.
+   * @param options Options of the topic, timeout and abort signal.
+   * @returns The topic.
+   * @throws {FlowMQError} with code `topicExists` when a queue is named `topic:NAME`.
+   */
+  async ensureTopic(name: string, options: EditTopicOptions = {}): Promise<TopicInfo> {
+    return await putTopic(this.#core, "ensure", name, options);
+  }
+
+  /**
+   * Changes options of a topic. Options that you do not name stay as they are.
+   *
+   * @param name The topic name.
+   * @param options The options to change, timeout and abort signal.
+   * @returns The topic.
+   * @throws {TopicNotFoundError} when the topic does not exist.
+   */
+  async editTopic(name: string, options: EditTopicOptions): Promise<TopicInfo> {
+    return await putTopic(this.#core, "edit", name, options);
+  }
+
+  /**
+   * Deletes a topic, and the subscriptions from and to it.
+   *
+   * @param name The topic name.
+   * @param options Conditions, timeout and abort signal.
+   * @throws {TopicNotFoundError} when the topic does not exist.
+   * @throws {FlowMQError} with code `topicInUse` when copies still wait for their queues, unless
+   *   `force` is set; with `ifUnused`, also when the topic has subscriptions.
+   */
+  async deleteTopic(name: string, options: DeleteTopicOptions = {}): Promise<void> {
+    try {
+      await deleteTopic(this.#core, name, options);
+    } finally {
+      invalidateQueue(this, topicTarget(name));
+    }
+  }
+
+  /**
+   * Lists the topics of the cluster, with their counts.
+   *
+   * @param options A filter, and the timeout for each page of results.
+   * @returns The topics, sorted by name.
+   */
+  async listTopics(options: ListTopicsOptions = {}): Promise<TopicInfo[]> {
+    return await listTopics(this.#core, options);
   }
 
   /**

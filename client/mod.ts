@@ -168,3 +168,26 @@ export type { TagChanges, Tags } from "../queue/format/tags.ts";
 export type { GivenSettings, QueueSettings } from "../queue/format/settings.ts";
 export type { DeathReason } from "../queue/format/transfer.ts";
 export type { TokenRecord, UserRecord } from "../queue/format/users.ts";
+export {
+  type SubscriptionTarget,
+  Topic,
+  type TopicMessage,
+  type TopicMessageProperties,
+  type TopicPublishOptions,
+} from "./topic.ts";
+export type { MessageToRoute, Route, Routing } from "./topics/routes.ts";
+export {
+  type CreateTopicOptions,
+  type DeleteTopicOptions,
+  type EditTopicOptions,
+  type ListSubscriptionsOptions,
+  type ListTopicsOptions,
+  type SubscribeOptions,
+  TopicNotFoundError,
+} from "./topics/topic_requests.ts";
+export type {
+  Subscription,
+  SubscriptionFilter,
+  TopicInfo,
+  TopicSettings,
+} from "../queue/format/topic.ts";

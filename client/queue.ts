@@ -70,6 +70,8 @@ import {
   type WaitForJobOptions,
 } from "./jobs/job_status.ts";
 import { reportLeaseProgress } from "./receive/lease_progress.ts";
+import type { Subscription } from "../queue/format/topic.ts";
+import { listSubscriptions, type ListSubscriptionsOptions } from "./topics/topic_requests.ts";
 
 /**
  * A handle for a queue. `Client.queue()` returns one without contacting the cluster.
@@ -729,6 +731,17 @@ export class Queue<
    */
   async replay(options: ReplayOptions): Promise<ReplayReport> {
     return await replayQueue(this.#host.core, this.name, options);
+  }
+
+  /**
+   * Lists the queue's subscriptions, except those to topics that the user may not see.
+   *
+   * @param options The range to list, the timeout for each request, and an abort signal.
+   * @returns The subscriptions, sorted by topic.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   */
+  async subscriptions(options: ListSubscriptionsOptions = {}): Promise<Subscription[]> {
+    return await listSubscriptions(this.#host.core, { target: this.name }, options);
   }
 
   /**

@@ -7,6 +7,7 @@
  */
 
 import type { ClientCore } from "./cluster/core.ts";
+import { QueueNotFoundError } from "./common/errors.ts";
 import { removeMessage } from "./manage/message_by_id.ts";
 import { Publisher } from "./publish/publisher.ts";
 import type { QueueLeases } from "./receive/validated_receive.ts";
@@ -34,6 +35,16 @@ export class QueueHost {
       publisher = new Publisher(this.core, queue, () => this.#publishers.delete(queue));
       this.#publishers.set(queue, publisher);
     }
+    return publisher;
+  }
+
+  /** The publisher for `topic:NAME`. Throws a `QueueNotFoundError` if a plain queue has that name. */
+  topicPublisher(name: string): Publisher {
+    // The queue may have been deleted since, so an idle publisher looks it up again.
+    if (this.#publishers.get(name)?.isTopic === false) this.deleted(name);
+    const publisher = this.publisher(name);
+    if (publisher.isTopic === false) throw new QueueNotFoundError(name);
+    publisher.expectsTopic = true;
     return publisher;
   }
 

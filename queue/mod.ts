@@ -134,6 +134,7 @@ export type { SessionInfo } from "./sessions/session_table.ts";
 export { isSameSchedule, scheduleTimingProblem } from "./machine/schedule_commands.ts";
 export type { Feed } from "./format/feeds.ts";
 export type { Tags } from "./format/tags.ts";
+export type { Subscription, TopicInfo, TopicSettings } from "./format/topic.ts";
 export {
   isSameSetting,
   levelOfSettings,

@@ -100,6 +100,13 @@ const constants = new Set([
   "markToken",
   "isUniqueTicket",
   "isFinished",
+  "routingKeyProblem",
+  "subscriptionKey",
+  "subscriptionProblem",
+  "topicNameOf",
+  "topicNotFoundMessage",
+  "topicSettings",
+  "topicTarget",
 ]);
 
 interface Import {

@@ -38,6 +38,8 @@ const PLAIN_FIELDS = [
   "isPartial",
   "restoration",
   "replace",
+  "ifUnused",
+  "force",
 ] as const;
 
 const TRANSIENT: ReadonlySet<string> = new Set([
@@ -65,6 +67,12 @@ export function targetOf(
       return `user:${clipped(request.name)}`;
     case "captureState":
       return `shard:${shard}`;
+    case "createTopic":
+    case "deleteTopic":
+      return `topic:${clipped(request.topic)}`;
+    case "subscribe":
+    case "unsubscribe":
+      return `topic:${clipped(request.subscription.topic)}`;
   }
   if ("name" in request) return `queue:${clipped(request.name)}`;
   if ("node" in request) return `node:${request.node}`;
@@ -81,6 +89,12 @@ export function requestDetails(request: ClientRequest): LogFields {
   // Log only the names of settings, because tags and filters contain application data.
   const settings = "settings" in request ? Object.keys(request.settings) : [];
   if (settings.length > 0) details["settings"] = clipped(settings);
+  if (request.kind === "createTopic") {
+    const options = Object.keys(request.options);
+    if (options.length > 0) details["settings"] = options;
+    details["to"] = clipped(request.options.fallback);
+  }
+  if ("subscription" in request) details["to"] = clipped(request.subscription.target);
   if ("users" in request) details["users"] = clipped(request.users.map(({ name }) => name));
   if (request.kind === "setUser" || request.kind === "setUserWithKey") {
     details["addToken"] = tokenId(request.addToken?.hash);
@@ -105,10 +119,12 @@ export function outcomeOf(reply: ServerReply): AuditOutcome {
 
 /**
  * Whether a request changed nothing and needs no audit line: it got a transient error that the
- * client retries, or it tried to create a queue that exists.
+ * client retries, or it tried to create a queue, topic or subscription that exists.
  */
 export function isNoAction(request: ClientRequest, reply: ServerReply): boolean {
   if (reply.kind === "queueReply") return request.kind === "createQueue" && !reply.created;
+  if (reply.kind === "subscriptionReply") return !reply.changed;
+  if (reply.kind === "topicReply") return !reply.created && !reply.changed;
   return reply.kind === "error" && !reply.maybeApplied && TRANSIENT.has(reply.name);
 }
 

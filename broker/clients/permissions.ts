@@ -15,6 +15,8 @@
  * - A reply queue belongs to the user in its name, who cannot choose its settings. An ack may
  *   publish to any reply queue that it names, so every recipient of a request can reply. A
  *   user who may consume can also look it up by name, and publish messages that contain the name.
+ * - The permissions of the topic NAME are those of `topic:NAME`. A subscription or fallback also needs
+ *   `publish` or `manage` on its target. A user who manages either end may remove a subscription.
  *
  * A denial does not reveal whether a named queue exists. A partition of an invisible queue is
  * reported as not found.
@@ -33,6 +35,7 @@ import {
 } from "../../queue/mod.ts";
 import { CommandLabels } from "../../wire/commands/message_labels.ts";
 import { REPLY_QUEUE_HEADER } from "../../wire/commands/request_headers.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import {
   checkPublishCommand,
   type ClientRequest,
@@ -60,6 +63,8 @@ type Scope<Request> =
   | "cluster"
   /** Requires the verb on the queue that the request names. */
   | (Request extends { name: string } | { queue: string } ? "queue" : never)
+  /** Requires the verb on the topic that the request or its subscription names. */
+  | (Request extends { topic: string } | { subscription: object } ? "topic" : never)
   /** Requires the verb on the queue of each partition that the request names. */
   | (Request extends { partitionId: number } | { partitions: readonly number[] } | Packed
     ? "partition"
@@ -122,6 +127,15 @@ export const PERMISSIONS: {
   promoteMessage: ["partition", "manage"],
   cancelJob: ["partition", "manage"],
   replay: ["partition", "manage"],
+
+  createTopic: ["topic", "manage"],
+  deleteTopic: ["topic", "manage"],
+  findTopic: ["topic", ...VERBS],
+  listTopics: ["login"],
+  subscribe: ["topic", "consume"],
+  unsubscribe: ["topic", "consume", "manage"],
+  listSubscriptions: ["login"],
+  route: ["topic", "publish"],
 
   addSchedule: ["partition", "publish"],
   ensureSchedule: ["partition", "publish"],
@@ -234,6 +248,12 @@ export function denialOf(
       .some((queue) => access.sees(user, queue));
     return isVisible ? undefined : denied(user, VERBS, request.queue);
   }
+  if (request.kind === "listSubscriptions") {
+    const { topic, target } = request;
+    const hidden = [topic === undefined ? undefined : topicTarget(topic), target]
+      .find((name) => name !== undefined && !access.sees(user, name));
+    return hidden === undefined ? undefined : denied(user, VERBS, hidden);
+  }
   if (request.kind === "joinCluster" && access.joinsLeft(user) !== undefined) return undefined;
   if (isReplyByName(request, machine) && access.allowsSome(user, "consume")) return undefined;
   const hasDefaultSettings = request.kind === "createQueue" &&
@@ -244,6 +264,7 @@ export function denialOf(
     const [verb] = verbs as [Verb];
     return access.allowsSome(user, verb) ? undefined : denied(user, verbs);
   }
+  if (about === "topic") return topicDenial(user, request as TopicRequest, verbs, machine);
   const mayUse = (queue: string) => verbs.some((verb) => access.allows(user, verb, queue));
   if (about === "queue") {
     const queue = (request as { name?: string }).name ?? (request as { queue: string }).queue;
@@ -297,6 +318,31 @@ function isReplyByName(request: ClientRequest, machine: ShardMachine): boolean {
   // Authorization precedes validation.
   checkPublishCommand(request.command, defaultLimits);
   return new CommandLabels(request.command).headersOf(0)[REPLY_QUEUE_HEADER] === queue;
+}
+
+type TopicRequest = RequestOf<
+  "createTopic" | "deleteTopic" | "findTopic" | "subscribe" | "unsubscribe" | "route"
+>;
+
+function topicDenial(
+  user: string,
+  request: TopicRequest,
+  verbs: readonly Verb[],
+  { access }: ShardMachine,
+): Denial | undefined {
+  const denialOn = (name: string, required: readonly Verb[]) =>
+    required.some((verb) => access.allows(user, verb, name))
+      ? undefined
+      : denied(user, required, name);
+  const topic = topicTarget("subscription" in request ? request.subscription.topic : request.topic);
+  const target = "subscription" in request
+    ? request.subscription.target
+    : request.kind === "createTopic" && request.options.fallback || undefined;
+  const managesAnEnd = request.kind === "unsubscribe" &&
+    [topic, target!].some((name) => access.allows(user, "manage", name));
+  if (managesAnEnd) return undefined;
+  return denialOn(topic, verbs) ??
+    (target === undefined ? undefined : denialOn(target, ["publish", "manage"]));
 }
 
 /** The queues that these settings route messages to. */

@@ -56,6 +56,7 @@ export function queuePage(
   all: readonly QueueInfo[],
   after: string | undefined,
   canSee: (name: string) => boolean,
+  withTopics = false,
 ): QueuePage {
   const bytesMax = after === undefined ? LIST_BYTES : PAGE_BYTES;
   const queues: QueueInfo[] = [];
@@ -63,6 +64,7 @@ export function queuePage(
   for (let at = indexByName(all, after ?? ""); at < all.length; at++) {
     const queue = all[at]!;
     if (queue.name === after || isReplyQueue(queue.name) || !canSee(queue.name)) continue;
+    if (queue.topic !== undefined && !withTopics) continue;
     // A client that paginates fills in the default settings itself, so they are omitted.
     const settings = after === undefined ? queue.settings : nonDefaultSettings(queue.settings);
     bytes += QUEUE_BYTES + utf8Length(queue.name) + PARTITION_BYTES * queue.partitions.length +

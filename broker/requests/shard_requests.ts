@@ -99,6 +99,18 @@ import {
 import { cancelJob } from "./cancel_requests.ts";
 import { findJob, reportProgress } from "./job_requests.ts";
 import { changeBatch, createBatch, findBatch, listBatches } from "./job_batch_requests.ts";
+import {
+  changeSubscription,
+  createTopic,
+  deleteTopic,
+  findTopic,
+  listSubscriptions,
+  listTopics,
+  rejectTopicAsQueue,
+  route,
+  serveUnchangedTopic,
+} from "./topic_requests.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 
 /** Requests that any node answers itself. All others have a row in {@linkcode HANDLERS}. */
 export const NODE_REQUESTS = [
@@ -128,6 +140,8 @@ type Handler<Kind extends CallKind> = (
 /** Requests whose responses may be large and slow to build. */
 const BULKY_KINDS: ReadonlySet<CallKind> = new Set([
   "listQueues",
+  "listTopics",
+  "listSubscriptions",
   "listUsers",
   "queueStorage",
   "listSchedules",
@@ -166,9 +180,10 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   createQueue(call, request) {
     const { autoCreate } = call.host;
     const { name, acceptExisting } = request;
-    // An implicit creation on first use is recognized by `acceptExisting`, which only a publish to
-    // an unknown queue sets, or by the lack of the `manage` permission.
-    const isFirstUse = acceptExisting || !call.canManage(name);
+    // An implicit creation on first use is recognized by `acceptExisting` without settings, or by the
+    // lack of the `manage` permission.
+    const isFirstUse = acceptExisting && Object.keys(request.settings).length === 0 ||
+      !call.canManage(name);
     if (!recordUse(call, name)) return;
     if (isFirstUse && !autoCreate) return findQueue(call, name);
     if (rejectInvalidSettings(call, request.settings)) return;
@@ -240,11 +255,23 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     if (!use || recordUse(call, name)) findQueue(call, name);
   },
 
-  listQueues: (call, { after }) =>
+  listQueues: (call, { after, withTopics }) =>
     call.read(() => {
       const queues = call.shard.machine.catalog?.list() ?? [];
-      call.respond({ kind: "queueList", ...queuePage(queues, after, (name) => call.canSee(name)) });
+      const page = queuePage(queues, after, (name) => call.canSee(name), withTopics);
+      call.respond({ kind: "queueList", ...page });
     }),
+
+  // Topics, which are in the catalog too.
+
+  createTopic,
+  findTopic,
+  deleteTopic,
+  listTopics,
+  subscribe: changeSubscription,
+  unsubscribe: changeSubscription,
+  listSubscriptions,
+  route,
 
   // Partitions and their messages.
 
@@ -503,6 +530,16 @@ export class ShardRequests {
     const denial = shard.authorizer.denial(link, request);
     if (denial !== undefined) {
       if (request.kind === "publish") shard.counters.publishRejected(denial.name);
+      if (
+        request.kind === "createTopic" && shard.authorizer.canSee(link, topicTarget(request.topic))
+      ) {
+        const search = { kind: "findTopic", topic: request.topic } as const;
+        return serveUnchangedTopic(
+          new ShardCall(link, frame, shard, host, search),
+          request,
+          denial,
+        );
+      }
       if (!isForQueue(request) || !shard.authorizer.canSee(link, request.name)) {
         return deny(link, frame, shard, denial);
       }
@@ -519,7 +556,8 @@ export class ShardRequests {
     }
     const serve = HANDLERS[request.kind] as Handler<CallKind>;
     if (!BULKY_KINDS.has(request.kind)) {
-      return serve(new ShardCall(link, frame, shard, host, request), request);
+      const call = new ShardCall(link, frame, shard, host, request);
+      return rejectTopicAsQueue(call, request) ? undefined : serve(call, request);
     }
     const isQueued = this.#bulkyReads.add(link, (tracked) => {
       serve(new ShardCall(tracked, frame, shard, host, request), request);
@@ -616,7 +654,10 @@ function rejectDebounce(link: ClientLink, frame: Frame, shard: Shard): boolean {
   }
   // Fan-out copies leave at once and cannot be replaced.
   const identity = shard.machine.identity(commandPartitionId(frame.payload));
-  if (identity === undefined || identity.settings.feeds.length === 0) return false;
+  if (identity === undefined) return false;
+  if (identity.settings.feeds.length === 0 && !shard.machine.catalog?.topics.owns(identity)) {
+    return false;
+  }
   const message = `Cannot debounce in queue "${identity.queueName}", because it fans out: ` +
     "publish the debounced message to each target queue instead";
   rejectRequest(link, frame, "debounceUnsupported", message);

@@ -62,7 +62,9 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
         return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
       }
       const wanted = isCreation ? queueSettings(settings) : { ...queue.settings, ...settings };
-      const difference = settingsConflict(queue, wanted);
+      const difference = isCreation && request.acceptExisting
+        ? undefined
+        : settingsConflict(queue, wanted);
       if (difference === undefined) call.respond({ kind: "queueReply", queue, created: false });
       else if (isCreation) call.reject("queueExists", difference);
       else deny();

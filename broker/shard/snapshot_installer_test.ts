@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { TermHistory } from "../../queue/machine/term_history.ts";
+import { TermHistory } from "../../queue/tables/term_history.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import type { InstallSnapshot, Raft, Snapshot } from "../../raft/mod.ts";
 import type { StagedShard } from "../../storage/mod.ts";

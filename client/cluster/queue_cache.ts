@@ -25,6 +25,8 @@ import {
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { Tags } from "../../queue/format/tags.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+import { warnOnce } from "../common/warnings.ts";
 import type { Shards } from "./shards.ts";
 
 /** Options for `Client.queues()` and `Client.queueReports()`. */
@@ -71,6 +73,14 @@ function settingSuggestion(message: string): string {
   return setting === undefined ? "" : `: did you mean ${setting}?`;
 }
 
+function warnOfTopicName(name: string): void {
+  warnOnce(
+    `queue named ${name}`,
+    `created a plain queue named ${JSON.stringify(name)}, which blocks the topic of that name. ` +
+      "If you meant the topic, delete the queue and call createTopic()",
+  );
+}
+
 export class QueueCache {
   readonly #shards: Shards;
   readonly #clock: Clock;
@@ -99,7 +109,9 @@ export class QueueCache {
   async request(verb: string, request: QueueRequest, options: WaitOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
     try {
-      return (await this.#shards.request(what, request, options)).queue;
+      const { queue, created } = await this.#shards.request(what, request, options);
+      if (created && topicNameOf(queue.name) !== undefined) warnOfTopicName(queue.name);
+      return queue;
     } catch (error) {
       if (!hasCode(error, ErrorCode.settingsInvalid)) throw error;
       if (!isFromOlderNode(error.message)) {

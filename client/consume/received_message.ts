@@ -14,6 +14,7 @@ import {
   type MessageOptions,
   originOfId,
 } from "../../wire/mod.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOf } from "../publish/batch_membership.ts";
@@ -109,6 +110,16 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    */
   get batchId(): string | undefined {
     return batchIdOf(this);
+  }
+
+  /** The topic that the message was published to, if any. */
+  get topic(): string | undefined {
+    return this.headers[TOPIC_HEADER];
+  }
+
+  /** The routing key that the message was published to a topic with, if any. */
+  get routingKey(): string | undefined {
+    return this.headers[ROUTING_KEY_HEADER];
   }
 
   /** The message key, if any. */

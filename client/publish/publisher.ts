@@ -112,6 +112,10 @@ export class Publisher implements ProducerEvents, ClientPart {
   readonly #queue: string;
   /** Whether the queue keeps no copy of the messages that it fans out, as of the last lookup. */
   feedsOnly = false;
+  /** Whether the name is a topic's, as of the last lookup. */
+  isTopic: boolean | undefined;
+  /** Set once a `Topic` has used this publisher: its messages must not go to a plain queue. */
+  expectsTopic = false;
   isDormant = false;
   /** The size limit of the queue, as of the last lookup. */
   #messageBytesMax = 0;
@@ -557,6 +561,10 @@ export class Publisher implements ProducerEvents, ClientPart {
       const info = first.call.create
         ? await this.#core.queues.findOrCreate(this.#queue, options)
         : await this.#core.queues.find(this.#queue, options);
+      if (this.expectsTopic && !first.call.create && info.topic === undefined) {
+        this.#core.queues.evict(this.#queue);
+        throw new QueueNotFoundError(this.#queue);
+      }
       if (!this.#core.isClosed) this.#bind(info);
     } catch (error) {
       // Only the first waiting call fails, and the next one repeats the lookup. If the first is no
@@ -571,9 +579,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#notifyIdle();
   }
 
-  #bind({ partitions, growingFrom, settings }: QueueInfo): void {
+  #bind({ partitions, growingFrom, settings, topic }: QueueInfo): void {
     this.#messageBytesMax = settings.messageBytesMax;
-    this.feedsOnly = settings.feedsOnly && settings.feeds.length > 0;
+    this.isTopic = topic !== undefined;
+    this.feedsOnly = this.isTopic || settings.feedsOnly && settings.feeds.length > 0;
     this.#heldBack = growingFrom === undefined
       ? undefined
       : new HeldBack(growingFrom, this.#core.nowMs);

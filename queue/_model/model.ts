@@ -329,6 +329,11 @@ export class Model implements ModelShard {
         return { kind: "ok" };
       case "moveQueue":
         return this.level === 0 ? refused("overloaded") : this.catalog.move(command);
+      case "createTopic":
+      case "deleteTopic":
+      case "subscribe":
+      case "unsubscribe":
+        throw new Error("Topics are not modeled");
       case "cancelMove":
         return this.catalog.cancelMove(command);
       case "partitionMoved":

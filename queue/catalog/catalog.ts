@@ -16,7 +16,8 @@
  * state. Existing partitions get the change through an update, others at their creation. A
  * partition has no task once it has the latest revision.
  *
- * See `growing_queues.ts` for adding partitions, and `restore_index.ts` for restores.
+ * See `growing_queues.ts` for adding partitions, `restore_index.ts` for restores, and `topics.ts` for
+ * the entries that are topics.
  *
  * @module
  */
@@ -54,11 +55,15 @@ import {
   settingsDifferences,
   sharedSettings,
 } from "../format/settings.ts";
+import { type TopicSettings, topicSettings } from "../format/topic.ts";
+import { notAQueue, restoredKindProblem } from "../topics/entry_kinds.ts";
+import { Topics } from "../topics/topics.ts";
 
 const NONE: readonly never[] = [];
 
 /** All queues of the cluster. */
 export class Catalog {
+  readonly topics: Topics;
   readonly #limits: MachineLimits;
   /** By name. */
   readonly #queues = new Map<string, CatalogQueue>();
@@ -83,6 +88,11 @@ export class Catalog {
     this.#shard = shard;
     this.#links = new QueueLinks((name) => this.find(name), shard);
     this.#limits = limits;
+    this.topics = new Topics(limits, {
+      find: (name) => this.find(name),
+      add: (name, settings, topic) => this.#addTopic(name, settings, topic),
+      change: (name, change) => this.#change(this.#queues.get(name)!, change),
+    });
     this.#counts = new PartitionCounts(limits.partitionsPerShard);
   }
 
@@ -90,7 +100,7 @@ export class Catalog {
     return this.#queues.get(name)?.info;
   }
 
-  /** All queues, sorted by name. */
+  /** All queues and topics, sorted by name. */
   list(): readonly QueueInfo[] {
     this.#sorted ??= Array.from(this.#queues.values(), (queue) => queue.info)
       .sort((a, b) => a.name < b.name ? -1 : 1);
@@ -107,27 +117,34 @@ export class Catalog {
     const tasks: PartitionTask[] = [];
     for (const [partitionId, queue] of this.#tasks) {
       if (tasks.length >= countMax) break;
-      const { id: queueId, name: queueName, paused, revision } = queue.info;
-      const { action, partition } = queue.tasks.get(partitionId)!;
+      const { action } = queue.tasks.get(partitionId)!;
       // Activate a restored partition only after the queues that its restore replaces are deleted.
       // Otherwise it could send messages to one of those, where they would be lost.
       if (action === "create" && this.#restorations.isReplacing(queue.info.restoration)) continue;
-      const { shard: home, number: partitionNumber, movingTo } = partition;
-      tasks.push({
-        action,
-        partitionId,
-        shard: action === "cancel" ? movingTo! : home,
-        home,
-        queueId,
-        queueName,
-        partitionNumber,
-        paused,
-        revision,
-        ...infoFor(queue, partitionNumber),
-        ...extrasOf({ feedPartitions: this.#links.feedPartitions(queue.info.settings) }),
-      });
+      tasks.push(this.taskOf(partitionId));
     }
     return tasks.sort((a, b) => a.partitionId - b.partitionId);
+  }
+
+  /** The task of a partition that has one. */
+  taskOf(partitionId: number): PartitionTask {
+    const queue = this.#tasks.get(partitionId)!;
+    const { id: queueId, name: queueName, paused, revision } = queue.info;
+    const { action, partition } = queue.tasks.get(partitionId)!;
+    const { shard: home, number: partitionNumber, movingTo } = partition;
+    return {
+      action,
+      partitionId,
+      shard: action === "cancel" ? movingTo! : home,
+      home,
+      queueId,
+      queueName,
+      partitionNumber,
+      paused,
+      revision,
+      ...infoFor(queue, partitionNumber),
+      ...extrasOf({ feedPartitions: this.#links.feedPartitions(queue.info.settings) }),
+    };
   }
 
   /** Creates a queue. Succeeds if it exists with the same settings. */
@@ -140,6 +157,7 @@ export class Catalog {
       return refused("queueDeleting", `Queue "${name}" is being deleted`);
     }
     if (existing !== undefined && command.acceptExisting) return found(existing);
+    if (existing?.topic !== undefined) return refused("queueExists", notAQueue(name));
     const settingsProblem = queueSettingsProblem(settings);
     if (settingsProblem !== undefined) return refused("settingsInvalid", settingsProblem);
     if (existing !== undefined) {
@@ -166,6 +184,16 @@ export class Catalog {
     const reply = created(queue.info);
     this.#ensureDeadLetterQueue(wanted.deadLetterQueue, shardCount);
     return reply;
+  }
+
+  #addTopic(name: string, settings: QueueSettings, topic: TopicSettings): Reply {
+    const problem = this.#links.topicProblem(name);
+    if (problem !== undefined) return refused("topicExists", problem);
+    // With a shard count of 1, the partition is placed in shard 0.
+    const queue = this.#addQueue(name, settings, 1, { topic });
+    if ("kind" in queue) return queue;
+    this.#addTask(queue, queue.info.partitions[0]!, "create");
+    return created(queue.info);
   }
 
   /**
@@ -217,7 +245,18 @@ export class Catalog {
    * Stages a queue for a restore: it gets partitions, but is unusable until the commit. Idempotent.
    */
   stage(command: CommandOf<"restoreQueue" | "stageQueue">): Reply {
-    const { name, settings, paused, growingFrom, restoration, shardCount } = command;
+    const reply = this.#stage(command);
+    if (reply.kind !== "queue" || command.kind !== "stageQueue") return reply;
+    // A late retry may find the restore committed.
+    if (!this.restorations.has(command.restoration)) return reply;
+    const outcome = this.topics.stage(reply.queue, command.subscriptions ?? NONE);
+    return outcome.kind === "refused" ? outcome : reply;
+  }
+
+  #stage(command: CommandOf<"restoreQueue" | "stageQueue">): Reply {
+    const { name, settings, paused, growingFrom, restoration } = command;
+    const topic = command.kind === "stageQueue" ? command.topic : undefined;
+    const shardCount = topic === undefined ? command.shardCount : 1;
     const existing = this.#queues.get(name)?.info;
     const shadow = this.#restorations.shadows.get(name)?.info;
     const isLeased = command.kind === "stageQueue";
@@ -237,6 +276,9 @@ export class Catalog {
     }
     const nameProblem = queueNameProblem(name);
     if (nameProblem !== undefined) return refused("queueNameInvalid", nameProblem);
+    const topicProblem = restoredKindProblem(command, topic, existing) ??
+      (topic && this.#links.topicProblem(name));
+    if (topicProblem !== undefined) return refused("invalidArgument", topicProblem);
     // The dead-letter and fan-out links of a shadow (a staged replacement for an existing queue)
     // take effect, and are checked, only at the commit.
     const wanted = sharedSettings(isShadow ? settings : this.#links.asTarget(name, settings));
@@ -255,7 +297,12 @@ export class Catalog {
     const from = growingFrom === undefined ? {} : { growingFrom };
     // The field order must match that of a queue restored from a snapshot, because the state hash
     // depends on it.
-    const queue = this.#addQueue(name, wanted, shardCount, { paused, ...from, restoration });
+    const queue = this.#addQueue(name, wanted, shardCount, {
+      paused,
+      ...(topic && { topic: topicSettings(topic) }),
+      ...from,
+      restoration,
+    });
     if ("kind" in queue) return queue;
     this.#restorations.addStaged(queue, isLeased);
     if (growingFrom !== undefined) this.#growing.resume(queue, growingFrom);
@@ -296,6 +343,8 @@ export class Catalog {
       this.#shard.level,
     );
     if (problem !== undefined) return refused("settingsInvalid", problem);
+    const commitSubscriptions = this.topics.prepareCommit(staged.map(({ info }) => info));
+    if (typeof commitSubscriptions !== "function") return commitSubscriptions;
     for (const queue of shadows) this.#swapIn(queue);
     for (const queue of staged) {
       const { name, settings, partitions } = queue.info;
@@ -304,6 +353,7 @@ export class Catalog {
       this.#revise(queue, { settings: sharedSettings(this.#links.asTarget(name, settings)) });
       this.#ensureDeadLetterQueue(settings.deadLetterQueue, command.shardCount);
     }
+    commitSubscriptions();
     return OK;
   }
 
@@ -325,7 +375,7 @@ export class Catalog {
     const replaced = this.#queues.get(name);
     this.#restorations.removeShadow(queue);
     if (replaced !== undefined) {
-      this.#delete(replaced);
+      this.#delete(replaced, { isReplaced: true });
       replaced.info = { ...replaced.info, restoration: restoration! };
       this.#restorations.addShadow(replaced);
     }
@@ -415,6 +465,7 @@ export class Catalog {
     const queue = this.#queues.get(name);
     if (queue === undefined) return refused("queueNotFound", `Queue "${name}" not found`);
     if (queue.info.state === "deleting") return OK;
+    if (queue.info.topic !== undefined) return refused("invalidArgument", notAQueue(name));
     const { queueId = queue.info.id, revision = queue.info.revision } = only;
     if (queueId !== queue.info.id || revision !== queue.info.revision) {
       return refused("invalidArgument", `Queue "${name}" was changed or replaced`);
@@ -428,7 +479,13 @@ export class Catalog {
     for (const queue of this.#owned.of(sessionId)) this.#delete(queue);
   }
 
-  #delete(queue: CatalogQueue): void {
+  /** Starts deleting a topic that exists. */
+  deleteTopic(name: string): void {
+    this.#delete(this.#queues.get(name)!);
+  }
+
+  /** A queue that a restore replaces leaves its subscriptions to its successor. */
+  #delete(queue: CatalogQueue, { isReplaced = false } = {}): void {
     if (queue.info.state === "deleting") return;
     this.#owned.remove(queue);
     this.#restorations.removeStaged(queue);
@@ -441,6 +498,8 @@ export class Catalog {
     if (!this.#restorations.isShadow(queue)) this.#updateFanOutSources(info.name);
     this.#growing.remove(queue);
     this.#updateSorted(queue.info.name);
+    this.topics.dropStaged(info.id);
+    if (!isReplaced && !this.#restorations.isShadow(queue)) this.topics.entryDeleted(queue.info);
     // Include partitions that do not exist yet: the tombstone blocks a creation in flight.
     for (const partition of partitions) this.#addTask(queue, partition, "delete");
   }
@@ -545,6 +604,7 @@ export class Catalog {
     const info: QueueInfo = {
       ...basics,
       ...(saved.owner === undefined ? {} : { owner: saved.owner }),
+      ...(saved.topic && { topic: saved.topic }),
       ...(growingFrom === undefined ? {} : { growingFrom }),
       ...(restoration === undefined ? {} : { restoration }),
     };
@@ -554,6 +614,7 @@ export class Catalog {
     else {
       this.#queues.set(info.name, queue);
       this.#links.update(name, undefined, settings);
+      this.topics.entryChanged(name, info);
     }
     if (growth !== undefined) this.#growing.restore(queue, growth);
     const partitions = [...info.partitions, ...growth?.added ?? NONE];
@@ -611,12 +672,14 @@ export class Catalog {
     }
     invariant(tasks === this.#tasks.size, "The task index has no stale entries");
     this.#growing.checkInvariants(all);
+    this.topics.checkInvariants();
   }
 
   /** Returns a queue that may be changed, or the rejection. */
   #editableQueue(name: string): CatalogQueue | Reply {
     const queue = this.#queues.get(name);
     if (queue === undefined) return refused("queueNotFound", `Queue "${name}" not found`);
+    if (queue.info.topic !== undefined) return refused("invalidArgument", notAQueue(name));
     if (queue.info.state !== "deleting") return queue;
     return refused("queueDeleting", `Queue "${name}" is being deleted`);
   }
@@ -629,7 +692,7 @@ export class Catalog {
     name: string,
     settings: QueueSettings,
     shardCount: number,
-    restored?: Pick<QueueInfo, "paused" | "growingFrom" | "restoration">,
+    restored?: Partial<Pick<QueueInfo, "paused" | "growingFrom" | "restoration" | "topic">>,
   ): CatalogQueue | Reply {
     const isShadow = this.#queues.has(name);
     if (!isShadow && this.#queues.size >= this.#limits.queues) {
@@ -728,8 +791,9 @@ export class Catalog {
     this.#change(queue, { partitions: queue.info.partitions.with(now.number, now) });
   }
 
-  /** Updates the sorted list after a queue was created, changed or deleted. */
+  /** Updates the sorted list and the topics after a queue was created, changed or deleted. */
   #updateSorted(name: string): void {
+    this.topics.entryChanged(name, this.find(name));
     const sorted = this.#sorted;
     if (sorted === undefined) return;
     const at = indexByName(sorted, name);

@@ -118,6 +118,14 @@ export class QueueLinks {
     }
   }
 
+  /** Returns an error message if a name cannot be a topic's, because a queue's settings have it as a target. */
+  topicProblem(name: string): string | undefined {
+    const [sender] = [...this.#fanOutSources.to(name), ...this.#deadLetterSources.to(name)].sort();
+    if (sender === undefined) return undefined;
+    return `"${name}" cannot be a topic, because queue "${sender}" has it in feeds or as its ` +
+      "deadLetterQueue. Change that queue first";
+  }
+
   /**
    * Validates a queue's links against the other queues. Returns an error message, or `undefined`.
    */
@@ -144,6 +152,10 @@ export class QueueLinks {
         JSON.stringify(source);
     }
     const targets = fanOutTargets(settings);
+    const topic = [target, ...targets].find((one) => this.#find(one)?.topic !== undefined);
+    if (topic !== undefined) {
+      return `Queue ${name} cannot have "${topic}" in feeds or as its deadLetterQueue, because that is a topic`;
+    }
     const loopTarget = receiversOf(queue, settings)
       .find((next) => this.#leadsTo(queue, next, this.#allowsChains && !targets.includes(next)));
     if (loopTarget === undefined) return undefined;

@@ -18,6 +18,7 @@ import type { ScheduledMessage, ScheduleTiming } from "./schedule.ts";
 import type { DeadLetterBatch, SkippedDeadLetters } from "./redrive.ts";
 import type { DeathReason } from "./transfer.ts";
 import type { QueueSettings } from "./settings.ts";
+import type { Subscription, TopicOptions } from "./topic.ts";
 import { FEATURES } from "./feature_level.ts";
 
 /**
@@ -48,6 +49,10 @@ export interface FieldTypes {
   readonly letters: readonly DeadLetterBatch[];
   readonly skipped: readonly SkippedDeadLetters[];
   readonly deathReason: DeathReason;
+  readonly topicOptions: TopicOptions;
+  readonly ifExists: "reject" | "accept" | "update";
+  readonly subscription: Subscription;
+  readonly subscriptions: readonly Subscription[];
 }
 
 export interface CommandDeclaration {
@@ -609,6 +614,10 @@ export const COMMANDS = {
       restoration: "text",
       /** Whether the commit replaces a queue of this name. Until then, that queue stays in use. */
       replace: "boolean",
+      /** Set for a topic. Its tags are in `settings`. */
+      topic: "topicOptions?",
+      /** Subscriptions from or to it, which the commit adds. A repeated command may bring more. */
+      subscriptions: "subscriptions?",
       shardCount: "uint",
     },
   },
@@ -696,6 +705,50 @@ export const COMMANDS = {
       revision: "uint",
       shard: "uint",
     },
+  },
+
+  // Topics, in shard 0. `topic` is a name without the prefix.
+
+  /** Create or update a topic, along with its partition. Idempotent. */
+  createTopic: {
+    code: 150,
+    from: ["client"],
+    level: FEATURES.topics,
+    fields: {
+      topic: "text",
+      options: "topicOptions",
+      /** What to do if the topic exists with other options. `update` sets those that are given. */
+      ifExists: "ifExists",
+      /** Fail instead of creating the topic. */
+      mustExist: "boolean?",
+    },
+  },
+  /** Delete a topic, its partition, and the subscriptions from and to it. */
+  deleteTopic: {
+    code: 151,
+    from: ["client"],
+    level: FEATURES.topics,
+    fields: {
+      topic: "text",
+      /** Fail if the topic has subscriptions. */
+      ifUnused: "boolean?",
+      /** Discard pending copies instead of failing. */
+      force: "boolean?",
+    },
+  },
+  /** Add a subscription. Idempotent. */
+  subscribe: {
+    code: 152,
+    from: ["client"],
+    level: FEATURES.topics,
+    fields: { subscription: "subscription" },
+  },
+  /** Remove a subscription. Idempotent. */
+  unsubscribe: {
+    code: 153,
+    from: ["client"],
+    level: FEATURES.topics,
+    fields: { subscription: "subscription" },
   },
 
   // Users. Shard 0 owns them, and the other shards have a copy.

@@ -19,6 +19,12 @@ export interface MachineLimits {
   readonly partitionsPerShard: number;
   /** Queues in the catalog. @default {100_000} */
   readonly queues: number;
+  /** Subscriptions of one topic. @default {10_000} */
+  readonly subscriptionsPerTopic: number;
+  /** Subscriptions of all topics. @default {100_000} */
+  readonly subscriptions: number;
+  /** The total length of the names and filters of all subscriptions. @default {33_554_432} */
+  readonly subscriptionCharacters: number;
   /** Partitions of one shard that a session publishes to. @default {16_384} */
   readonly producersPerSession: number;
   /** Batches in a producer window, up to 40 bytes each. @default {1_024} */
@@ -77,6 +83,9 @@ export const DEFAULT_LIMITS: MachineLimits = {
   consumersPerPartition: 10_000,
   partitionsPerShard: 100_000,
   queues: 100_000,
+  subscriptionsPerTopic: 10_000,
+  subscriptions: 100_000,
+  subscriptionCharacters: 32 * 1024 * 1024,
   producersPerSession: 16_384,
   windowBatches: 1_024,
   producerRetentionMs: 600_000,

@@ -2,8 +2,9 @@
  * The full state of a shard as plain data. Message bodies stay in the log.
  *
  * A snapshot is a sequence of size-limited parts, so that it never has to be in memory all at once.
- * The order is: the shard header; users, queues, sessions, producers, schedules, redrives and the
- * outbox; each partition, followed by its contents; moving partitions; and the end marker.
+ * The order is: the shard header; users, queues, subscriptions, sessions, producers, schedules,
+ * redrives and the outbox; each partition, followed by its contents; moving partitions; and the end
+ * marker.
  *
  * Equal states produce identical parts on every replica, regardless of the history of its tables:
  * the log determines the order of every list, and derivable data is omitted. The state hash is the
@@ -21,6 +22,7 @@ import type { MemberList } from "./member_list.ts";
 import type { PartitionIdentity, PartitionInfo, QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
+import type { Subscription } from "./topic.ts";
 import type { DeathCause, Transfer } from "./transfer.ts";
 import type { JobNote } from "./job_record.ts";
 
@@ -50,6 +52,7 @@ export type SnapshotPart =
   /** Sorted by name. */
   | { readonly kind: "users"; readonly users: readonly UserSnapshot[] }
   | { readonly kind: "queues"; readonly queues: readonly QueueSnapshot[] }
+  | SubscriptionsPart
   | { readonly kind: "sessions"; readonly sessions: readonly SessionSnapshot[] }
   | { readonly kind: "producers"; readonly producers: readonly ProducerSnapshot[] }
   /** In order of creation or arrival. */
@@ -175,6 +178,14 @@ export interface RetiredPartition {
   readonly partitionId: number;
   readonly queueId: number;
   readonly queueName: string;
+}
+
+/** Subscriptions in order of creation. From feature level 3. */
+export interface SubscriptionsPart {
+  readonly kind: "subscriptions";
+  readonly subscriptions: readonly Subscription[];
+  /** For subscriptions that await the commit of a restore: the id of their staged queue or topic. */
+  readonly stagedFor?: number;
 }
 
 /** The index of the last command applied in a Raft term. */

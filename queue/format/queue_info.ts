@@ -5,6 +5,7 @@
  */
 
 import type { QueueSettings } from "./settings.ts";
+import type { TopicSettings } from "./topic.ts";
 
 /** A queue's catalog entry. */
 export interface QueueInfo {
@@ -22,6 +23,8 @@ export interface QueueInfo {
   readonly partitions: readonly PartitionInfo[];
   /** `creating` until all partitions exist in their shards; `deleting` until all are removed. */
   readonly state: "creating" | "ready" | "deleting";
+  /** Set if the entry is a topic and not a queue. Its name then starts with `topic:`. */
+  readonly topic?: TopicSettings;
   /** While partitions are being added: the previous partition count. */
   readonly growingFrom?: number;
   /**

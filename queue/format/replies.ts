@@ -16,6 +16,10 @@ import type { JobBatchInfo, MemberVerdict } from "./job_batch.ts";
 export type RejectionReason =
   | "queueNotFound"
   | "queueExists"
+  | "topicNotFound"
+  | "topicExists"
+  /** The topic has subscriptions or pending copies. */
+  | "topicInUse"
   /** A queue with this name is being deleted. Retryable. */
   | "queueDeleting"
   /** Partitions are being added to the queue. Retry when that is complete. */
@@ -203,6 +207,8 @@ export type Reply =
   /** The number of messages being replayed. */
   | { readonly kind: "replayed"; readonly count: number }
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }
+  /** Whether a subscription was added or removed. */
+  | { readonly kind: "subscription"; readonly changed: boolean }
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }
   | { readonly kind: "redrive"; readonly redrive: Redrive }
   /** With `duplicate`, nothing was created, and `batch` is the one that has the key. */

@@ -10,7 +10,7 @@
 
 import { COMMAND_BOUNDS } from "./limits.ts";
 import { queueNameProblem, utf8Length } from "./queue_name.ts";
-import { type Tags, tagsProblem } from "./tags.ts";
+import { type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
 
 /** The prefix of a topic's name wherever a queue name is expected. */
 export const TOPIC_PREFIX = "topic:";
@@ -57,6 +57,8 @@ export interface Subscription extends SubscriptionFilter {
 export interface TopicSettings {
   readonly fallback?: string;
   readonly autoDelete?: true;
+  /** It has lost its last subscription, and is deleted once no copies wait in it. */
+  readonly isUnused?: true;
 }
 
 /** The options of a topic. */
@@ -70,6 +72,8 @@ export interface TopicOptions {
   readonly autoDelete?: boolean;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
   readonly tags?: Tags;
+  /** Sets individual tags, or removes them with `null`. */
+  readonly changeTags?: TagChanges;
 }
 
 /** A topic, with its counts. */
@@ -106,6 +110,15 @@ export function topicNameOf(target: string): string | undefined {
   return target.startsWith(TOPIC_PREFIX) ? target.slice(TOPIC_PREFIX.length) : undefined;
 }
 
+/** The stored form of a topic's options. */
+export function topicSettings({ fallback = "", autoDelete }: TopicOptions): TopicSettings {
+  return { ...(fallback !== "" && { fallback }), ...(autoDelete && { autoDelete }) };
+}
+
+export function topicNotFoundMessage(topic: string): string {
+  return `Topic ${JSON.stringify(topic)} not found. Create it with: flowmq topic add ${topic}`;
+}
+
 /** Validates a topic name. Returns an error message, or `undefined` if it is valid. */
 export function topicNameProblem(name: unknown): string | undefined {
   if (typeof name !== "string") return "A topic name must be a string";
@@ -119,12 +132,12 @@ export function topicNameProblem(name: unknown): string | undefined {
 
 /** Validates the options of a topic. Returns an error message, or `undefined` if they are valid. */
 export function topicOptionsProblem(
-  { fallback = "", autoDelete = false, tags = {} }: TopicOptions,
+  { fallback = "", autoDelete = false, tags = {}, changeTags = {} }: TopicOptions,
 ): string | undefined {
   const problem = fallback === "" ? undefined : queueNameProblem(fallback);
   if (problem !== undefined) return `Invalid fallback: ${problem}`;
   if (typeof autoDelete !== "boolean") return "autoDelete must be true or false";
-  return tagsProblem(tags);
+  return tagsProblem(tags) ?? tagChangesProblem(changeTags);
 }
 
 /** Validates a subscription. Returns an error message, or `undefined` if it is valid. */

@@ -60,7 +60,7 @@ import {
 } from "./partition_commands.ts";
 import type { PartitionView } from "../partition/partition_view.ts";
 import type { PartitionStats } from "../partition/partition_stats.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity, QueueInfo } from "../format/queue_info.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import { cancelRedrive, failRedrive, moveDeadLetters, startRedrive } from "./redrive_commands.ts";
 import type { RedriveTable } from "../tables/redrive_table.ts";
@@ -88,7 +88,7 @@ import type { SessionInfo } from "../sessions/session_table.ts";
 import { changeMembers } from "./member_commands.ts";
 import { applyBackupCommand } from "./restore_commands.ts";
 import { changeShards, type ShardCount } from "./shard_count.ts";
-import type { TermHistory } from "./term_history.ts";
+import type { TermHistory } from "../tables/term_history.ts";
 import { ShardTables } from "./shard_tables.ts";
 import { NULL_TALLY, type Tally } from "../partition/tally.ts";
 import { hashAll } from "./state_hash.ts";
@@ -96,6 +96,8 @@ import { hasFeature } from "../format/feature_level.ts";
 import { reportProgress } from "./job_commands.ts";
 import { applyJobBatchCommand } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
+import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
+import type { TopicInfo } from "../format/topic.ts";
 
 /** A pending move of a partition to another shard. */
 export interface PartitionMove {
@@ -230,6 +232,7 @@ export class ShardMachine {
     tables.advanceTime();
     expireSessions(tables);
     const reply = this.#execute(meta, command);
+    if (tables.catalog?.topics.unused.size) deleteUnusedTopics(tables, tables.catalog);
     tables.dispatch();
     if (hasFeature(tables.level, "termHistory")) tables.terms.applied(meta);
     return reply;
@@ -344,9 +347,14 @@ export class ShardMachine {
 
   /** The queues of the cluster, in shard 0. */
   get catalog():
-    | Pick<Catalog, "find" | "list" | "isUpToDate" | "tasks" | "restorations">
+    | Pick<Catalog, "find" | "list" | "isUpToDate" | "tasks" | "restorations" | "topics">
     | undefined {
     return this.#tables.catalog;
+  }
+
+  /** Describes a topic of the catalog, with its counts. */
+  topicInfo(entry: QueueInfo): TopicInfo {
+    return topicInfo(this.#tables, entry);
   }
 
   /** When the last full and partial backups were completed, in shard 0. */
@@ -649,6 +657,11 @@ export class ShardMachine {
         if (tables.catalog === undefined) return notCatalog(this.shard);
         tables.catalog.markMoved(command);
         return OK;
+      case "createTopic":
+      case "deleteTopic":
+      case "subscribe":
+      case "unsubscribe":
+        return applyTopicCommand(tables, command);
       case "setUser":
         return setUser(tables, command);
       case "removeUser":

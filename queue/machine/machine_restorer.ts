@@ -112,6 +112,9 @@ export class TablesRestorer {
         invariant(tables.catalog !== undefined, "Only shard 0 has queues");
         for (const saved of part.queues) tables.catalog.restore(saved);
         return;
+      case "subscriptions":
+        invariant(tables.catalog !== undefined, "Only shard 0 has subscriptions");
+        return tables.catalog.topics.restore(part);
       case "sessions":
         for (const saved of part.sessions) tables.sessions.restore(saved);
         return;

@@ -45,13 +45,14 @@ import {
   partsOfRedrives,
   partsOfSchedules,
   partsOfSessions,
+  partsOfSubscriptions,
   partsOfUsers,
 } from "./table_parts.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import { Tombstones } from "../moves/tombstones.ts";
 import { NULL_TALLY } from "../partition/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
-import { TermHistory } from "./term_history.ts";
+import { TermHistory } from "../tables/term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { JobBudget } from "../partition/job_table.ts";
 import { JobBatchIndex } from "./job_batch_index.ts";
@@ -311,6 +312,7 @@ export class ShardTables {
       [head],
       partsOfUsers(this.access.capture()),
       partsOfQueues(catalog?.capture() ?? []),
+      partsOfSubscriptions(catalog?.topics.capture() ?? []),
       partsOfSessions(this.sessions.capture()),
       partsOfProducers(this.publishers.capture()),
       partsOfSchedules(this.schedules.capture()),

@@ -11,6 +11,7 @@ import {
   type QueueSnapshot,
   type SessionSnapshot,
   type SnapshotPart,
+  type SubscriptionsPart,
   type TransferMark,
   type UserSnapshot,
 } from "../format/machine_snapshot.ts";
@@ -49,6 +50,12 @@ export function* partsOfQueues(
 ): Generator<SnapshotPart> {
   for (const queues of groups(all, ({ partitions }) => partitions.length)) {
     yield { kind: "queues", queues: queues.map(snapshotOfQueue) };
+  }
+}
+
+export function* partsOfSubscriptions(all: readonly SubscriptionsPart[]): Generator<SnapshotPart> {
+  for (const part of all) {
+    for (const subscriptions of groups(part.subscriptions)) yield { ...part, subscriptions };
   }
 }
 

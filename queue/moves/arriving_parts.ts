@@ -152,6 +152,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "shard":
     case "users":
     case "queues":
+    case "subscriptions":
     case "outbox":
     case "transfers":
     case "batches":

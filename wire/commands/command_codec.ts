@@ -40,6 +40,7 @@ import {
 import { storedToken, storedUser } from "../messages/access_messages.ts";
 import { partialSettings } from "../messages/queue_messages.ts";
 import { scheduledMessage, scheduleTiming } from "../messages/schedule_messages.ts";
+import { ifExists, subscription, topicOptions } from "../messages/topic_messages.ts";
 import { listedNode } from "../format/member_list.ts";
 import { decodeArriveMessages, decodeArriveState } from "./arrival_codec.ts";
 import {
@@ -167,6 +168,10 @@ const fieldReaders: { readonly [T in keyof FieldTypes]: Reader<FieldTypes[T]> } 
   letters: readerOf([{ queue: text, offsets: [uint], partitions: [uint] }]),
   skipped: readerOf([skippedDeadLetters]),
   deathReason,
+  topicOptions,
+  ifExists,
+  subscription,
+  subscriptions: readerOf([subscription]),
   rememberedTexts: readerOf({
     texts: [text],
     digests: [text],

@@ -96,8 +96,9 @@ function withoutArrays(value: unknown, arrays: Uint8Array[], omitsDefaults: bool
   const copy: Record<string, unknown> = {};
   for (const name in value) {
     const item = (value as Record<string, unknown>)[name];
-    // Many queues have nearly the same settings, so defaults are omitted.
-    if (name === "settings") {
+    // Many queues have nearly the same settings, so defaults are omitted. A header or tag may have
+    // this name too, but its value is not an object.
+    if (name === "settings" && typeof item === "object" && item !== null) {
       const settings = item as QueueSettings;
       copy[name] = omitsDefaults ? nonDefaultSettings(settings) : withoutNewerDefaults(settings);
     } else copy[name] = withoutArrays(item, arrays, omitsDefaults);

@@ -46,6 +46,7 @@ import { redriveReplies, redriveRequests } from "./redrive_messages.ts";
 import { restoreReplies, restoreRequests } from "./restore_messages.ts";
 import { scheduleReplies, scheduleRequests } from "./schedule_messages.ts";
 import { sessionPushes, sessionReplies, sessionRequests } from "./session_messages.ts";
+import { topicReplies, topicRequests } from "./topic_messages.ts";
 import { trendReplies, trendRequests } from "./trend_messages.ts";
 import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { jobReplies, jobRequests } from "./job_messages.ts";
@@ -67,6 +68,7 @@ const requests = {
   ...redriveRequests,
   ...jobBatchRequests,
   ...jobRequests,
+  ...topicRequests,
 };
 
 const replies = {
@@ -85,6 +87,7 @@ const replies = {
   ...redriveReplies,
   ...jobBatchReplies,
   ...jobReplies,
+  ...topicReplies,
 };
 
 /** The declarations of all CBOR messages, for the generated reference. */

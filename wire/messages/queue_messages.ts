@@ -12,6 +12,8 @@ import {
   type QueueSettings,
   queueSettings,
 } from "../../queue/format/settings.ts";
+import { type TopicSettings, topicSettings } from "../../queue/format/topic.ts";
+import { topicOptions } from "./topic_messages.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import {
   boolean,
@@ -105,6 +107,11 @@ export const allSettings: Reader<QueueSettings> = (value, field) => {
 /** Settings requested by a client. The broker validates every name and value and reports errors. */
 const requestedSettings = map as Reader<GivenSettings>;
 
+const topic: Reader<TopicSettings> = Object.assign(
+  (value: unknown, field: string) => topicSettings(topicOptions(value, field)),
+  { shape: { "fallback?": text, "autoDelete?": boolean } },
+);
+
 const queue: Reader<QueueInfo> = record({
   id: uint,
   name: text,
@@ -122,6 +129,7 @@ const queue: Reader<QueueInfo> = record({
     }),
   ],
   state: word("creating", "ready", "deleting"),
+  "topic?": topic,
   "growingFrom?": uint,
   "restoration?": text,
   "owner?": uint,
@@ -185,8 +193,11 @@ export const queueRequests = {
   ],
   /** With `use`, the lookup restarts the idle timer of `removeUnusedMs`, as `createQueue` does. */
   findQueue: [32, { name: text, "use?": boolean }, "queueReply", "reads"],
-  /** With `after`, returns the page after that name, or the first page if it is empty. */
-  listQueues: [33, { "after?": text }, "queueList", "reads"],
+  /**
+   * With `after`, returns the page after that name, or the first page if it is empty. With
+   * `withTopics`, includes the catalog entries of topics.
+   */
+  listQueues: [33, { "after?": text, "withTopics?": boolean }, "queueList", "reads"],
   queueStats: [
     34,
     {

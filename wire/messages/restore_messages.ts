@@ -7,6 +7,7 @@
 import { boolean, bytes, text, uint } from "../format/readers.ts";
 import { storedUser } from "./access_messages.ts";
 import { allSettings } from "./queue_messages.ts";
+import { subscription, topicOptions } from "./topic_messages.ts";
 
 /** The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in milliseconds. */
 export const RESTORE_LEASE_MS = 15_000;
@@ -56,6 +57,10 @@ export const restoreRequests = {
       "growingFrom?": uint,
       restoration: text,
       replace: boolean,
+      /** Set for a topic. Its tags are in `settings`. */
+      "topic?": topicOptions,
+      /** Subscriptions from or to it, which the commit adds. Repeat the request to send more. */
+      "subscriptions?": [subscription],
     },
     "queueReply",
     { needs: "atomicRestores" },

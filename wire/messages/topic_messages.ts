@@ -31,7 +31,10 @@ export const topicOptions: Reader<TopicOptions> = record({
   "fallback?": text,
   "autoDelete?": boolean,
   "tags?": mapOf(text),
+  "changeTags?": mapOf(orNull(text)),
 });
+
+export const ifExists: Reader<"reject" | "accept" | "update"> = word("reject", "accept", "update");
 
 const topicInfo: Reader<TopicInfo> = record({
   name: text,
@@ -55,7 +58,13 @@ export const topicRequests = {
    */
   createTopic: [
     44,
-    { topic: text, options: topicOptions, ifExists: word("reject", "accept", "update") },
+    {
+      topic: text,
+      options: topicOptions,
+      ifExists,
+      /** Fail instead of creating the topic. */
+      "mustExist?": boolean,
+    },
     "topicReply",
     needs,
   ],
@@ -96,7 +105,8 @@ export const topicRequests = {
 } as const;
 
 export const topicReplies = {
-  topicReply: [141, { topic: topicInfo, created: boolean }],
+  /** `changed` is set if the request updated the options of an existing topic. */
+  topicReply: [141, { topic: topicInfo, created: boolean, "changed?": boolean }],
   /** If there are more topics, `next` is the `after` of the next page. */
   topicList: [142, { topics: [topicInfo], "next?": text }],
   /** `changed` is false if the subscription already existed, or was already removed. */

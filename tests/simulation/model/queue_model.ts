@@ -462,6 +462,10 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "editQueue":
       case "deleteQueue":
       case "partitionDone":
+      case "createTopic":
+      case "deleteTopic":
+      case "subscribe":
+      case "unsubscribe":
       case "setUser":
       case "removeUser":
       case "copyUsers":

@@ -1,0 +1,198 @@
+/**
+ * Serves the requests about topics and subscriptions, on the leader of shard 0.
+ *
+ * @module
+ */
+
+import { TOPIC_PREFIX, topicOptionsProblem, topicTarget } from "../../queue/format/topic.ts";
+import { hasFeature, indexByName, type QueueInfo, type TopicInfo } from "../../queue/mod.ts";
+import {
+  restoreRejection,
+  topicConflict,
+  topicDifferences,
+  topicNotFound,
+} from "../../queue/topics/topics.ts";
+import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
+import type { Denial } from "../clients/permissions.ts";
+import { rejectCatalogMoved } from "../clients/responses.ts";
+import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import { routeMessages } from "./topic_routes.ts";
+
+/** The approximate size of a page, chosen so that encoding it takes only a few milliseconds. */
+const PAGE_CHARACTERS = 128 << 10;
+
+/** The most entries in a page. */
+const PAGE_ITEMS = 1_000;
+
+export function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
+  if (rejectWithoutTopics(call)) return;
+  const before = call.shard.machine.catalog!.topics.find(request.topic);
+  call.propose(request, ({ reply }) => {
+    if (reply.kind !== "queue") return call.rejectWithReply(reply);
+    const { queue, created } = reply;
+    // A concurrent update also sets this, which costs only a line in the audit log.
+    const changed = !created && request.ifExists === "update" && queue.revision > 0 &&
+      (queue.id !== before?.id || queue.revision !== before.revision);
+    call.shard.reconcilers.catalog!.whenReady(queue.name, (isReady) => {
+      if (isReady) respondWithTopic(call, queue, created, changed);
+      else rejectCatalogMoved(call.link, call.frame);
+    });
+  });
+}
+
+/**
+ * Serves a `createTopic` of a client that may see the topic but not manage it. As for queues
+ * (`unchanged_queue.ts`), it succeeds if nothing has to change.
+ *
+ * @param call A `findTopic` call.
+ */
+export function serveUnchangedTopic(
+  call: ShardCall,
+  request: RequestOf<"createTopic">,
+  denial: Denial,
+): void {
+  if (rejectWithoutTopics(call)) return;
+  const problem = topicOptionsProblem(request.options);
+  if (problem !== undefined) return call.reject("settingsInvalid", problem);
+  call.read(() => {
+    const info = call.shard.machine.catalog!.topics.find(request.topic);
+    if (info === undefined) return call.reject(denial.name, denial.message);
+    const differences = topicDifferences(info, request);
+    const rejection = restoreRejection(info);
+    if (rejection !== undefined) call.rejectWithReply(rejection);
+    else if (differences.length === 0) respondWithTopic(call, info, false);
+    else if (request.ifExists === "update") call.reject(denial.name, denial.message);
+    else call.rejectWithReply(topicConflict(request.topic, differences));
+  });
+}
+
+export function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
+  readTopic(call, topic, (info) => respondWithTopic(call, info, false));
+}
+
+export function deleteTopic(call: ShardCall, request: RequestOf<"deleteTopic">): void {
+  if (!rejectWithoutTopics(call)) call.propose(request);
+}
+
+export function changeSubscription(
+  call: ShardCall,
+  request: RequestOf<"subscribe" | "unsubscribe">,
+): void {
+  if (rejectWithoutTopics(call)) return;
+  call.propose(request, ({ reply }) => {
+    if (reply.kind !== "subscription") return call.rejectWithReply(reply);
+    call.respond({ kind: "subscriptionReply", changed: reply.changed });
+  });
+}
+
+export function route(call: ShardCall, request: RequestOf<"route">): void {
+  readTopic(call, request.topic, (info) => routeMessages(call, info, request.messages));
+}
+
+export function listTopics(call: ShardCall, { after = "" }: RequestOf<"listTopics">): void {
+  if (rejectWithoutTopics(call)) return;
+  call.read(() => {
+    const { machine } = call.shard;
+    const all = machine.catalog!.list();
+    const topics: TopicInfo[] = [];
+    let characters = 0;
+    const start = indexByName(all, topicTarget(after));
+    for (let at = start; all[at]?.name.startsWith(TOPIC_PREFIX); at++) {
+      const info = all[at]!;
+      const isListed = info.topic !== undefined && info.state === "ready" &&
+        info.name !== topicTarget(after) && call.canSee(info.name);
+      if (!isListed) continue;
+      if (characters >= PAGE_CHARACTERS || topics.length >= PAGE_ITEMS) {
+        return call.respond({ kind: "topicList", topics, next: topics.at(-1)!.name });
+      }
+      topics.push(machine.topicInfo(info));
+      characters += JSON.stringify(topics.at(-1)).length;
+    }
+    call.respond({ kind: "topicList", topics });
+  });
+}
+
+/** Lists only the subscriptions whose topic and target the client may both see. */
+export function listSubscriptions(call: ShardCall, request: RequestOf<"listSubscriptions">): void {
+  const serve = () => {
+    const { topics } = call.shard.machine.catalog!;
+    const { target } = request;
+    if (target !== undefined && !topics.isQueue(target) && !topics.topicNode(target)) {
+      return call.reject("queueNotFound", `Queue ${JSON.stringify(target)} not found`);
+    }
+    const subscriptions = [];
+    let characters = 0;
+    let next = "";
+    for (const [key, subscription] of topics.subscriptions.list(request)) {
+      if (!call.canSee(subscription.target) || !call.canSee(topicTarget(subscription.topic))) {
+        continue;
+      }
+      if (characters >= PAGE_CHARACTERS || subscriptions.length >= PAGE_ITEMS) {
+        return call.respond({ kind: "subscriptionList", subscriptions, next });
+      }
+      subscriptions.push(subscription);
+      characters += key.length;
+      next = key;
+    }
+    call.respond({ kind: "subscriptionList", subscriptions });
+  };
+  if (request.topic !== undefined) readTopic(call, request.topic, serve);
+  else if (!rejectWithoutTopics(call)) call.read(serve);
+}
+
+/** Requests about a partition that make no sense for a topic, because it keeps no messages. */
+const QUEUE_ONLY_KINDS: ReadonlySet<ClientRequest["kind"]> = new Set([
+  "attachConsumer",
+  "receive",
+  "purgePartition",
+  "emptyPartition",
+  "retirePartition",
+  "replay",
+  "createBatch",
+  "startRedrive",
+  "startSelectiveRedrive",
+]);
+
+/** Rejects a request that treats a topic as a queue. Returns whether it did. */
+export function rejectTopicAsQueue(call: ShardCall, request: ClientRequest): boolean {
+  const { machine } = call.shard;
+  if (!machine.catalog?.topics.size || !QUEUE_ONLY_KINDS.has(request.kind)) return false;
+  const identity = machine.identity((request as { partitionId: number }).partitionId);
+  if (identity === undefined || !machine.catalog.topics.owns(identity)) return false;
+  const message = `${JSON.stringify(identity.queueName)} is a topic, which keeps no messages. ` +
+    "Subscribe a queue to it, and use that queue";
+  call.reject("invalidArgument", message);
+  return true;
+}
+
+/** A linearizable read, so it sees every confirmed change, even right after a failover. */
+function readTopic(call: ShardCall, topic: string, serve: (info: QueueInfo) => void): void {
+  if (rejectWithoutTopics(call)) return;
+  call.read(() => {
+    const info = call.shard.machine.catalog!.topics.find(topic);
+    const rejection = info === undefined ? topicNotFound(topic) : restoreRejection(info);
+    if (rejection === undefined) serve(info!);
+    else call.rejectWithReply(rejection);
+  });
+}
+
+function respondWithTopic(
+  call: ShardCall,
+  info: QueueInfo,
+  created: boolean,
+  changed = false,
+): void {
+  const topic = call.shard.machine.topicInfo(info);
+  call.respond({ kind: "topicReply", topic, created, ...(changed && { changed }) });
+}
+
+/** Rejects a request if this shard has no topics to offer. Returns whether it did. */
+function rejectWithoutTopics(call: ShardCall): boolean {
+  const { id, machine } = call.shard;
+  if (machine.catalog === undefined) {
+    call.reject("invalidArgument", `Wrong shard ${id}: the catalog is in shard 0`);
+  } else if (!hasFeature(machine.level, "topics")) {
+    rejectUnsupported(call.link, call.frame, call.shard, "topics");
+  } else return false;
+  return true;
+}

@@ -1,0 +1,255 @@
+/**
+ * Requests that create, list and delete topics, and manage their subscriptions.
+ *
+ * @module
+ */
+
+import type { TagChanges, Tags } from "../../queue/format/tags.ts";
+import {
+  type Subscription,
+  type SubscriptionFilter,
+  subscriptionKey,
+  subscriptionProblem,
+  type TopicInfo,
+  topicNameOf,
+  topicNotFoundMessage,
+} from "../../queue/format/topic.ts";
+import { argumentTypeError, ErrorCode, type ReplyTo, type TypedRequest } from "../../wire/mod.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import {
+  awaitRemoval,
+  FlowMQError,
+  type FlowMQErrorOptions,
+  hasCode,
+  QueueNotFoundError,
+} from "../common/errors.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+
+/** The topic does not exist. */
+export class TopicNotFoundError extends FlowMQError {
+  /** The topic name. */
+  readonly topic: string;
+
+  /**
+   * Creates the error.
+   *
+   * @param topic The topic name.
+   * @param options Whether the request may have taken effect before the topic was deleted, and the
+   *   cause.
+   */
+  constructor(topic: string, options: Omit<FlowMQErrorOptions, "code"> = {}) {
+    super(topicNotFoundMessage(topic), { ...options, code: ErrorCode.topicNotFound });
+    this.name = "TopicNotFoundError";
+    this.topic = topic;
+  }
+}
+
+/** Options for `ensureTopic()` and `editTopic()`: the topic's options, timeout and abort signal. */
+export interface EditTopicOptions extends WaitOptions {
+  /**
+   * The target for messages that match no subscription: a queue name, or `topic:NAME`. If it is
+   * empty or does not exist, they are dropped. @default {""}
+   */
+  readonly fallback?: string | undefined;
+  /** Delete the topic when its last subscription is removed. @default {false} */
+  readonly autoDelete?: boolean | undefined;
+  /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
+  readonly tags?: Tags | undefined;
+  /** Sets individual tags, or removes them with `null`. Other tags are unchanged. */
+  readonly changeTags?: TagChanges | undefined;
+}
+
+/** Options for `createTopic()`. */
+export interface CreateTopicOptions extends EditTopicOptions {
+  /** If the topic exists, return it unchanged, whatever its options. @default {false} */
+  readonly acceptExisting?: boolean | undefined;
+}
+
+/** Options for `deleteTopic()`. */
+export interface DeleteTopicOptions extends WaitOptions {
+  /** Fail if the topic has subscriptions. @default {false} */
+  readonly ifUnused?: boolean | undefined;
+  /** Discard copies that still wait for their queues, instead of failing. @default {false} */
+  readonly force?: boolean | undefined;
+}
+
+/** Options for `listTopics()`. */
+export interface ListTopicsOptions extends WaitOptions {
+  /** Only topics that have all of these tags. */
+  readonly tags?: Tags | undefined;
+}
+
+/** Options for `subscribe()` and `unsubscribe()`: the filter, timeout and abort signal. */
+export type SubscribeOptions =
+  & { readonly [Name in keyof SubscriptionFilter]?: SubscriptionFilter[Name] | undefined }
+  & WaitOptions;
+
+/** Options for `Topic.subscriptions()` and `Queue.subscriptions()`. */
+export interface ListSubscriptionsOptions extends WaitOptions {
+  /** Start after this subscription, which need not exist any more. */
+  readonly after?: Subscription | undefined;
+  /** The most subscriptions to return. @default {all} */
+  readonly limit?: number | undefined;
+}
+
+type TopicRequestKind = "createTopic" | "findTopic" | "deleteTopic" | "listSubscriptions" | "route";
+
+const topicOptionNames: OptionNames<EditTopicOptions> = [
+  "fallback",
+  "autoDelete",
+  "tags",
+  "changeTags",
+];
+const deleteOptionNames: OptionNames<DeleteTopicOptions> = ["ifUnused", "force"];
+const filterNames: OptionNames<SubscribeOptions> = [
+  "routingKey",
+  "pattern",
+  "headers",
+  "match",
+  "name",
+];
+
+/** Sends a request about one topic. `verb` is for the error: "Cannot {verb} topic …". */
+export async function topicRequest<K extends TopicRequestKind>(
+  core: ClientCore,
+  verb: string,
+  request: TypedRequest<K> & { readonly topic: string },
+  options: WaitOptions,
+): Promise<ReplyTo<K>> {
+  const { topic } = request as { readonly topic: string };
+  try {
+    const what = `${verb} topic ${JSON.stringify(topic)}`;
+    return await core.shards.request<K>(what, request, waitOf(options));
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.topicNotFound)) throw error;
+    throw new TopicNotFoundError(topic, { maybeApplied: error.maybeApplied, cause: error });
+  }
+}
+
+/** Creates a topic, changes it, or does whichever of the two applies. */
+export async function putTopic(
+  core: ClientCore,
+  action: "create" | "ensure" | "edit",
+  topic: string,
+  given: CreateTopicOptions,
+): Promise<TopicInfo> {
+  const known = [...topicOptionNames, ...waitOptionNames, "acceptExisting"] as const;
+  checkOptionNames<CreateTopicOptions>(`${action} a topic`, given, known, topicOptionNames);
+  for (const tags of [given.tags, given.changeTags]) {
+    if (!Object.hasOwn(tags ?? {}, "__proto__")) continue;
+    throw argumentTypeError("Cannot use __proto__ as a tag name: it is reserved");
+  }
+  const request = {
+    kind: "createTopic",
+    topic,
+    options: definedFields(given, topicOptionNames),
+    ifExists: action !== "create" ? "update" : given.acceptExisting ? "accept" : "reject",
+    ...(action === "edit" && { mustExist: true }),
+  } as const;
+  return (await topicRequest(core, action === "edit" ? "change" : "create", request, given)).topic;
+}
+
+export async function deleteTopic(
+  core: ClientCore,
+  topic: string,
+  options: DeleteTopicOptions,
+): Promise<void> {
+  const known = [...deleteOptionNames, ...waitOptionNames];
+  checkOptionNames("delete a topic", options, known, deleteOptionNames);
+  const fields = definedFields(options, deleteOptionNames);
+  const removal = topicRequest(core, "delete", { kind: "deleteTopic", topic, ...fields }, options);
+  await awaitRemoval(removal, ErrorCode.topicNotFound);
+}
+
+export async function listTopics(
+  core: ClientCore,
+  options: ListTopicsOptions,
+): Promise<TopicInfo[]> {
+  checkOptionNames<ListTopicsOptions>("list topics", options, ["tags", ...waitOptionNames]);
+  const wanted = Object.entries(options.tags ?? {});
+  const topics: TopicInfo[] = [];
+  for (let after: string | undefined = ""; after !== undefined;) {
+    const page: ReplyTo<"listTopics"> = await core.shards.request(
+      "list topics",
+      { kind: "listTopics", after },
+      waitOf(options),
+    );
+    topics.push(...page.topics);
+    after = page.next;
+  }
+  return topics.filter(({ tags }) => wanted.every(([name, text]) => tags[name] === text));
+}
+
+/** Adds or removes a subscription, and returns whether that changed anything. */
+export async function changeSubscription(
+  core: ClientCore,
+  kind: "subscribe" | "unsubscribe",
+  ends: Pick<Subscription, "topic" | "target">,
+  options: SubscribeOptions,
+): Promise<boolean> {
+  const known = [...filterNames, ...waitOptionNames];
+  checkOptionNames(kind, options, known, filterNames);
+  // An ignored filter would match all messages, so every unknown name is an error here.
+  const unknown = Object.keys(options).find((name) => !(known as string[]).includes(name));
+  if (unknown !== undefined) {
+    throw argumentTypeError(
+      `Cannot ${kind} with unknown option ${JSON.stringify(unknown)}: a filter has ` +
+        filterNames.join(", "),
+    );
+  }
+  const subscription: Subscription = { ...ends, ...definedFields(options, filterNames) };
+  const { topic, target } = ends;
+  const problem = subscriptionProblem(subscription);
+  if (problem !== undefined) throw argumentTypeError(`Cannot ${kind}: ${problem}`);
+  const what = `${kind} ${JSON.stringify(target)} ${kind === "subscribe" ? "to" : "from"} ` +
+    `topic ${JSON.stringify(topic)}`;
+  try {
+    return (await core.shards.request(what, { kind, subscription }, waitOf(options))).changed;
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.topicNotFound, ErrorCode.queueNotFound)) throw error;
+    const details = { maybeApplied: error.maybeApplied, cause: error };
+    if (error.code === ErrorCode.queueNotFound) {
+      const detail = `create it first, for example with flowmq queue add ${target}`;
+      throw new QueueNotFoundError(target, { ...details, detail });
+    }
+    const isSource = error.message === topicNotFoundMessage(topic);
+    throw new TopicNotFoundError(isSource ? topic : topicNameOf(target) ?? topic, details);
+  }
+}
+
+/** Lists the subscriptions of a topic, or those that copy to a target. */
+export async function listSubscriptions(
+  core: ClientCore,
+  of: { readonly topic: string } | { readonly target: string },
+  options: ListSubscriptionsOptions,
+): Promise<Subscription[]> {
+  const known = ["after", "limit", ...waitOptionNames] as const;
+  checkOptionNames<ListSubscriptionsOptions>("list subscriptions", options, known);
+  const { limit = Infinity } = options;
+  const subscriptions: Subscription[] = [];
+  let after: string | undefined = options.after === undefined ? "" : subscriptionKey(options.after);
+  while (after !== undefined && subscriptions.length < limit) {
+    const kind = "listSubscriptions";
+    const page: ReplyTo<typeof kind> = "topic" in of
+      ? await topicRequest(core, "list the subscriptions of", { kind, ...of, after }, options)
+      : await core.shards.request("list subscriptions", { kind, ...of, after }, waitOf(options))
+        .catch((error) => {
+          if (!hasCode(error, ErrorCode.queueNotFound)) throw error;
+          throw new QueueNotFoundError(of.target, { cause: error });
+        });
+    subscriptions.push(...page.subscriptions);
+    after = page.next;
+  }
+  return subscriptions.slice(0, limit);
+}
+
+/** Picks the named fields that have a value. */
+function definedFields<T, Name extends keyof T>(
+  all: T,
+  names: readonly Name[],
+): { readonly [K in Name]?: Exclude<T[K], undefined> } {
+  return Object.fromEntries(
+    names.filter((name) => all[name] !== undefined).map((name) => [name, all[name]]),
+  ) as never;
+}

@@ -1,0 +1,123 @@
+/**
+ * The commands for topics and subscriptions, in shard 0.
+ *
+ * A topic's partition is in this shard too, so one command changes both the catalog and the partition.
+ * No message can arrive between the check for pending copies and the deletion.
+ *
+ * @module
+ */
+
+import type { Catalog } from "../catalog/catalog.ts";
+import { taskCommand } from "../catalog/partition_task.ts";
+import type { CommandOf } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import type { QueueInfo } from "../format/queue_info.ts";
+import { OK, refused, type Reply } from "../format/replies.ts";
+import { type TopicInfo, topicNameOf } from "../format/topic.ts";
+import { restoreRejection, topicNotFound } from "../topics/topics.ts";
+import { createPartition, deletePartition } from "./partition_commands.ts";
+import type { ShardTables } from "./shard_tables.ts";
+
+type TopicCommand = CommandOf<"createTopic" | "deleteTopic" | "subscribe" | "unsubscribe">;
+
+export function applyTopicCommand(tables: ShardTables, command: TopicCommand): Reply {
+  const { shard, catalog, level } = tables;
+  if (catalog === undefined) {
+    return refused("invalidArgument", `Wrong shard ${shard}: the catalog is in shard 0`);
+  }
+  if (!hasFeature(level, "topics")) {
+    return refused("overloaded", "Topics require FlowMQ 0.4.0 or later on all nodes");
+  }
+  switch (command.kind) {
+    case "createTopic":
+      return createTopic(tables, catalog, command);
+    case "deleteTopic":
+      return deleteTopic(tables, catalog, command);
+    case "subscribe":
+      return catalog.topics.subscribe(command.subscription);
+    case "unsubscribe":
+      return catalog.topics.unsubscribe(command.subscription);
+  }
+}
+
+function createTopic(
+  tables: ShardTables,
+  catalog: Catalog,
+  command: CommandOf<"createTopic">,
+): Reply {
+  const reply = catalog.topics.create(command);
+  if (reply.kind !== "queue" || !reply.created) return reply;
+  const { id } = reply.queue.partitions[0]!;
+  const creation = taskCommand(catalog.taskOf(id)) as CommandOf<"createPartition">;
+  // If the shard is at its limit, the task stays for the catalog reconciler.
+  if (createPartition(tables, creation).kind === "ok") catalog.completeTask(id, "create");
+  return { ...reply, queue: catalog.topics.find(command.topic)! };
+}
+
+function deleteTopic(
+  tables: ShardTables,
+  catalog: Catalog,
+  { topic, ifUnused, force }: CommandOf<"deleteTopic">,
+): Reply {
+  const info = catalog.topics.find(topic);
+  if (info === undefined) return topicNotFound(topic);
+  const rejection = restoreRejection(info);
+  if (rejection !== undefined) return rejection;
+  const { size } = catalog.topics.subscriptions.ofTopic(topic);
+  if (ifUnused && size > 0) {
+    return refused("topicInUse", `Topic "${topic}" is in use: its subscription count is ${size}`);
+  }
+  const pending = pendingCopies(tables, info);
+  if (pending > 0 && !force) {
+    return refused(
+      "topicInUse",
+      `Cannot delete topic "${topic}" while copies of confirmed messages wait for their queues: ` +
+        `current count is ${pending}. Free capacity in those queues, or discard the copies with force`,
+    );
+  }
+  removeTopic(tables, catalog, info);
+  return OK;
+}
+
+/** Deletes the topics that `autoDelete` has marked, unless copies still wait in them. */
+export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void {
+  // Deleting a topic may remove the last subscription of another one.
+  for (;;) {
+    const due = [...catalog.topics.unused].map((name) => catalog.find(name)!)
+      .filter((info) => pendingCopies(tables, info) === 0);
+    if (due.length === 0) return;
+    for (const info of due.sort((a, b) => a.id - b.id)) removeTopic(tables, catalog, info);
+  }
+}
+
+function removeTopic(tables: ShardTables, catalog: Catalog, info: QueueInfo): void {
+  const { id } = info.partitions[0]!;
+  catalog.deleteTopic(info.name);
+  deletePartition(tables, id);
+  catalog.completeTask(id, "delete");
+}
+
+/** Copies in the shard's outbox are not counted: they outlive the topic. */
+function pendingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
+  return tables.partitions.findBusy(partitions[0]!.id)?.copies?.size ?? 0;
+}
+
+/** Describes a topic, given its catalog entry. */
+export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
+  const { id, revision, settings: { tags } } = info;
+  const { fallback, autoDelete = false } = info.topic!;
+  const name = topicNameOf(info.name)!;
+  const stats = tables.partitions.stats(info.partitions[0]!.id);
+  return {
+    name,
+    id,
+    revision,
+    ...(fallback !== undefined && { fallback }),
+    autoDelete,
+    tags,
+    subscriptions: tables.catalog!.topics.subscriptions.ofTopic(name).size,
+    published: stats?.published ?? 0,
+    unmatched: stats?.dropped ?? 0,
+    pendingCopies: pendingCopies(tables, info),
+  };
+}

@@ -1,0 +1,104 @@
+/**
+ * A set of subscriptions, indexed by topic and by target. Adding or removing one takes constant time.
+ *
+ * @module
+ */
+
+import { type Subscription, subscriptionKey } from "../format/topic.ts";
+
+/** Subscriptions by their `subscriptionKey`. */
+export type KeyedSubscriptions = ReadonlyMap<string, Subscription>;
+
+const NONE: KeyedSubscriptions = new Map();
+
+/** Holds subscriptions in their normal form. Every map is in insertion order, which the log determines. */
+export class SubscriptionTable {
+  readonly #all = new Map<string, Subscription>();
+  readonly #byTopic = new Map<string, Map<string, Subscription>>();
+  readonly #byTarget = new Map<string, Map<string, Subscription>>();
+  #characters = 0;
+  /** The sorted keys of the latest listing, which its next page reuses. */
+  #sorted: { readonly of: KeyedSubscriptions; readonly keys: readonly string[] } | undefined;
+
+  get all(): KeyedSubscriptions {
+    return this.#all;
+  }
+
+  /** The total length of the keys, which measures the table's memory. */
+  get characters(): number {
+    return this.#characters;
+  }
+
+  ofTopic(topic: string): KeyedSubscriptions {
+    return this.#byTopic.get(topic) ?? NONE;
+  }
+
+  ofTarget(target: string): KeyedSubscriptions {
+    return this.#byTarget.get(target) ?? NONE;
+  }
+
+  /** Returns `false` if the table has the subscription already. */
+  add(subscription: Subscription, key: string = subscriptionKey(subscription)): boolean {
+    if (this.#all.has(key)) return false;
+    this.#all.set(key, subscription);
+    addTo(this.#byTopic, subscription.topic, key, subscription);
+    addTo(this.#byTarget, subscription.target, key, subscription);
+    this.#characters += key.length;
+    this.#sorted = undefined;
+    return true;
+  }
+
+  /** Returns the subscription that was removed, if any. */
+  delete(key: string): Subscription | undefined {
+    const subscription = this.#all.get(key);
+    if (subscription === undefined) return undefined;
+    this.#all.delete(key);
+    deleteFrom(this.#byTopic, subscription.topic, key);
+    deleteFrom(this.#byTarget, subscription.target, key);
+    this.#characters -= key.length;
+    this.#sorted = undefined;
+    return subscription;
+  }
+
+  /** Lists the subscriptions whose keys sort after `after`, with those keys, in that order. */
+  *list(
+    { topic, target, after = "" }: { topic?: string; target?: string; after?: string },
+  ): Generator<readonly [key: string, subscription: Subscription]> {
+    const of = target !== undefined
+      ? this.ofTarget(target)
+      : topic !== undefined
+      ? this.ofTopic(topic)
+      : this.#all;
+    if (this.#sorted?.of !== of) this.#sorted = { of, keys: [...of.keys()].sort() };
+    const { keys } = this.#sorted;
+    for (let at = firstAbove(keys, after); at < keys.length; at++) {
+      const subscription = of.get(keys[at]!)!;
+      if (topic === undefined || subscription.topic === topic) yield [keys[at]!, subscription];
+    }
+  }
+}
+
+type Index = Map<string, Map<string, Subscription>>;
+
+function addTo(index: Index, name: string, key: string, subscription: Subscription): void {
+  const group = index.get(name);
+  if (group === undefined) index.set(name, new Map([[key, subscription]]));
+  else group.set(key, subscription);
+}
+
+function deleteFrom(index: Index, name: string, key: string): void {
+  const group = index.get(name)!;
+  group.delete(key);
+  if (group.size === 0) index.delete(name);
+}
+
+function firstAbove(sorted: readonly string[], key: string): number {
+  let low = 0;
+  let high = sorted.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (sorted[middle]! <= key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
