@@ -4,6 +4,7 @@
  * @module
  */
 
+import { topicTarget } from "../../queue/format/topic.ts";
 import { matches } from "../../queue/routing/glob.ts";
 import {
   deadLetterQueueOf,
@@ -124,6 +125,11 @@ function selectedPortion(
       return undefined;
     case "queues":
       return { ...part, queues: part.queues.filter(({ name }) => isSelected(name)) };
+    case "subscriptions": {
+      const subscriptions = part.subscriptions
+        .filter(({ topic, target }) => isSelected(topicTarget(topic)) || isSelected(target));
+      return subscriptions.length === 0 ? undefined : { ...part, subscriptions };
+    }
     case "transfers":
       return {
         ...part,

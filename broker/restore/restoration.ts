@@ -9,12 +9,19 @@
  * @module
  */
 
-import type { PartitionInfo, QueueInfo, ShardMachine, StoredUser } from "../../queue/mod.ts";
+import type {
+  PartitionInfo,
+  QueueInfo,
+  ShardMachine,
+  StoredUser,
+  Subscription,
+} from "../../queue/mod.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { commandPartitionId } from "../../wire/mod.ts";
 import type { ArrivalProgress } from "../cluster/internal_client.ts";
 import { packMessages, packState } from "../reconcilers/packed_partition.ts";
+import { topicSettings } from "../../queue/format/topic.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
 import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
@@ -33,8 +40,8 @@ export interface SavedCluster {
 export interface RestoringCluster {
   restoreQueue(
     queue:
-      & Pick<QueueInfo, "name" | "settings" | "paused" | "growingFrom">
-      & { readonly restoration: string },
+      & Pick<QueueInfo, "name" | "settings" | "paused" | "growingFrom" | "topic">
+      & { readonly restoration: string; readonly subscriptions?: readonly Subscription[] },
   ): Promise<QueueInfo>;
   restorePartition(shard: number, arrival: Uint8Array): Promise<ArrivalProgress>;
   endRestoration(restoration: string): Promise<void>;
@@ -78,15 +85,20 @@ export class Restorer {
     this.#backup = backup;
     this.#shards = backup.machines.map((machine) => new SavedShard(machine));
     this.#transfers = new SavedTransfers(this.#shards, backup.transfers());
-    this.plan = new RestorePlan(backup.machines[0]!.catalog!.list(), choice);
+    this.plan = this.#planFor(choice);
     this.#partitions = this.#shards.map(() => new Map());
     this.messages = this.#countMessages();
   }
 
   /** Replaces the plan, before anything is restored. */
   choose(choice: RestoreChoice): void {
-    this.plan = new RestorePlan(this.#backup.machines[0]!.catalog!.list(), choice);
+    this.plan = this.#planFor(choice);
     this.messages = this.#countMessages();
+  }
+
+  #planFor(choice: RestoreChoice): RestorePlan {
+    const catalog = this.#backup.machines[0]!.catalog!;
+    return new RestorePlan(catalog.list(), choice, catalog.topics.subscriptions.all.values());
   }
 
   /** The users of the backup. */
@@ -103,8 +115,16 @@ export class Restorer {
     await forEachConcurrently(this.plan.queues, async ({ saved, name, settings, paused }) => {
       const { growingFrom } = saved;
       const growth = growingFrom === undefined ? {} : { growingFrom };
-      const info = { name, settings, paused, ...growth, restoration };
-      const queue = await cluster.restoreQueue(info);
+      const subscriptions = this.plan.subscriptions.get(name);
+      const queue = await cluster.restoreQueue({
+        name,
+        settings,
+        paused,
+        ...growth,
+        restoration,
+        ...(saved.topic && { topic: topicSettings(saved.topic) }),
+        ...(subscriptions && { subscriptions }),
+      });
       for (const { id: savedId, number, shard } of saved.partitions) {
         const from = this.#shards[shard]!;
         from.ensurePartition(saved, savedId);

@@ -14,7 +14,10 @@ import {
   type QueueInfo,
   type QueueSettings,
   replacementProblem,
+  type Subscription,
 } from "../../queue/mod.ts";
+import { restoredKindProblem } from "../../queue/topics/entry_kinds.ts";
+import { restoredSubscriptions } from "./restored_subscriptions.ts";
 import { queueNameProblem } from "../../queue/format/queue_name.ts";
 import { queueSelector, unmatchedPatterns } from "../backup/queue_selection.ts";
 import {
@@ -51,7 +54,7 @@ export class RestoreChoiceError extends Error {
   override readonly name = "RestoreChoiceError";
 }
 
-/** A queue as it will be restored. */
+/** A queue or topic as it will be restored. */
 export interface PlannedQueue {
   readonly saved: QueueInfo;
   readonly name: string;
@@ -61,6 +64,8 @@ export interface PlannedQueue {
 
 export class RestorePlan {
   readonly queues: readonly PlannedQueue[];
+  /** The subscriptions to stage with each of them, by its new name. */
+  readonly subscriptions: ReadonlyMap<string, readonly Subscription[]>;
   readonly pausesSchedules: boolean;
   /**
    * Warnings about skipped queues, and about restored queues that send messages to queues outside
@@ -73,10 +78,14 @@ export class RestorePlan {
   readonly #deadLetterTargets: ReadonlySet<string>;
 
   /**
-   * @param saved The queues of the backup.
+   * @param saved The queues and topics of the backup.
    * @throws {RestoreChoiceError} If a name matches no queue, or `as` applies to several.
    */
-  constructor(saved: readonly QueueInfo[], choice: RestoreChoice) {
+  constructor(
+    saved: readonly QueueInfo[],
+    choice: RestoreChoice,
+    subscriptions: Iterable<Subscription> = [],
+  ) {
     const { queues, as, isPaused = false } = choice;
     // Skip reply queues and temporary queues: their clients are gone.
     const usable = saved.filter(({ name, state, owner }) =>
@@ -102,10 +111,14 @@ export class RestorePlan {
       saved: queue,
       name: this.#renamed(queue.name),
       settings: this.#settingsOf(queue.settings),
-      paused: isPaused || queue.paused,
+      paused: queue.topic === undefined && (isPaused || queue.paused),
     }));
+    const names = new Map(this.queues.map(({ saved, name }) => [saved.name, name]));
+    const links = restoredSubscriptions({ entries: saved, subscriptions }, names, choice.current);
+    this.subscriptions = links.byEntry;
     const restored = new Set(this.queues.map(({ name }) => name));
     this.warnings = [
+      ...links.warnings,
       ...usable.filter(({ name, restoration }) => restoration !== undefined && isWanted(name))
         .map(({ name }) =>
           `skipped queue ${JSON.stringify(name)}: it was being restored when the backup was taken`
@@ -138,7 +151,11 @@ export class RestorePlan {
   /** Why the cluster would reject these queues beside its current ones; `undefined` if it would not. */
   conflictWith(current: readonly QueueInfo[]): string | undefined {
     const restored = this.queues.map(({ saved, name, settings }) => ({ ...saved, name, settings }));
-    return restored.map(({ name }) => queueNameProblem(name)).find((one) => one !== undefined) ??
+    const existing = new Map(current.map((queue) => [queue.name, queue]));
+    const problemOf = (queue: QueueInfo) =>
+      queueNameProblem(queue.name) ??
+        restoredKindProblem(queue, queue.topic, existing.get(queue.name));
+    return restored.map(problemOf).find((one) => one !== undefined) ??
       replacementProblem(current, restored);
   }
 
@@ -234,6 +251,8 @@ function newNames(queues: readonly QueueInfo[], as: string): ReadonlyMap<string,
         `${names || "none"}: choose one`,
     );
   }
+  const problem = restoredKindProblem({ ...only, name: as }, only.topic, undefined);
+  if (problem !== undefined) throw new RestoreChoiceError(problem);
   const dead = deadLetterQueueOf(as);
   const names = new Map([[only.name, as], [deadLetterQueueOf(only.name), dead]]);
   // If the queue uses a shared dead-letter queue, rename that too, so that the restored queue gets

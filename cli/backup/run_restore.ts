@@ -91,7 +91,7 @@ export async function runRestore(
     const isSettled = await abort(client, id, isAtomic).then(() => true, () => false);
     if (!isCommitSent) throw failure(error, options);
     // The commit may have been applied although its reply was lost.
-    const queues = isSettled ? await client.queues().catch(() => undefined) : undefined;
+    const queues = isSettled ? await cluster.entries().catch(() => undefined) : undefined;
     if (queues === undefined) {
       throw new CommandError(
         `${
@@ -121,7 +121,7 @@ async function awaitActivation(
   let fewest = Infinity;
   let progressAtMs = clock.monotonic();
   while (true) {
-    const all = await client.queues().catch((cause) => {
+    const all = await new Restoration(coreOf(client)).entries().catch((cause) => {
       const { line, exitCode } = describeError(cause);
       const outcome = "The restore was committed before that: check with flowmq queue ls";
       throw new CommandError(`${line}. ${outcome}`, exitCode, { cause });

@@ -35,6 +35,8 @@ export interface ListQueuesOptions extends WaitOptions {
   readonly tags?: Tags | undefined;
 }
 
+type ListScope = Pick<TypedRequest<"listQueues">, "withTopics">;
+
 const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNames];
 
 /** A request about one queue, whose response contains the queue's info. */
@@ -200,12 +202,15 @@ export class QueueCache {
   }
 
   /** Lists queues in pages, sorted by name. An older broker returns a single page. */
-  async *pages(options: ListQueuesOptions): AsyncGenerator<readonly QueueInfo[]> {
+  async *pages(
+    options: ListQueuesOptions,
+    scope: ListScope = {},
+  ): AsyncGenerator<readonly QueueInfo[]> {
     checkOptionNames("list queues", options, listOptionNames);
     const wanted = Object.entries(options.tags ?? {});
     let after: string | undefined = "";
     while (after !== undefined) {
-      const request = { kind: "listQueues", after } as const;
+      const request = { kind: "listQueues", after, ...scope } as const;
       const page: ReplyTo<"listQueues"> = await this.#shards.request(
         "list queues",
         request,
@@ -219,9 +224,9 @@ export class QueueCache {
   }
 
   /** Lists queues, sorted by name. */
-  async list(options: ListQueuesOptions): Promise<QueueInfo[]> {
+  async list(options: ListQueuesOptions, scope: ListScope = {}): Promise<QueueInfo[]> {
     const queues: QueueInfo[] = [];
-    for await (const page of this.pages(options)) queues.push(...page);
+    for await (const page of this.pages(options, scope)) queues.push(...page);
     return queues;
   }
 

@@ -5,8 +5,14 @@
  * @module
  */
 
-import type { QueueInfo, ReplyTo, RequestOf } from "../../wire/mod.ts";
+import type { Subscription } from "../../queue/format/topic.ts";
+import { argumentTypeError, type QueueInfo, type ReplyTo, type RequestOf } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
+
+/** The size of the subscriptions in one request, as JSON. As UTF-8, it leaves room for the largest tags. */
+const CHUNK_CHARACTERS = 32_768;
+
+type StagedQueue = Omit<RequestOf<"stageQueue">, "kind">;
 
 /**
  * Each method sends a request from `wire/messages/restore_messages.ts`, and requires the `admin`
@@ -19,8 +25,17 @@ export class Restoration {
     this.#core = core;
   }
 
-  async restoreQueue(queue: Omit<RequestOf<"restoreQueue">, "kind">): Promise<QueueInfo> {
+  /** The cluster's queues and topics. */
+  async entries(): Promise<QueueInfo[]> {
+    return await this.#core.queues.list({}, { withTopics: true });
+  }
+
+  /** For clusters without atomic restores, which have no topics to subscribe to. */
+  async restoreQueue(
+    { topic, subscriptions: _, ...queue }: Omit<StagedQueue, "replace">,
+  ): Promise<QueueInfo> {
     const what = `restore queue ${JSON.stringify(queue.name)}`;
+    if (topic !== undefined) throw argumentTypeError(`Cannot ${what}: a topic must be staged`);
     return (await this.#core.shards.request(what, { kind: "restoreQueue", ...queue })).queue;
   }
 
@@ -33,9 +48,14 @@ export class Restoration {
     await this.#core.shards.request("finish the restore", { kind: "endRestoration", restoration });
   }
 
-  async stageQueue(queue: Omit<RequestOf<"stageQueue">, "kind">): Promise<QueueInfo> {
+  async stageQueue({ subscriptions: all = [], ...queue }: StagedQueue): Promise<QueueInfo> {
     const what = `restore queue ${JSON.stringify(queue.name)}`;
-    return (await this.#core.shards.request(what, { kind: "stageQueue", ...queue })).queue;
+    const request = { kind: "stageQueue", ...queue } as const;
+    const { queue: staged } = await this.#core.shards.request(what, request);
+    for (const subscriptions of chunksOf(all)) {
+      await this.#core.shards.request(what, { ...request, subscriptions });
+    }
+    return staged;
   }
 
   async commit(restoration: string, queues: number, lastQueueId: number): Promise<void> {
@@ -57,5 +77,17 @@ export class Restoration {
 
   async restoreUsers(users: RequestOf<"restoreUsers">["users"]): Promise<void> {
     await this.#core.shards.request("restore users", { kind: "restoreUsers", users });
+  }
+}
+
+function* chunksOf(all: readonly Subscription[]): Generator<readonly Subscription[]> {
+  let start = 0;
+  let characters = 0;
+  for (const [at, subscription] of all.entries()) {
+    characters += JSON.stringify(subscription).length;
+    if (characters < CHUNK_CHARACTERS && at < all.length - 1) continue;
+    yield all.slice(start, at + 1);
+    start = at + 1;
+    characters = 0;
   }
 }

@@ -189,7 +189,11 @@ export async function changeSubscription(
   options: SubscribeOptions,
 ): Promise<boolean> {
   const known = [...filterNames, ...waitOptionNames];
-  checkOptionNames(kind, options, known, filterNames);
+  if (typeof options !== "object") {
+    throw argumentTypeError(
+      `Cannot ${kind} with a filter that is not an object: use { routingKey } or { pattern }`,
+    );
+  }
   // An ignored filter would match all messages, so every unknown name is an error here.
   const unknown = Object.keys(options).find((name) => !(known as string[]).includes(name));
   if (unknown !== undefined) {

@@ -343,7 +343,7 @@ export class Topics implements TopicGraph {
 
   #markIfUnused(topic: string): void {
     const info = this.find(topic);
-    if (!info?.topic!.autoDelete || this.#table.ofTopic(topic).size > 0) return;
+    if (!info?.topic?.autoDelete || this.#table.ofTopic(topic).size > 0) return;
     this.#host.change(info.name, { topic: { ...info.topic, isUnused: true } });
   }
 

@@ -45,7 +45,8 @@ export const restore = clusterCommand({
   flags: {
     queue: textsFlag({
       valueName: "QUEUE",
-      help: "Restore only this queue and its dead letters. * matches any characters.",
+      help:
+        "Restore only this queue and its dead letters, or topic:NAME. * matches any characters.",
     }),
     as: textFlag({
       valueName: "NAME",
@@ -93,11 +94,19 @@ export const restore = clusterCommand({
       terminal.stderr.line(`warning: ${problem}`);
     }
     const result = await withCluster(async (client) => {
-      restorer.choose({ ...choice, current: await client.queues() });
+      const cluster = new Restoration(coreOf(client));
+      restorer.choose({ ...choice, current: await cluster.entries() });
       const { plan } = restorer;
       const wanted = new Set(plan.queues.map(({ name }) => name));
       const isAtomic = await awaitOtherRestores(client, wanted, terminal);
-      const all = await client.queues();
+      if (!isAtomic && plan.queues.some(({ saved }) => saved.topic !== undefined)) {
+        throw new CommandError(
+          "cannot restore topics until the upgrade to FlowMQ 0.4.0 is finished on all nodes: finish it, " +
+            "or select only queues with --queue",
+          ExitCode.refused,
+        );
+      }
+      const all = await cluster.entries();
       const present = all.filter(({ name, state }) => wanted.has(name) && state !== "deleting");
       // Queues left by an interrupted restore that had no lease, so the cluster did not delete
       // them.
@@ -148,9 +157,11 @@ export const restore = clusterCommand({
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - startMs);
+    const topics = plan.queues.filter(({ saved }) => saved.topic !== undefined).length;
     const what = usersOnly
       ? formatMany(users, "user")
-      : `${formatMany(messages, "message")} in ${formatMany(names.length, "queue")}` +
+      : `${formatMany(messages, "message")} in ${formatMany(names.length - topics, "queue")}` +
+        (topics === 0 ? "" : ` and ${formatMany(topics, "topic")}`) +
         (users === 0 ? "" : `, and ${formatMany(users, "user")}`);
     const isReplaced = new Set(replacedNames);
     return {

@@ -1,0 +1,169 @@
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { flowmq, withDirectory } from "../../cli/_testing.ts";
+import {
+  type Client,
+  connect,
+  ErrorCode,
+  FlowMQError,
+  QueueNotFoundError,
+  TopicNotFoundError,
+} from "../../mod.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+async function assertFails(call: Promise<unknown>, code: number, text = ""): Promise<void> {
+  assertEquals((await assertRejects(() => call, FlowMQError, text)).code, code);
+}
+
+async function queuesFor(client: Client, topic: string, routingKey = ""): Promise<string[]> {
+  const { routes } = await client.topic(topic).route([{ routingKey }]);
+  return routes[0]!.queues.map(({ name }) => name);
+}
+
+Deno.test("topics and subscriptions, through the client", async (t) => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  const orders = client.topic("orders");
+  await Promise.all(["eu", "audit", "rest"].map((name) => client.createQueue(name)));
+
+  await t.step("a missing topic is reported and never created", async () => {
+    await assertRejects(() => orders.publish("x"), TopicNotFoundError, "flowmq topic add orders");
+    await assertRejects(() => orders.subscribe("eu"), TopicNotFoundError);
+    await assertRejects(() => client.editTopic("orders", {}), TopicNotFoundError);
+    assertEquals((await client.queues()).length, 3);
+  });
+
+  await t.step("options are compared, accepted or updated", async () => {
+    const { id } = await client.createTopic("orders", { tags: { a: "1" } });
+    await assertFails(client.createTopic("orders"), ErrorCode.topicExists, "tags");
+    const accepted = await client.createTopic("orders", { autoDelete: true, acceptExisting: true });
+    assertEquals([accepted.id, accepted.autoDelete, accepted.tags], [id, false, { a: "1" }]);
+    const updated = await client.ensureTopic("orders", { fallback: "rest" });
+    assertEquals([updated.fallback, updated.tags, updated.revision], ["rest", { a: "1" }, 1]);
+    assertEquals(await client.listTopics({ tags: { a: "1" } }), [await orders.info()]);
+    const queue = await client.createQueue("eu", { tags: { a: "1" }, acceptExisting: true });
+    assertEquals(queue.settings.tags, {});
+  });
+
+  await t.step("subscriptions change one at a time, and route at once", async () => {
+    const filter = { pattern: "*.eu" };
+    const changes = [orders.subscribe("eu", filter), orders.subscribe(client.queue("eu"), filter)];
+    assertEquals(await Promise.all(changes), [true, false]);
+    assertEquals(await queuesFor(client, "orders", "paid.eu"), ["eu"]);
+    assertEquals(await queuesFor(client, "orders", "paid.us"), ["rest"]);
+    assertEquals((await orders.route([{}])).usesHeaders, false);
+    await orders.subscribe("audit", { headers: { vip: null } });
+    const { usesHeaders, routes } = await orders.route([{ headers: { vip: "" } }]);
+    assertEquals([usesHeaders, routes[0]!.queues.map(({ name }) => name)], [true, ["audit"]]);
+    assertEquals(await client.queue("eu").subscriptions(), [
+      { topic: "orders", target: "eu", ...filter },
+    ]);
+    await assertRejects(() => orders.subscribe("nope"), QueueNotFoundError, "flowmq queue add");
+    const missing = await assertRejects(() => orders.subscribe("topic:no"), TopicNotFoundError);
+    assertEquals(missing.topic, "no");
+    await assertRejects(() => orders.subscribe("eu", { key: "k" } as never), TypeError, '"key"');
+    assertEquals(await orders.unsubscribe("eu"), false);
+  });
+
+  await t.step("long lists and routes arrive in several replies", async () => {
+    await client.createTopic("big");
+    const big = client.topic("big");
+    const keys = Array.from({ length: 300 }, (_, at) => `${1_000 + at}`.padEnd(250, "x"));
+    const name = "n".repeat(300);
+    await Promise.all(keys.map((routingKey) => big.subscribe("eu", { routingKey, name })));
+    const all = await big.subscriptions();
+    assertEquals(all.map(({ routingKey }) => routingKey), keys);
+    assertEquals(await big.subscriptions({ after: all[4]!, limit: 2 }), all.slice(5, 7));
+    const asked = [...keys, ...keys, "other"].map((routingKey) => ({ routingKey }));
+    const counts = (await big.route(asked)).routes.map(({ queues }) => queues.length);
+    assertEquals(counts, [...Array(600).fill(1), 0]);
+    await assertFails(client.deleteTopic("big", { ifUnused: true }), ErrorCode.topicInUse);
+    await client.deleteTopic("big");
+    assertEquals((await client.queue("eu").subscriptions()).length, 1);
+  });
+
+  await t.step("a topic is not a queue, and a queue is not a topic", async () => {
+    const asQueue = client.queue(orders.target);
+    assertEquals((await client.queues()).map(({ name }) => name), ["audit", "eu", "rest"]);
+    const calls = [
+      () => asQueue.consume().next(),
+      () => asQueue.receive(),
+      () => asQueue.purge(),
+      () => asQueue.move(),
+      () => client.ensureQueue(orders.target, { partitions: 2 }),
+      () => client.deleteQueue(orders.target),
+      () => client.editQueue("eu", { feeds: [{ queue: orders.target }] }),
+      () => client.editQueue("eu", { deadLetterQueue: orders.target }),
+    ];
+    for (const call of calls) await assertRejects(call, FlowMQError, "is a topic");
+    await client.queue("topic:plain").publish("x");
+    await assertRejects(() => client.topic("plain").publish("x"), TopicNotFoundError);
+    await assertFails(client.ensureTopic("plain"), ErrorCode.topicExists, "a queue is named");
+    await client.deleteQueue("topic:plain");
+  });
+
+  await t.step(
+    "a backup restores topics and subscriptions",
+    () =>
+      withDirectory(async (directory) => {
+        const run = async (...args: string[]) => {
+          const { code, stderr } = await flowmq([...args, "--server", cluster.server()]);
+          assertEquals(code, 0, stderr.join("\n"));
+          return stderr.join("\n");
+        };
+        const [all, some] = [`${directory}/all`, `${directory}/some`];
+        const saved = await orders.subscriptions();
+        await run("backup", all);
+        await run("backup", some, "--queue", "eu");
+
+        await client.deleteQueue("eu");
+        await run("restore", some);
+        assertEquals(await orders.subscriptions(), saved);
+        assertMatch(await run("restore", all, "--queue", "eu", "--as", "copy"), /no subscriptions/);
+        assertEquals(await client.queue("copy").subscriptions(), []);
+
+        await orders.subscribe("eu", { routingKey: "later" });
+        await orders.subscribe("copy", { routingKey: "later" });
+        await run("restore", all, "--queue", "eu", "--replace");
+        assertEquals(await queuesFor(client, "orders", "later"), ["copy", "eu"]);
+        await client.editTopic("orders", { fallback: "" });
+        await run("restore", all, "--replace", "--paused");
+        assertEquals(await queuesFor(client, "orders", "later"), ["copy"]);
+        assertEquals(await queuesFor(client, "orders", "paid.eu"), ["eu"]);
+        assertEquals(await queuesFor(client, "orders", "paid.us"), ["rest"]);
+
+        await run("restore", all, "--queue", orders.target, "--as", "topic:again");
+        const again = saved.map((one) => ({ ...one, topic: "again" }));
+        assertEquals(await client.topic("again").subscriptions(), again);
+        assertEquals((await client.topic("again").info()).tags, { a: "1" });
+      }),
+  );
+
+  await t.step("permissions cover both ends, and hide other queues", async () => {
+    const login = async (admin: Client, name: string, allow: string[]) =>
+      await connect(cluster.server(), { token: (await admin.users.add(name, allow)).token });
+    await using admin = await login(client, "root", ["admin"]);
+    const allow = ["publish=topic:orders", "consume=topic:again", "publish=eu", "consume=copy"];
+    await using shop = await login(admin, "shop", allow);
+    const denied = ErrorCode.permissionDenied;
+    await assertFails(shop.topic("orders").subscribe("eu"), denied, "consume=topic:orders");
+    await assertFails(shop.topic("again").subscribe("copy"), denied, "publish=copy");
+    await assertFails(shop.topic("again").unsubscribe("audit"), denied);
+    assert(await shop.topic("again").subscribe("eu"));
+    await assertFails(shop.topic("again").route([{}]), denied);
+    await assertFails(shop.queue("audit").subscriptions(), denied);
+    await assertFails(shop.ensureTopic("orders", { autoDelete: true }), denied);
+    assertEquals((await shop.ensureTopic("orders", { tags: { a: "1" } })).autoDelete, false);
+    const targets = (await shop.topic("orders").subscriptions()).map(({ target }) => target);
+    assertEquals(targets, ["copy", "eu"]);
+    const keys = ["paid.eu", "later", "other"].map((routingKey) => ({ routingKey }));
+    assertEquals(
+      (await shop.topic("orders").route(keys)).routes
+        .map(({ queues, unlisted, canPublish }) => [queues.length, unlisted, canPublish]),
+      [[1, 0, true], [1, 0, false], [0, 1, false]],
+    );
+    await using owner = await login(admin, "owner", ["manage=topic:own"]);
+    await assertFails(owner.createTopic("own", { fallback: "eu" }), denied, "publish=eu");
+    await owner.createTopic("own");
+    assertEquals((await owner.listTopics()).map(({ name }) => name), ["own"]);
+  });
+});
