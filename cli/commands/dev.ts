@@ -13,6 +13,7 @@ import { type DevLayout, readLayout, writeLayout } from "../local_cluster/dev_la
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import {
+  addressFlag,
   type FlagValues,
   integerFlag,
   omitUndefined,
@@ -24,6 +25,7 @@ import { LocalCluster } from "../local_cluster/local_cluster.ts";
 import type { LocalNodeSettings } from "../local_cluster/local_node.ts";
 import { isPortFree, portsFrom } from "../local_cluster/ports.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
+import type { Address } from "../../runtime/runtime.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted } from "../terminal/waiting.ts";
 import { SecureFile } from "../node/secure_folder.ts";
@@ -55,8 +57,10 @@ const flags = {
   secure: switchFlag({
     help: "Enable TLS and client authentication, as flowmq secure init does for production.",
   }),
-  amqp: switchFlag({
-    help: "Serve AMQP 0-9-1 on the first free ports from 5672, one for each node.",
+  amqp: addressFlag({
+    help:
+      "Serve AMQP 0-9-1 at this address on the first node, and at the next ports on the others. " +
+      "Ports in use are skipped.",
   }),
   config: pathFlag({
     help: "A flowmq serve config file to try out. Its sizes, limits and log settings apply " +
@@ -141,15 +145,16 @@ function withHttp(settings: LocalNodeSettings): LocalNodeSettings {
 const HTTP_FLAG = "--http=";
 const AMQP_FLAG = "--amqp=";
 
-/** The port that AMQP clients use by default. */
-const AMQP_PORT = 5_672;
+/** Where AMQP clients connect by default. It replaces the address in `--config`. */
+const AMQP_ADDRESS: Address = { hostname: "127.0.0.1", port: 5_672 };
 
 /** Returns a function that enables AMQP on the next free port. */
-function amqpEnabler(): (settings: LocalNodeSettings) => LocalNodeSettings {
-  let port = AMQP_PORT;
+function amqpEnabler(
+  { hostname, port }: Address,
+): (settings: LocalNodeSettings) => LocalNodeSettings {
   return (settings) => {
     while (!isPortFree(port)) port++;
-    const address = formatAddress({ ...parseAddress(settings.clientAddress), port: port++ });
+    const address = formatAddress({ hostname, port: port++ });
     return { ...settings, serveArguments: [...settings.serveArguments, AMQP_FLAG + address] };
   };
 }
@@ -270,6 +275,7 @@ export const dev = defineCommand({
   flags,
   examples: {
     "flowmq dev": "Run three nodes. Ctrl-C stops them and deletes their data.",
+    "flowmq dev --amqp 127.0.0.1:5672": "Also serve programs written for RabbitMQ.",
     "flowmq dev --nodes 5 --data ./cluster":
       "Run five nodes, and keep their data for the next flowmq dev --data ./cluster.",
   },
@@ -283,7 +289,9 @@ export const dev = defineCommand({
     if (values.data !== undefined) await writeLayout(values.data, layout);
     const adapters = [
       ...(file.has("http") || file.has("noHttp") ? [] : [withHttp]),
-      ...(values.amqp || file.has("amqp") ? [amqpEnabler()] : []),
+      ...(values.amqp !== undefined || file.has("amqp")
+        ? [amqpEnabler(values.amqp ?? AMQP_ADDRESS)]
+        : []),
     ];
     await using cluster = await LocalCluster.start({
       nodes: layout.ports.length,
