@@ -177,6 +177,9 @@ function schemaOf(
 /** Exposes a client's internals to CLI commands that send requests outside the public API. */
 export let coreOf: (client: Client) => ClientCore;
 
+/** Exposes a client's publishers to the AMQP port, which publishes without promises. */
+export let hostOf: (client: Client) => QueueHost;
+
 /** Drops a client's cached location of a queue that another client in this process has changed or deleted. */
 export let invalidateQueue: (client: Client, name: string) => void;
 
@@ -194,6 +197,7 @@ export class Client implements AsyncDisposable {
 
   static {
     coreOf = (client) => client.#core;
+    hostOf = (client) => client.#queues;
     invalidateQueue = (client, name) => {
       client.#core.queues.evict(name);
       client.#queues.deleted(name);

@@ -9,10 +9,20 @@
 
 import { AmqpError, type Method } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
+import { ChannelPublisher } from "../publish/channel_publisher.ts";
+import {
+  bindExchange,
+  bindQueue,
+  declareExchange,
+  deleteExchange,
+  unbindExchange,
+  unbindQueue,
+} from "../topology/exchanges.ts";
 import { ChannelConsumers } from "../consume/channel_consumers.ts";
 
 export class Dispatcher {
   readonly #channel: ChannelContext;
+  #publisher: ChannelPublisher | undefined;
   #consumers: ChannelConsumers | undefined;
 
   constructor(channel: ChannelContext) {
@@ -23,19 +33,24 @@ export class Dispatcher {
     return this.#consumers ??= this.#channel.part(ChannelConsumers);
   }
 
+  get #ownPublisher(): ChannelPublisher {
+    return this.#publisher ??= this.#channel.part(ChannelPublisher);
+  }
+
   /** Resolves when the earlier publishes and acks have taken effect. */
   async drained(): Promise<void> {
     await Promise.all([
-      // STUB publish: this.#publisher?.drained(),
+      this.#publisher?.drained(),
 
       this.#consumers?.drained(),
     ]);
   }
 
   /** `properties` and `body` are the content of a `basic.publish`. */
-  dispatch(method: Method, _properties: Uint8Array, _body: Uint8Array): void | Promise<void> {
+  dispatch(method: Method, properties: Uint8Array, body: Uint8Array): void | Promise<void> {
     switch (method.kind) {
-      // STUB publish: basic.publish
+      case "basic.publish":
+        return this.#ownPublisher.publish(method, properties, body);
 
       case "basic.ack":
         return this.#ownConsumers.ack(method);
@@ -57,7 +72,20 @@ export class Dispatcher {
     }
     if (!channel.isOpen) return;
     switch (method.kind) {
-      // STUB publish: confirm.select, exchange.*, queue.bind, queue.unbind
+      case "confirm.select":
+        return this.#ownPublisher.confirmSelect(method);
+      case "exchange.declare":
+        return await declareExchange(channel, method);
+      case "exchange.delete":
+        return await deleteExchange(channel, method);
+      case "exchange.bind":
+        return await bindExchange(channel, method);
+      case "exchange.unbind":
+        return await unbindExchange(channel, method);
+      case "queue.bind":
+        return await bindQueue(channel, method);
+      case "queue.unbind":
+        return await unbindQueue(channel, method);
 
       // STUB queues: queue.declare, queue.delete, queue.purge
 

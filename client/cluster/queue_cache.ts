@@ -93,6 +93,11 @@ export class QueueCache {
     this.#clock = clock;
   }
 
+  /** The cached info of a queue, which may be stale. */
+  cached(name: string): QueueInfo | undefined {
+    return this.#entries.get(name)?.info;
+  }
+
   /** Finds a queue. The result may be cached and stale. */
   async find(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
     return this.#entries.get(name)?.info ?? await this.refresh(name, options);

@@ -200,6 +200,14 @@ export class Publisher implements ProducerEvents, ClientPart {
     else this.#wait([message], call);
   }
 
+  /** Like `send`, for a validated message and a caller's own completion. Assigns its `order`. */
+  sendChecked(message: CheckedMessage, call: Completion & { order: number }): void {
+    this.#checkCall({});
+    call.order = this.#nextOrder++;
+    if (this.#hasCapacity()) this.#put(message, call);
+    else this.#wait([message], call);
+  }
+
   /** Publishes several messages; see `Queue.publishBatch`. */
   publishBatch(
     messages: readonly OutgoingMessage<MessageBody>[],

@@ -1,0 +1,246 @@
+/**
+ * The publishes of one channel: routes each message, sends a copy to each of its queues, and
+ * confirms or returns it.
+ *
+ * A message to a known queue on the default exchange is sent at once. Others wait for a lookup, and
+ * later messages wait behind them, so every queue gets the channel's messages in order. One lookup
+ * runs at a time and covers all messages that arrived before it, so batches grow with the load.
+ *
+ * @module
+ */
+
+import { ErrorCode, FlowMQError } from "../../client/mod.ts";
+import { soon } from "../../runtime/soon.ts";
+import { isRetryable } from "../../wire/mod.ts";
+import { type MethodOf, propertyOf, ReplyCode } from "../codec/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+import { REPLY_TO, ReplyAddress } from "../common/direct_reply.ts";
+import { AmqpError } from "../common/errors.ts";
+import { type EncodedMessage, MessageEncoder } from "../messages/mod.ts";
+import { Confirms } from "./confirms.ts";
+import { CopySender } from "./copy_sender.ts";
+import type { Publication, Target } from "./publication.ts";
+import { Routing } from "./routing.ts";
+
+/** The memory of a message or a copy besides its bytes, so that empty messages are bounded too. */
+const OVERHEAD_BYTES = 400;
+
+/** The messages of one lookup, and the size of their properties, which it may have to send. */
+const LOOKUP_COUNT_MAX = 2_048;
+const LOOKUP_BYTES_MAX = 512 * 1024;
+
+/** Above this size of unconfirmed copies, routed messages wait. It bounds the memory of fan-out. */
+const COPY_BYTES_MAX = 16 * 1024 * 1024;
+
+/** How long a channel that has failed or lost its socket waits for its publishes. */
+const CLOSE_TIMEOUT_MS = 30_000;
+
+function sizeOf({ properties, body }: Publication): number {
+  return OVERHEAD_BYTES + properties.length + body.length;
+}
+
+export class ChannelPublisher {
+  readonly #channel: ChannelContext;
+  readonly #encoder = new MessageEncoder();
+  readonly #routing: Routing;
+  readonly #sender: CopySender;
+  #confirms: Confirms | undefined;
+  /** The messages that wait for the next lookup. */
+  readonly #waiting: Publication[] = [];
+  #isRouting = false;
+  /** Set when a publish has closed the channel. Later ones are dropped, as in RabbitMQ. */
+  #hasFailed = false;
+  /** The messages without an outcome. */
+  #pending = 0;
+  #copyBytes = 0;
+  /** The size of the messages that ended since the last flush. */
+  #endedBytes = 0;
+  #onRoom: (() => void) | undefined;
+  #drained: PromiseWithResolvers<void> | undefined;
+
+  constructor(channel: ChannelContext) {
+    this.#channel = channel;
+    this.#routing = new Routing(channel);
+    this.#sender = new CopySender(channel.client, (one, error) => this.#copyEnded(one, error));
+  }
+
+  confirmSelect({ noWait }: MethodOf<"confirm.select">): void {
+    this.#confirms ??= new Confirms(this.#channel);
+    if (!noWait) this.#channel.send({ kind: "confirm.select-ok" });
+  }
+
+  publish(method: MethodOf<"basic.publish">, properties: Uint8Array, body: Uint8Array): void {
+    if (method.immediate) throw new AmqpError("NOT_IMPLEMENTED", "immediate=true");
+    const publication: Publication = {
+      method,
+      properties,
+      body,
+      message: this.#encode(method, properties),
+      tag: this.#confirms?.add() ?? 0,
+      pendingCopies: 0,
+      isRouted: false,
+      isRejected: false,
+      isAborted: false,
+    };
+    this.#pending++;
+    this.#channel.hold(sizeOf(publication));
+    const target = this.#isRouting ? undefined : this.#routing.knownTarget(publication);
+    if (target !== undefined) return this.#send(publication, [target]);
+    this.#waiting.push(publication);
+    if (this.#isRouting) return;
+    this.#isRouting = true;
+    soon(() => this.#routeWaiting().catch((error) => this.#channel.fail(error, "basic.publish")));
+  }
+
+  /** Resolves when every message so far is stored or has failed, and its confirm is sent. */
+  drained(): Promise<void> | undefined {
+    if (this.#pending === 0 && this.#endedBytes === 0) return undefined;
+    return (this.#drained ??= Promise.withResolvers()).promise;
+  }
+
+  /** Stores the accepted messages, although they can no longer be confirmed. */
+  async close(): Promise<void> {
+    const drained = this.drained();
+    if (drained === undefined) return;
+    const { clock, log } = this.#channel.port;
+    const timer = clock.setTimeout(() => {
+      log.warn("An AMQP channel closed before its unconfirmed messages were stored", {
+        client: this.#channel.connection.remoteAddress,
+        messages: this.#pending,
+      });
+      this.#drained?.resolve();
+    }, CLOSE_TIMEOUT_MS);
+    await drained;
+    clock.clearTimeout(timer);
+  }
+
+  #encode(method: MethodOf<"basic.publish">, properties: Uint8Array): EncodedMessage {
+    const { exchange, routingKey } = method;
+    const { virtualHost, connection: { user } } = this.#channel;
+    const topic = exchange === "" ? undefined : virtualHost.toNative(exchange);
+    const isRequest = propertyOf(properties, "replyTo") === REPLY_TO;
+    const replyTo = isRequest ? this.#channel.part(ReplyAddress).address : undefined;
+    const message = this.#encoder.encode(topic, routingKey, properties, replyTo);
+    if (message.userId !== undefined && message.userId !== user) {
+      throw new AmqpError(
+        "PRECONDITION_FAILED",
+        `user_id property set to '${message.userId}' but authenticated user was '${user}'`,
+      );
+    }
+    return message;
+  }
+
+  async #routeWaiting(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      const batch = this.#takeBatch();
+      const routes = this.#hasFailed ? [] : await this.#routing.route(batch);
+      for (const [at, publication] of batch.entries()) {
+        if (this.#copyBytes > COPY_BYTES_MAX) await new Promise<void>((go) => this.#onRoom = go);
+        const targets = routes[at] ?? [];
+        if (this.#hasFailed || targets instanceof Error) {
+          this.#abort(publication, targets);
+          this.#end(publication);
+        } else this.#send(publication, targets);
+      }
+    }
+    this.#isRouting = false;
+  }
+
+  #takeBatch(): Publication[] {
+    const countMax = Math.min(this.#waiting.length, LOOKUP_COUNT_MAX);
+    let count = 0;
+    for (let bytes = 0; count < countMax && bytes < LOOKUP_BYTES_MAX; count++) {
+      bytes += this.#waiting[count]!.properties.length;
+    }
+    return this.#waiting.splice(0, count);
+  }
+
+  #send(publication: Publication, targets: readonly Target[]): void {
+    if (targets.length === 0) return this.#end(publication);
+    publication.pendingCopies = targets.length;
+    this.#copyBytes += targets.length * sizeOf(publication);
+    for (const target of targets) {
+      try {
+        this.#sender.send(publication, target);
+      } catch (error) {
+        this.#copyEnded(publication, error);
+      }
+    }
+  }
+
+  #copyEnded(publication: Publication, error: unknown): void {
+    if (error === undefined) publication.isRouted = true;
+    else this.#copyFailed(publication, error);
+    this.#copyBytes -= sizeOf(publication);
+    if (--publication.pendingCopies === 0) this.#end(publication);
+  }
+
+  #copyFailed(publication: Publication, error: unknown): void {
+    if (!(error instanceof FlowMQError)) return this.#abort(publication, error);
+    const { code, maybeApplied } = error;
+    if (code === ErrorCode.queueNotFound || code === ErrorCode.topicNotFound) {
+      // The queue was deleted. A copy that it may have had must not be returned as unroutable.
+      publication.isRouted ||= maybeApplied;
+      return;
+    }
+    publication.isRouted = publication.isRejected = true;
+    // Without confirms, only a full queue may drop a message silently.
+    const isNacked = publication.tag > 0 && (maybeApplied || isRetryable(code));
+    if (code !== ErrorCode.queueFull && !isNacked) this.#abort(publication, error);
+  }
+
+  #end(publication: Publication): void {
+    if (!publication.isAborted) this.#respond(publication);
+    this.#pending--;
+    if (this.#endedBytes === 0) soon(this.#flush);
+    this.#endedBytes += sizeOf(publication);
+  }
+
+  #respond(publication: Publication): void {
+    const { tag, isRouted, isRejected, method } = publication;
+    const { counters } = this.#channel.port;
+    if (!isRouted) {
+      counters.unroutable++;
+      if (method.mandatory) this.#return(publication);
+    }
+    if (tag === 0 || publication.isAborted) return;
+    if (!isRejected) return this.#confirms!.ack(tag);
+    counters.nacked++;
+    this.#confirms!.nack(tag);
+  }
+
+  #return(publication: Publication): void {
+    const { method: { exchange, routingKey }, properties, body } = publication;
+    const reply = { replyCode: ReplyCode.NO_ROUTE, replyText: "NO_ROUTE" };
+    try {
+      const method = { kind: "basic.return", ...reply, exchange, routingKey } as const;
+      this.#channel.sendContent(method, properties, body);
+    } catch (error) {
+      this.#abort(publication, error);
+    }
+  }
+
+  /** Runs after a batch of outcomes. */
+  readonly #flush = (): void => {
+    this.#confirms?.flush();
+    const bytes = this.#endedBytes;
+    this.#endedBytes = 0;
+    if (this.#onRoom !== undefined && this.#copyBytes <= COPY_BYTES_MAX) {
+      this.#onRoom();
+      this.#onRoom = undefined;
+    }
+    if (this.#pending === 0) {
+      this.#drained?.resolve();
+      this.#drained = undefined;
+    }
+    this.#channel.hold(-bytes);
+  };
+
+  /** Closes the channel, once the earlier messages are confirmed. */
+  #abort(publication: Publication, error: unknown): void {
+    publication.isAborted = true;
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    this.#channel.fail(error, "basic.publish");
+  }
+}

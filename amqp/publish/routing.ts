@@ -1,0 +1,199 @@
+/**
+ * Finds the queues of published messages, with one request for each exchange and batch.
+ *
+ * Routes are never cached, so a binding applies to every publisher from its `bind-ok` on.
+ *
+ * @module
+ */
+
+import { coreOf } from "../../client/client.ts";
+import { QueueNotFoundError, TopicNotFoundError } from "../../client/mod.ts";
+import { queueNameProblem } from "../../queue/format/queue_name.ts";
+import { topicNameProblem, topicTarget } from "../../queue/format/topic.ts";
+import type { ChannelContext } from "../common/context.ts";
+import { replyTargetOf } from "../common/direct_reply.ts";
+import { AmqpError } from "../common/errors.ts";
+import { isBuiltIn, isInternal, noExchange } from "../topology/exchange_declaration.ts";
+import { maxPriorityOf } from "../topology/queue_declaration.ts";
+import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
+
+/** The targets of a message, or the error that closes its channel. */
+export type Routed = readonly Target[] | Error;
+
+/** The targets of one routing key. `undefined` if only the topic can reach them. */
+type KeyRoute = readonly Target[] | undefined;
+
+const WAIT = { timeoutMs: PUBLISH_TIMEOUT_MS };
+
+/** How many exchanges a channel remembers as routing by headers. */
+const HINTS_MAX = 256;
+
+function keysOf({ method, message }: Publication): readonly string[] {
+  return [method.routingKey, ...message.extraRoutingKeys];
+}
+
+function hasPriority({ message }: Publication): boolean {
+  return (message.priority ?? 0) > 0;
+}
+
+/** A queue gets one copy, however many of the message's routing keys reach it. */
+function union(routes: readonly (readonly Target[])[]): readonly Target[] {
+  if (routes.length === 1) return routes[0]!;
+  return [...new Map(routes.flat().map((target) => [target.name, target])).values()];
+}
+
+export class Routing {
+  readonly #channel: ChannelContext;
+  /** The exchanges that needed headers the last time. It saves a request, and may be wrong. */
+  readonly #usingHeaders = new Set<string>();
+
+  constructor(channel: ChannelContext) {
+    this.#channel = channel;
+  }
+
+  /**
+   * The only target of a message, if it is known without a request. If that queue was deleted
+   * meanwhile, the publish finds out.
+   */
+  knownTarget(publication: Publication): Target | undefined {
+    const { method, message } = publication;
+    if (method.exchange !== "" || message.extraRoutingKeys.length > 0) return undefined;
+    // A recreated queue may have another `x-max-priority`.
+    if (hasPriority(publication)) return undefined;
+    const target = this.#targetNamed(method.routingKey);
+    const queue = coreOf(this.#channel.client).queues.cached(target.name);
+    return queue !== undefined && queue.topic === undefined ? target : undefined;
+  }
+
+  /** The queue that a routing key of the default exchange names. */
+  #targetNamed(routingKey: string): Target {
+    const reply = replyTargetOf(routingKey);
+    return reply === undefined
+      ? { name: this.#channel.virtualHost.toNative(routingKey) }
+      : { name: reply.queue, headers: reply.headers };
+  }
+
+  /** Returns one result for each message, in order. */
+  async route(batch: readonly Publication[]): Promise<Routed[]> {
+    const results = new Array<Routed>(batch.length);
+    const groups = Map.groupBy(batch.keys(), (at) => batch[at]!.method.exchange);
+    await Promise.all([...groups].map(async ([exchange, positions]) => {
+      const group = positions.map((at) => batch[at]!);
+      const routing = exchange === "" ? this.#byName(group) : this.#byBindings(exchange, group);
+      const routed = await routing.catch((error: Error) => group.map(() => error));
+      for (const [i, at] of positions.entries()) results[at] = routed[i]!;
+    }));
+    return results;
+  }
+
+  /** Routes through the default exchange. */
+  async #byName(group: readonly Publication[]): Promise<Routed[]> {
+    const found = new Map<string, Routed>();
+    const known = group.map((one) => this.knownTarget(one));
+    const keys = new Set(group.filter((_, at) => known[at] === undefined).flatMap(keysOf));
+    await Promise.all([...keys].map(async (key) => {
+      const lookup = this.#lookUp(this.#targetNamed(key));
+      found.set(key, await lookup.catch((error: Error) => error));
+    }));
+    return group.map((one, at) => {
+      if (known[at] !== undefined) return [known[at]];
+      const routes = keysOf(one).map((key) => found.get(key)!);
+      return routes.find((route) => route instanceof Error) ?? union(routes as Target[][]);
+    });
+  }
+
+  /** Returns the queue, or nothing if there is none. With its `id`, a cached answer suffices. */
+  async #lookUp(target: Target, id?: number): Promise<readonly Target[]> {
+    const { name } = target;
+    if (queueNameProblem(name) !== undefined) return [];
+    const { queues } = coreOf(this.#channel.client);
+    let queue = queues.cached(name);
+    try {
+      if (queue === undefined || queue.id !== id) queue = await queues.refresh(name, WAIT);
+    } catch (error) {
+      if (error instanceof QueueNotFoundError) return [];
+      throw error;
+    }
+    return queue.topic === undefined
+      ? [{ ...target, maxPriority: maxPriorityOf(queue.settings) }]
+      : [];
+  }
+
+  async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {
+    const { client, virtualHost } = this.#channel;
+    const topic = virtualHost.toNative(exchange);
+    if (topicNameProblem(topic) !== undefined) throw noExchange(virtualHost, exchange);
+    const sendsHeaders = this.#usingHeaders.has(exchange);
+    const { questions, answersOf } = questionsOf(group, sendsHeaders);
+    let reply;
+    try {
+      reply = await client.topic(topic).route(questions, WAIT);
+    } catch (error) {
+      if (!(error instanceof TopicNotFoundError)) throw error;
+      // A built-in exchange is created with its first binding.
+      if (isBuiltIn(exchange)) return group.map(() => []);
+      throw noExchange(virtualHost, exchange);
+    }
+    const described = virtualHost.describe("exchange", exchange);
+    if (isInternal(reply.topic.tags)) {
+      throw new AmqpError("ACCESS_REFUSED", `cannot publish to internal ${described}`);
+    }
+    if (!reply.usesHeaders) this.#usingHeaders.delete(exchange);
+    else if (!sendsHeaders) {
+      if (this.#usingHeaders.size >= HINTS_MAX) this.#usingHeaders.clear();
+      this.#usingHeaders.add(exchange);
+      return await this.#byBindings(exchange, group);
+    }
+    const direct = reply.routes.map(({ queues, canPublish }) => canPublish ? queues : undefined);
+    const routes = group.some(hasPriority) ? await this.#withPriorities(direct) : direct;
+    const viaTopic = [{ name: topicTarget(topic), isTopic: true }];
+    return answersOf.map((answers) => {
+      if (typeof answers === "number") return routes[answers] ?? viaTopic;
+      const own = answers.map((at) => routes[at]);
+      if (own.every((route) => route !== undefined)) return union(own);
+      // A topic routes by one key.
+      const text = `CC and BCC need the permission to publish to each queue of ${described}`;
+      return new AmqpError("ACCESS_REFUSED", text);
+    });
+  }
+
+  async #withPriorities(
+    routes: readonly (readonly { readonly name: string; readonly id: number }[] | undefined)[],
+  ): Promise<KeyRoute[]> {
+    const queues = new Map(
+      routes.flatMap((route) => route ?? []).map(({ name, id }) => [name, id]),
+    );
+    const found = new Map<string, readonly Target[]>();
+    await Promise.all([...queues].map(async ([name, id]) => {
+      found.set(name, await this.#lookUp({ name }, id));
+    }));
+    return routes.map((route) => route?.flatMap(({ name }) => found.get(name)!));
+  }
+}
+
+interface Question {
+  readonly routingKey: string;
+  readonly headers?: Publication["message"]["headers"];
+}
+
+/** The distinct questions for the router, and for each message the indexes of its own. */
+function questionsOf(
+  group: readonly Publication[],
+  withHeaders: boolean,
+): { questions: Question[]; answersOf: (number | number[])[] } {
+  const questions: Question[] = [];
+  const latest = new Map<string, number>();
+  const ask = (routingKey: string, { message: { headers } }: Publication): number => {
+    const at = latest.get(routingKey);
+    // Consecutive messages with equal properties share one headers object.
+    if (at !== undefined && (!withHeaders || questions[at]!.headers === headers)) return at;
+    latest.set(routingKey, questions.length);
+    return questions.push(withHeaders ? { routingKey, headers } : { routingKey }) - 1;
+  };
+  const answersOf = group.map((one) =>
+    one.message.extraRoutingKeys.length === 0
+      ? ask(one.method.routingKey, one)
+      : keysOf(one).map((key) => ask(key, one))
+  );
+  return { questions, answersOf };
+}

@@ -1,0 +1,111 @@
+/**
+ * What a client declared for an exchange. It is stored in the tags of the exchange's topic.
+ *
+ * @module
+ */
+
+import type { Tags } from "../../queue/format/tags.ts";
+import type { MethodOf } from "../codec/mod.ts";
+import { AmqpError } from "../common/errors.ts";
+import type { VirtualHost } from "../common/virtual_host.ts";
+
+const TYPES = ["direct", "fanout", "topic", "headers"] as const;
+
+export type ExchangeType = typeof TYPES[number];
+
+/** The fields have the names that RabbitMQ's errors use, and are compared in this order. */
+export interface ExchangeDeclaration {
+  readonly type: ExchangeType;
+  readonly durable: boolean;
+  readonly auto_delete: boolean;
+  readonly internal: boolean;
+  readonly "alternate-exchange": string | undefined;
+}
+
+const FIELDS = ["type", "durable", "auto_delete", "internal", "alternate-exchange"] as const;
+
+const TAG_PREFIX = "amqp.";
+
+const BUILT_IN: ReadonlyMap<string, ExchangeType> = new Map([
+  ...TYPES.map((type) => [`amq.${type}`, type] as const),
+  ["amq.match", "headers"],
+]);
+
+/** Whether every virtual host has the exchange. Its topic is created with the first binding. */
+export function isBuiltIn(exchange: string): boolean {
+  return BUILT_IN.has(exchange);
+}
+
+export function builtInDeclaration(exchange: string): ExchangeDeclaration | undefined {
+  const type = BUILT_IN.get(exchange);
+  return type && declarationIn({ [`${TAG_PREFIX}type`]: type, [`${TAG_PREFIX}durable`]: "true" });
+}
+
+/** Validates an `exchange.declare`. */
+export function declarationOf(
+  method: MethodOf<"exchange.declare">,
+  virtualHost: VirtualHost,
+): ExchangeDeclaration {
+  const type = TYPES.find((one) => one === method.type);
+  if (type === undefined) {
+    throw new AmqpError(
+      "PRECONDITION_FAILED",
+      `unknown exchange type '${method.type}': FlowMQ has ${TYPES.join(", ")}, and no plug-ins`,
+    );
+  }
+  const alternate = method.arguments.get("alternate-exchange") ?? undefined;
+  if (alternate !== undefined && (typeof alternate !== "string" || alternate === "")) {
+    throw new AmqpError(
+      "PRECONDITION_FAILED",
+      `invalid arg 'alternate-exchange' for ${
+        virtualHost.describe("exchange", method.exchange)
+      }: ` +
+        "it must name an exchange other than the default one",
+    );
+  }
+  const { durable, autoDelete, internal } = method;
+  return { type, durable, auto_delete: autoDelete, internal, "alternate-exchange": alternate };
+}
+
+export function tagsOf(declaration: ExchangeDeclaration): Tags {
+  const set = FIELDS.filter((field) => declaration[field]);
+  return Object.fromEntries(set.map((field) => [TAG_PREFIX + field, String(declaration[field])]));
+}
+
+/** The declaration in a topic's tags; `undefined` if the topic was created natively. */
+export function declarationIn(tags: Tags): ExchangeDeclaration | undefined {
+  const type = TYPES.find((one) => one === tags[`${TAG_PREFIX}type`]);
+  return type && {
+    type,
+    durable: tags[`${TAG_PREFIX}durable`] === "true",
+    auto_delete: tags[`${TAG_PREFIX}auto_delete`] === "true",
+    internal: isInternal(tags),
+    "alternate-exchange": tags[`${TAG_PREFIX}alternate-exchange`],
+  };
+}
+
+/** Whether only other exchanges may route to the exchange. */
+export function isInternal(tags: Tags): boolean {
+  return tags[`${TAG_PREFIX}internal`] === "true";
+}
+
+/** @param described The exchange, from `VirtualHost.describe()`. */
+export function checkEquivalent(
+  described: string,
+  received: ExchangeDeclaration,
+  current: ExchangeDeclaration,
+): void {
+  const field = FIELDS.find((one) => received[one] !== current[one]);
+  if (field === undefined) return;
+  const show = ({ [field]: value }: ExchangeDeclaration) =>
+    value === undefined ? "none" : `'${value}'`;
+  throw new AmqpError(
+    "PRECONDITION_FAILED",
+    `inequivalent arg '${field}' for ${described}: ` +
+      `received ${show(received)} but current is ${show(current)}`,
+  );
+}
+
+export function noExchange(virtualHost: VirtualHost, exchange: string): AmqpError {
+  return new AmqpError("NOT_FOUND", `no ${virtualHost.describe("exchange", exchange)}`);
+}

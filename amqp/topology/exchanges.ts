@@ -1,0 +1,249 @@
+/**
+ * The methods for exchanges and bindings. An exchange is a topic, and a binding is a subscription.
+ *
+ * @module
+ */
+
+import { hasCode } from "../../client/common/errors.ts";
+import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../client/mod.ts";
+import { sleep } from "../../runtime/waiting.ts";
+import { topicNameProblem, topicTarget } from "../../queue/format/topic.ts";
+import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+import { AmqpError } from "../common/errors.ts";
+import { bindingFilter } from "./binding_filter.ts";
+import {
+  builtInDeclaration,
+  checkEquivalent,
+  declarationIn,
+  declarationOf,
+  type ExchangeDeclaration,
+  type ExchangeType,
+  isBuiltIn,
+  noExchange,
+  tagsOf,
+} from "./exchange_declaration.ts";
+import { findQueue } from "./queue_lookup.ts";
+
+/** How long `exchange.delete` waits for copies that are still on their way to queues. */
+const DELETE_RETRIES = 20;
+const DELETE_RETRY_MS = 100;
+
+const NATIVE_TYPES_MAX = 1_024;
+
+/** A native topic has no type, so a connection's bindings follow the type that it declared. */
+class NativeTypes {
+  readonly #types = new Map<string, ExchangeType>();
+
+  set(topic: string, type: ExchangeType): void {
+    this.#types.delete(topic);
+    if (this.#types.size >= NATIVE_TYPES_MAX) this.#types.delete(this.#types.keys().next().value!);
+    this.#types.set(topic, type);
+  }
+
+  get(topic: string, table: FieldTable): ExchangeType {
+    return this.#types.get(topic) ?? (table.has("x-match") ? "headers" : "topic");
+  }
+}
+
+export async function declareExchange(
+  channel: ChannelContext,
+  method: MethodOf<"exchange.declare">,
+): Promise<void> {
+  const { exchange } = method;
+  checkNotDefault(exchange);
+  if (!method.passive) await declare(channel, method);
+  else if (!isBuiltIn(exchange) && await findTopic(channel, exchange) === undefined) {
+    throw noExchange(channel.virtualHost, exchange);
+  }
+  if (!method.noWait) channel.send({ kind: "exchange.declare-ok" });
+}
+
+async function declare(
+  channel: ChannelContext,
+  method: MethodOf<"exchange.declare">,
+): Promise<void> {
+  const { exchange } = method;
+  const declaration = declarationOf(method, channel.virtualHost);
+  const described = channel.virtualHost.describe("exchange", exchange);
+  const builtIn = builtInDeclaration(exchange);
+  if (builtIn !== undefined) return checkEquivalent(described, declaration, builtIn);
+  let topic = await findTopic(channel, exchange);
+  if (topic === undefined && exchange.startsWith("amq.")) {
+    const text = `exchange name '${exchange}' contains reserved prefix 'amq.*'`;
+    throw new AmqpError("ACCESS_REFUSED", text);
+  }
+  topic ??= await createTopic(channel, exchange, declaration);
+  const current = declarationIn(topic.tags);
+  if (current !== undefined) checkEquivalent(described, declaration, current);
+  else channel.connection.part(NativeTypes).set(topic.name, declaration.type);
+}
+
+export async function deleteExchange(
+  channel: ChannelContext,
+  { exchange, ifUnused, noWait }: MethodOf<"exchange.delete">,
+): Promise<void> {
+  const { client, virtualHost, port } = channel;
+  const described = virtualHost.describe("exchange", exchange);
+  checkNotDefault(exchange);
+  if (exchange.startsWith("amq.")) {
+    throw new AmqpError("ACCESS_REFUSED", `deletion of system ${described} not allowed`);
+  }
+  for (let retries = 0;; retries++) {
+    const topic = await findTopic(channel, exchange);
+    if (topic === undefined) break;
+    if (ifUnused && topic.subscriptions > 0) {
+      throw new AmqpError("PRECONDITION_FAILED", `${described} in use`);
+    }
+    try {
+      // Never forced: the copies that wait in a topic are confirmed messages.
+      await client.deleteTopic(topic.name, { ifUnused });
+      break;
+    } catch (error) {
+      if (error instanceof TopicNotFoundError) break;
+      if (!hasCode(error, ErrorCode.topicInUse) || retries === DELETE_RETRIES) throw error;
+    }
+    await sleep(port.clock, DELETE_RETRY_MS);
+  }
+  if (!noWait) channel.send({ kind: "exchange.delete-ok" });
+}
+
+export async function bindExchange(
+  channel: ChannelContext,
+  method: MethodOf<"exchange.bind">,
+): Promise<void> {
+  checkNotDefault(method.source);
+  checkNotDefault(method.destination);
+  const source = await topicToBind(channel, method.source);
+  const destination = await topicToBind(channel, method.destination);
+  await subscribe(channel, source, topicTarget(destination.name), method);
+  if (!method.noWait) channel.send({ kind: "exchange.bind-ok" });
+}
+
+export async function unbindExchange(
+  channel: ChannelContext,
+  method: MethodOf<"exchange.unbind">,
+): Promise<void> {
+  checkNotDefault(method.source);
+  checkNotDefault(method.destination);
+  const target = topicTarget(channel.virtualHost.toNative(method.destination));
+  await unsubscribe(channel, method.source, target, method);
+  if (!method.noWait) channel.send({ kind: "exchange.unbind-ok" });
+}
+
+export async function bindQueue(
+  channel: ChannelContext,
+  method: MethodOf<"queue.bind">,
+): Promise<void> {
+  checkNotDefault(method.exchange);
+  const queue = await findQueue(channel, method.queue);
+  const topic = await topicToBind(channel, method.exchange);
+  try {
+    await subscribe(channel, topic, queue.name, withDefaultKey(channel, method));
+  } catch (error) {
+    if (error instanceof TopicNotFoundError) throw noExchange(channel.virtualHost, method.exchange);
+    throw error;
+  }
+  if (!method.noWait) channel.send({ kind: "queue.bind-ok" });
+}
+
+export async function unbindQueue(
+  channel: ChannelContext,
+  method: MethodOf<"queue.unbind">,
+): Promise<void> {
+  checkNotDefault(method.exchange);
+  const queue = await findQueue(channel, method.queue).catch((error) => {
+    // A deleted queue has no bindings.
+    const isMissing = error instanceof AmqpError && error.code === ReplyCode.NOT_FOUND;
+    if (!isMissing || method.queue === "") throw error;
+  });
+  if (queue) {
+    await unsubscribe(channel, method.exchange, queue.name, withDefaultKey(channel, method));
+  }
+  channel.send({ kind: "queue.unbind-ok" });
+}
+
+interface Binding {
+  readonly routingKey: string;
+  readonly arguments: FieldTable;
+}
+
+/** Without a queue name and a routing key, both are the name of the last declared queue. */
+function withDefaultKey(channel: ChannelContext, method: Binding & { queue: string }): Binding {
+  if (method.queue !== "" || method.routingKey !== "") return method;
+  return { ...method, routingKey: channel.lastQueue ?? "" };
+}
+
+async function subscribe(
+  channel: ChannelContext,
+  topic: TopicInfo,
+  target: string,
+  binding: Binding,
+): Promise<void> {
+  await channel.client.topic(topic.name).subscribe(target, filterOf(channel, topic, binding));
+}
+
+async function unsubscribe(
+  channel: ChannelContext,
+  exchange: string,
+  target: string,
+  binding: Binding,
+): Promise<void> {
+  const topic = await findTopic(channel, exchange);
+  if (topic === undefined) return;
+  await channel.client.topic(topic.name).unsubscribe(target, filterOf(channel, topic, binding));
+}
+
+function filterOf(
+  { connection, virtualHost }: ChannelContext,
+  topic: TopicInfo,
+  { routingKey, arguments: table }: Binding,
+): ReturnType<typeof bindingFilter> {
+  const declared = declarationIn(topic.tags) ??
+    builtInDeclaration(virtualHost.fromNative(topic.name));
+  const type = declared?.type ?? connection.part(NativeTypes).get(topic.name, table);
+  return bindingFilter(type, routingKey, table);
+}
+
+function checkNotDefault(exchange: string): void {
+  if (exchange !== "") return;
+  throw new AmqpError("ACCESS_REFUSED", "operation not permitted on the default exchange");
+}
+
+async function findTopic(
+  { client, virtualHost }: ChannelContext,
+  exchange: string,
+): Promise<TopicInfo | undefined> {
+  const name = virtualHost.toNative(exchange);
+  if (topicNameProblem(name) !== undefined) return undefined;
+  try {
+    return await client.topic(name).info();
+  } catch (error) {
+    if (error instanceof TopicNotFoundError) return undefined;
+    throw error;
+  }
+}
+
+/** Finds the topic of an exchange, and creates that of a built-in one. */
+async function topicToBind(channel: ChannelContext, exchange: string): Promise<TopicInfo> {
+  const topic = await findTopic(channel, exchange);
+  if (topic !== undefined) return topic;
+  const builtIn = builtInDeclaration(exchange);
+  if (builtIn === undefined) throw noExchange(channel.virtualHost, exchange);
+  return await createTopic(channel, exchange, builtIn);
+}
+
+/** If another client has just created the topic, returns that one. */
+function createTopic(
+  { client, virtualHost }: ChannelContext,
+  exchange: string,
+  declaration: ExchangeDeclaration,
+): Promise<TopicInfo> {
+  const alternate = declaration["alternate-exchange"];
+  return client.createTopic(virtualHost.toNative(exchange), {
+    ...(alternate === undefined ? {} : { fallback: topicTarget(virtualHost.toNative(alternate)) }),
+    autoDelete: declaration.auto_delete,
+    tags: tagsOf(declaration),
+    acceptExisting: true,
+  });
+}
