@@ -48,6 +48,7 @@ import {
   type RequestKind,
   type RequestOf,
 } from "../../wire/mod.ts";
+import { forwardPrefixOf, routeTargetOf } from "../../queue/format/dead_letter_route.ts";
 
 /**
  * A publish or settle request. Its session and partition are encoded in the command that it
@@ -274,7 +275,8 @@ export function denialOf(
     const forbidden = "settings" in request
       ? targetQueuesOf(request.settings).find((name) => !access.allows(user, "publish", name))
       : undefined;
-    return forbidden === undefined ? undefined : denied(user, ["publish"], forbidden);
+    if (forbidden !== undefined) return denied(user, ["publish"], forbidden);
+    return "settings" in request ? deadLetterDenial(user, request.settings, machine) : undefined;
   }
   for (const partitionId of partitionsOf(request)) {
     const queue = machine.identity(partitionId)?.queueName;
@@ -343,6 +345,25 @@ function topicDenial(
   if (managesAnEnd) return undefined;
   return denialOn(topic, verbs) ??
     (target === undefined ? undefined : denialOn(target, ["publish", "manage"]));
+}
+
+/** Checks the permission to publish to every destination that dead letters may be routed to. */
+function deadLetterDenial(
+  user: string,
+  settings: Partial<QueueSettings>,
+  { access }: ShardMachine,
+): Denial | undefined {
+  // Invalid settings are rejected later.
+  if (queueSettingsProblem(settings) !== undefined) return undefined;
+  const target = routeTargetOf(settings);
+  if (target === undefined) return undefined;
+  const prefix = settings.deadLetterTopic ? undefined : forwardPrefixOf(target);
+  // No pattern contains a control character, so only a trailing `*` matches it, and that matches
+  // every routing key.
+  if (access.allows(user, "publish", prefix === undefined ? target : `${prefix}\0`)) {
+    return undefined;
+  }
+  return denied(user, ["publish"], prefix === undefined ? target : `${prefix}*`);
 }
 
 /** The queues that these settings route messages to. */

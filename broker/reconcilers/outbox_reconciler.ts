@@ -8,7 +8,8 @@
  * (`key_routing.ts`).
  *
  * A missing dead-letter queue is created. Any other missing queue was deleted after the messages
- * were published, so they are dropped.
+ * were published, so they are dropped. Dead letters for a topic or an ordinary queue create nothing,
+ * and may be diverted first (`routed_dead_letters.ts`).
  *
  * @module
  */
@@ -59,6 +60,12 @@ import { LaneScheduler } from "./lane_scheduler.ts";
 import { Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { sleep } from "../../runtime/waiting.ts";
+import {
+  type Diversion,
+  diversionOf,
+  mayBeDiverted,
+  withRouteHeaders,
+} from "./routed_dead_letters.ts";
 
 interface PartitionLocation {
   readonly partitionId: number;
@@ -81,6 +88,15 @@ const BATCH_READS_MAX = 256;
 
 const BEHIND_MISROUTED =
   "Partitions were added to the queue; waiting for earlier messages to its older partitions";
+
+/** Dropped dead letters are logged as a warning at most this often. */
+const DROP_WARNING_MS = 10_000;
+
+/** A dead letter that does not go to its current target. `replyQueue` is set for a dropped request. */
+type Diverted = Diversion & {
+  readonly transfer: Transfer;
+  readonly replyQueue: string | undefined;
+};
 
 /** The maximum number of queues in the lookup cache. */
 const QUEUES_MAX = 1_000;
@@ -105,6 +121,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     this.#newLanes = leading ? Array.from(outbox.lanes, ({ target }) => target) : [];
     super.setLeading(leading);
   }
+
+  #dropWarnedAtMs = -Infinity;
 
   /** Why transfers to a partition are failing; `undefined` if no attempt has failed. */
   failureTo(target: TransferTarget): string | undefined {
@@ -149,9 +167,14 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const lane = this.shard.machine.outbox.lane(target);
     if (term.aborted || lane === undefined) return;
     const { transfers } = lane;
+    // Without a target, later transfers may be for a queue that was created after the lookup.
+    const first = place === undefined
+      ? transfers.values().take(BATCH_COUNT_MAX).filter(({ id }) => id <= knownId).toArray()
+      : transfers.values().take(this.#countMaxFor(lane)).toArray();
+    const diverted = this.#findDiverted(first, place !== undefined);
+    if (diverted.length > 0) return await this.#divert(target, diverted);
     if (place === undefined) {
-      // Later transfers may be for a queue that was created after the lookup.
-      const ids = transfers.keys().take(BATCH_COUNT_MAX).filter((id) => id <= knownId).toArray();
+      const ids = first.map(({ id }) => id);
       if (ids.length === 0) return;
       // For a reply queue this is routine: no client is waiting for these replies.
       log[isReplyQueue(target.queue) ? "debug" : "info"](
@@ -164,7 +187,6 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       );
       return client.submit(this.shard.id, { kind: "transferDone", ids });
     }
-    const first = transfers.values().take(this.#countMaxFor(lane)).toArray();
     const lastId = this.#routing.sendableTo(target, place.partitions, first.at(-1)!.id);
     if (lastId === undefined) return await sleep(this.host.clock, 0, term);
     const batch = first.filter(({ id }) => id <= lastId);
@@ -180,6 +202,66 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     await Promise.all(replies.map(([id, queue]) => {
       return client.submit(this.shard.id, { kind: "answerRequest", id, queue });
     }));
+  }
+
+  /**
+   * Finds the dead letters that must not go to their current target. Truncates `transfers` if it
+   * cannot check them all.
+   */
+  #findDiverted(transfers: Transfer[], hasTarget: boolean): Diverted[] {
+    const diverted: Diverted[] = [];
+    let reader: MessageReader | undefined;
+    let [reads, lastIndex, bytes] = [0, 0, 0];
+    for (const [at, transfer] of transfers.entries()) {
+      if (!mayBeDiverted(transfer)) continue;
+      if (transfer.entryIndex !== lastIndex) reads++;
+      if (reads > BATCH_READS_MAX || bytes >= BATCH_BYTES_MAX) {
+        transfers.length = at;
+        break;
+      }
+      lastIndex = transfer.entryIndex;
+      reader ??= new MessageReader(this.shard.store);
+      const data = this.#readMessage(reader, transfer);
+      const { start, end } = reader.bounds;
+      bytes += end - start;
+      const { headers } = decodeMessage(data, start, end);
+      const diversion = diversionOf(transfer, headers, hasTarget);
+      if (diversion === undefined) continue;
+      const replyQueue = diversion.dropped && parseRequestHeaders(headers)?.replyTo;
+      diverted.push({ transfer, ...diversion, replyQueue });
+    }
+    return diverted;
+  }
+
+  async #divert(target: TransferTarget, diverted: readonly Diverted[]): Promise<void> {
+    const { client, log } = this.host;
+    const { id: shard } = this.shard;
+    // A requester learns of the failure even if its dead letter is dropped.
+    await Promise.all(diverted.map(({ transfer: { id }, replyQueue: queue }) => {
+      return queue && client.submit(shard, { kind: "answerRequest", id, queue });
+    }));
+    const ids = diverted.map(({ transfer }) => transfer.id);
+    const queues = diverted.map(({ queue = "" }) => queue);
+    await client.submit(shard, { kind: "divertDeadLetters", ids, queues });
+    const lane = this.shard.machine.outbox.lane(target);
+    const pending = diverted.findIndex(({ transfer }) => lane?.transfers.has(transfer.id));
+    const done = pending < 0 ? diverted : diverted.slice(0, pending);
+    for (const [reason, letters] of Map.groupBy(done, ({ dropped }) => dropped)) {
+      if (reason === undefined) continue;
+      const nowMs = this.host.clock.now();
+      const isDue = nowMs - this.#dropWarnedAtMs >= DROP_WARNING_MS;
+      if (isDue) this.#dropWarnedAtMs = nowMs;
+      log[isDue ? "warn" : "debug"]("Dropping dead letters", {
+        shard,
+        reason,
+        queue: letters[0]!.transfer.death!.queue,
+        target: target.queue,
+        messages: letters.length,
+      });
+    }
+    if (pending === 0) {
+      throw new Error(`Too many dead letters are in transit to ${JSON.stringify(queues[0])}`);
+    }
   }
 
   /**
@@ -321,7 +403,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     if (found !== undefined) return found;
     // Check only the transfers that would be dropped now.
     const transfers = this.shard.machine.outbox.lane(target)?.transfers.values();
-    const death = transfers?.take(BATCH_COUNT_MAX).find(({ death }) => death !== undefined)?.death;
+    const death = transfers?.take(BATCH_COUNT_MAX).find(({ death }) =>
+      death !== undefined && death.route === undefined
+    )?.death;
     // A dead-lettered request goes to its reply queue. If that is gone, no client is waiting.
     if (death === undefined || isReplyQueue(queue)) return undefined;
     const isOwn = deadLetterQueueOf(death.queue) === queue;
@@ -364,11 +448,12 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
 export function addTransferred(
   messages: PublishBatch,
   source: LogDates,
-  { target, death, replayOf, as, position, topic }: Transfer,
+  transfer: Transfer,
   data: Uint8Array,
   { start, end }: MessageBounds,
   firstPartitionId = 0,
 ): void {
+  const { target, death, replayOf, as, position, topic } = transfer;
   if (as === "redrive") {
     return addRedriven(messages, target.queue, firstPartitionId, data, { start, end });
   }
@@ -407,7 +492,8 @@ export function addTransferred(
         ? undefined
         : commandPartitionId(data),
     };
-    const annotated = encodeHeaders(withDeadLetterHeaders(headers, death, was));
+    const noted = withDeadLetterHeaders(headers, death, was);
+    const annotated = encodeHeaders(withRouteHeaders(noted, transfer, headers, ttlMs));
     messages.add(body, key, annotated, encodeMessageOptions({ priority }));
   } else {
     const annotated = encodeHeaders(withReplayHeader(withoutJobId(headers), replayOf!));

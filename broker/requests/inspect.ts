@@ -6,7 +6,6 @@
 
 import {
   type ConsumerInfo,
-  deadLetterQueueOf,
   type KeyCounts,
   type KeyCountsPage,
   type PartitionIdentity,
@@ -20,6 +19,7 @@ import type { Caller } from "./peek.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
 import { Slices } from "../common/slices.ts";
+import { deadLetterTargetOf } from "../../queue/format/dead_letter_route.ts";
 
 /** The maximum number of consumers listed per partition. */
 const CONSUMERS_MAX = 1_000;
@@ -119,15 +119,15 @@ function inspectPartition(
     consumers: partition.consumers(consumersMax).map((consumer) => reportOf(shard, consumer)),
     ...(history === undefined ? {} : { history }),
     ...(concurrency && { concurrency }),
-    ...(parked > 0 && { parked: { count: parked, ...deadLetterTargetOf(shard, identity) } }),
+    ...(parked > 0 && { parked: { count: parked, ...parkedTargetOf(shard, identity) } }),
   };
 }
 
-function deadLetterTargetOf(
+function parkedTargetOf(
   shard: Shard,
   { queueName, settings }: PartitionIdentity,
 ): { queue: string; obstacle?: string } {
-  const queue = deadLetterQueueOf(queueName, settings);
+  const queue = deadLetterTargetOf(queueName, settings);
   const obstacle = shard.reconcilers.outbox.failureTo({ queue, partition: 0 });
   return { queue, ...(obstacle === undefined ? {} : { obstacle }) };
 }

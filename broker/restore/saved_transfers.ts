@@ -17,6 +17,7 @@ import {
   type Transfer,
 } from "../../queue/mod.ts";
 import {
+  decodeMessage,
   encodeTransfer,
   type MessageBounds,
   messageBoundsIn,
@@ -27,6 +28,7 @@ import {
 } from "../../wire/mod.ts";
 import { addTransferred, isReturn } from "../reconcilers/outbox_reconciler.ts";
 import type { SavedEntry, SavedShard } from "./saved_shard.ts";
+import { diversionOf, mayBeDiverted } from "../reconcilers/routed_dead_letters.ts";
 
 /** A message in transit, and its source shard. */
 export interface SavedTransfer {
@@ -61,7 +63,9 @@ export class SavedTransfers {
     for (const { shard, transfer } of this.#transfers) {
       entries[shard]!.add(transfer.entryIndex);
       const { death, target } = transfer;
-      if (death !== undefined) this.#createQueue(target.queue, death.queue);
+      if (death !== undefined && death.route === undefined) {
+        this.#createQueue(target.queue, death.queue);
+      }
     }
     this.#entries = entries;
   }
@@ -93,9 +97,10 @@ export class SavedTransfers {
     });
   }
 
-  #deliver(sourceShard: number, transfer: Transfer): void {
+  #deliver(sourceShard: number, transfer: Transfer, isDiverted = false): void {
     const { target, id, entryIndex, position } = transfer;
     const queue = this.#find(target.queue);
+    if (mayBeDiverted(transfer) && this.#divert(sourceShard, transfer, queue !== undefined)) return;
     if (queue?.partitions[target.partition] === undefined) return;
     const messages = new PublishBatch(new PublishArena());
     const source = this.#shards[sourceShard]!;
@@ -104,7 +109,7 @@ export class SavedTransfers {
     messageBoundsIn(data, position, bounds);
     addTransferred(messages, source, transfer, data, bounds, queue.partitions[0]!.id);
     const comesBack = isReturn(transfer);
-    let from = { sourceShard, firstId: id, lastId: id };
+    let from = isDiverted ? this.#nextRerouted() : { sourceShard, firstId: id, lastId: id };
     for (let { partition } = target;;) {
       const place = queue.partitions[partition]!;
       const shard = this.#shards[place.shard]!;
@@ -118,8 +123,27 @@ export class SavedTransfers {
       }
       if (reply.kind !== "transferred" || reply.grownTo === undefined) return;
       partition = nextPartitionOfKey(readMessageDetails(data, bounds.start).key!, partition);
-      from = { sourceShard: REROUTED, firstId: ++this.#reroutedId, lastId: this.#reroutedId };
+      from = this.#nextRerouted();
     }
+  }
+
+  #nextRerouted(): { sourceShard: number; firstId: number; lastId: number } {
+    return { sourceShard: REROUTED, firstId: ++this.#reroutedId, lastId: this.#reroutedId };
+  }
+
+  /** Drops a dead letter or delivers it by its routing key. Returns `false` if neither applies. */
+  #divert(shard: number, transfer: Transfer, hasTarget: boolean): boolean {
+    const { data } = this.#shards[shard]!.entry(transfer.entryIndex);
+    const bounds: MessageBounds = { start: 0, end: 0 };
+    messageBoundsIn(data, transfer.position, bounds);
+    const { headers } = decodeMessage(data, bounds.start, bounds.end);
+    const diversion = diversionOf(transfer, headers, hasTarget);
+    if (diversion?.queue !== undefined) {
+      const { byKey: _, ...route } = transfer.death!.route!;
+      const target = { queue: diversion.queue, partition: 0 };
+      this.#deliver(shard, { ...transfer, target, death: { ...transfer.death!, route } }, true);
+    }
+    return diversion !== undefined;
   }
 
   #find(name: string): QueueInfo | undefined {

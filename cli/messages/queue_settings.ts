@@ -36,6 +36,8 @@ interface Row<T> {
   readonly flag: string;
   /** The value syntax, if it is not obvious. Help shows it after the description. */
   readonly syntax?: string;
+  /** The placeholder for a string value in help. @default {"QUEUE"} */
+  readonly valueName?: string;
   /** Formats the value for display. */
   readonly show: (value: T) => string;
 }
@@ -117,6 +119,29 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "deadLetterQueue",
     show: (name) => name === "" ? "default dead-letter queue" : `dead-letter queue ${name}`,
   },
+  deadLetterTopic: {
+    flag: "deadLetterTopic",
+    valueName: "TOPIC",
+    show: (name) => name === "" ? "no dead-letter topic" : `dead-letter topic ${name}`,
+  },
+  deadLetterForward: {
+    flag: "deadLetterForward",
+    show: (name) =>
+      name === "" ? "dead letters are not forwarded" : `forwards dead letters to ${name}`,
+  },
+  deadLetterRoutingKey: {
+    flag: "deadLetterRoutingKey",
+    valueName: "KEY",
+    show: (key) => `dead-letter routing key ${JSON.stringify(key)}`,
+  },
+  discardDeadLetters: {
+    flag: "discardDeadLetters",
+    show: (on) => on ? "discards dead letters" : "keeps dead letters",
+  },
+  deadLetterOverflow: {
+    flag: "deadLetterOverflow",
+    show: (on) => on ? "overflow is dead-lettered" : "overflow is not dead-lettered",
+  },
   forDeadLetters: {
     flag: "forDeadLetters",
     show: (on) => on ? "is a dead-letter queue" : "not a dead-letter queue",
@@ -195,7 +220,7 @@ function flagOf(name: Name, defaultText: string): Flag {
     return { ...textFlag({ help, defaultText, valueName: "QUEUE,…" }), parse: parseFeeds };
   }
   if (typeof setting.default === "string") {
-    return textFlag({ help, defaultText, valueName: "QUEUE" });
+    return textFlag({ help, defaultText, valueName: ROWS[name].valueName ?? "QUEUE" });
   }
   if (!("min" in setting)) return toggleFlag({ help });
   const { min: minimum, max: maximum } = setting;

@@ -62,6 +62,11 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   fairKeys: { group: "order", name: "Fair keys" },
   starvationLimit: { group: "order", name: "Starvation limit" },
   deadLetterQueue: { group: "others", name: "Dead-letter queue" },
+  deadLetterTopic: { group: "others", name: "Dead-letter topic" },
+  deadLetterForward: { group: "others", name: "Forward dead letters to" },
+  deadLetterRoutingKey: { group: "others", name: "Dead-letter routing key" },
+  discardDeadLetters: { group: "others", name: "Discard dead letters" },
+  deadLetterOverflow: { group: "others", name: "Dead-letter overflow" },
   forDeadLetters: { group: "others", name: "Is a dead-letter queue" },
   feeds: { group: "others", name: "Fan-out", example: "invoices,mails?key=eu-*" },
   feedsOnly: { group: "others", name: "Fan-out only" },
@@ -169,6 +174,9 @@ export function dataLossWarnings(
         pluralize(waiting, "message")
       }.`,
     );
+  }
+  if (next.discardDeadLetters && !now.discardDeadLetters) {
+    losses.push("Messages that are rejected or run out of attempts will be deleted.");
   }
   if (next.removeUnusedMs > 0 && next.removeUnusedMs !== now.removeUnusedMs) {
     losses.push("The queue and its messages will be deleted if it has no consumers for this long.");

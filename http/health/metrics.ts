@@ -37,7 +37,11 @@ const MESSAGE_COUNTERS: readonly [
   ["messages_redelivered_total", "Deliveries after the first of a message", "redelivered"],
   ["messages_expired_total", "Messages whose TTL expired", "expired"],
   ["messages_dead_lettered_total", "Messages moved to a dead-letter queue", "dead"],
-  ["messages_dropped_total", "Messages dropped because a queue was full", "dropped"],
+  [
+    "messages_dropped_total",
+    "Messages dropped by a full queue, and dead letters that were discarded or had no destination",
+    "dropped",
+  ],
 ];
 
 /** The gauges that exist for the node and for each partition, apart from the age. */

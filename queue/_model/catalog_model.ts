@@ -32,8 +32,8 @@ export class CatalogModel {
     this.#shard = shard;
   }
 
-  #forwardsDeadLetters({ deadLetterQueue }: QueueSettings): boolean {
-    return this.#shard.level >= 3 && deadLetterQueue !== "";
+  #forwardsDeadLetters(settings: QueueSettings): boolean {
+    return this.#shard.level >= 3 && (settings.deadLetterQueue !== "" || isRouting(settings));
   }
 
   create(command: CommandOf<"createQueue">): ModelReply {
@@ -103,6 +103,7 @@ export class CatalogModel {
       const longer = [...path, `${isBad} ${queue}`];
       if (settings.feeds.some((feed) => follow(feed.queue, longer, true))) return true;
       if (settings.forDeadLetters || queue.endsWith(".dead")) return false;
+      if (isRouting(settings) || settings.discardDeadLetters) return false;
       return follow(settings.deadLetterQueue || `${queue}.dead`, longer, isBad);
     };
     return follow(name, [], this.#shard.level < 3);
@@ -116,6 +117,11 @@ export class CatalogModel {
     const { deadLetterQueue, forDeadLetters } = settings;
     if (settings.maxConcurrency > 0 && settings.maxConcurrency < settings.partitions) return false;
     if (this.#hasLoop(name, settings)) return false;
+    if (destinationsOf(settings).filter(Boolean).length > 1) return false;
+    if (isRouting(settings)) {
+      if (forDeadLetters) return false;
+      if (this.#shard.level >= 3) return true;
+    }
     if (deadLetterQueue === "") return forDeadLetters || !this.#isDeadLetterTarget(name);
     if (this.#forwardsDeadLetters(settings)) {
       return deadLetterQueue !== name && !forDeadLetters && !name.endsWith(".dead");
@@ -133,9 +139,9 @@ export class CatalogModel {
     const is = known + queue.added.length;
     const { partitions = is, changeTags = {}, ...others }: GivenSettings = command.settings;
     const wanted = { ...queue.info.settings, ...others };
-    const isRelinked = wanted.deadLetterQueue !== queue.info.settings.deadLetterQueue;
+    const isRelinked = `${destinationsOf(wanted)}` !== `${destinationsOf(queue.info.settings)}`;
     if (this.#shard.level >= 3 && isRelinked && others.forDeadLetters === undefined) {
-      wanted.forDeadLetters = wanted.deadLetterQueue === "" &&
+      wanted.forDeadLetters = !this.#forwardsDeadLetters(wanted) &&
         this.#isDeadLetterTarget(command.name);
     }
     const tags = Object.entries({ ...wanted.tags, ...changeTags })
@@ -372,4 +378,13 @@ function revise(queue: QueueModel, change: Partial<QueueInfo>): void {
 
 function sameSettings(a: QueueSettings, b: QueueSettings): boolean {
   return JSON.stringify(a) === JSON.stringify({ ...a, ...b });
+}
+
+function isRouting({ deadLetterTopic, deadLetterForward }: QueueSettings): boolean {
+  return deadLetterTopic !== "" || deadLetterForward !== "";
+}
+
+function destinationsOf(settings: QueueSettings): readonly (string | boolean)[] {
+  const { deadLetterQueue, deadLetterTopic, deadLetterForward, discardDeadLetters } = settings;
+  return [deadLetterQueue, deadLetterTopic, deadLetterForward, discardDeadLetters];
 }

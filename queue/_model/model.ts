@@ -181,6 +181,11 @@ export class Model implements ModelShard {
         this.outbox.reroute(command);
         for (const partition of byId(this.partitions)) partition.sendPending();
         return { kind: "ok" };
+      case "divertDeadLetters":
+        if (this.level < 3) return refused("overloaded");
+        this.outbox.divert(command);
+        for (const partition of byId(this.partitions)) partition.sendPending();
+        return { kind: "ok" };
       case "answerRequest":
         this.outbox.forwardToRequester(command.id, command.queue);
         if (this.level >= 3) {
@@ -512,7 +517,7 @@ export class Model implements ModelShard {
     );
     if (statuses.some((status) => status !== 2)) return { kind: "settled", statuses };
     if (!this.outbox.hasCapacityFor(targets.length)) return refused("overloaded");
-    const isForDead = partition.queueName.endsWith(".dead") || partition.settings.forDeadLetters;
+    const isForDead = partition.isDeadLetterPartition;
     const comesBack = isForDead && this.level >= 2 ? { as: "return" } as const : {};
     if (isForDead || !this.#storeReplies(meta, command)) {
       for (const [position, target] of targets.entries()) {

@@ -84,6 +84,25 @@ export class OutboxModel {
     }
   }
 
+  /** Drops dead letters, or gives them a queue, until one of those has no capacity. */
+  divert({ ids, queues }: CommandOf<"divertDeadLetters">): void {
+    for (const [at, id] of ids.entries()) {
+      const queue = queues[at]!;
+      const transfer = this.transfers.find((one) => one.id === id);
+      if (queue === "") this.done([id]);
+      else if (transfer?.death?.route !== undefined) {
+        const isBusy = this.transfers.some(({ target }) =>
+          target.queue === queue && target.partition === 0
+        );
+        if (isBusy && !this.takesDeadLetter(queue)) return;
+        this.done([id]);
+        const { id: _, death, ...letter } = transfer;
+        const { byKey: __, ...route } = death.route!;
+        this.put({ ...letter, target: { queue, partition: 0 }, death: { ...death, route } });
+      }
+    }
+  }
+
   done(ids: readonly number[]): void {
     this.transfers = this.transfers.filter(({ id }) => !ids.includes(id));
   }

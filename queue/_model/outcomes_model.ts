@@ -14,6 +14,7 @@ import type { ModelShard } from "./model_shard.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { DeathCause } from "../format/transfer.ts";
 import type { JobsModel } from "./jobs_model.ts";
+import { isDeadLetterQueue } from "../format/queue_name.ts";
 
 export interface OwnerModel {
   readonly id: number;
@@ -117,11 +118,27 @@ export class OutcomesModel {
     }
   }
 
+  /** Drops or dead-letters a ready message of a full queue. */
+  overflow(message: ModelMessage): void {
+    const { deadLetterOverflow } = this.#owner.settings;
+    if (deadLetterOverflow && !this.#isDeadLetterQueue && this.#canSend) {
+      return this.#send(message, message.deliveryCount, { reason: "overflow" });
+    }
+    message.state = "dropped";
+    this.#owner.note(HistoryEventKind.dropped, message);
+  }
+
+  get #canSend(): boolean {
+    const { outbox, level } = this.#shard;
+    return this.#owner.settings.discardDeadLetters ||
+      (level < 3 ? outbox.hasCapacityFor(1) : outbox.takesDeadLetter(this.#deadLetterQueue));
+  }
+
   /** Sends parked messages while the outbox has capacity. */
   sendParked(): void {
     for (const { cause, messages } of this.#parked) {
       for (const message of messages.filter(isParked).sort((a, b) => a.offset - b.offset)) {
-        if (!this.#shard.outbox.takesDeadLetter(this.#deadLetterQueue)) return;
+        if (!this.#canSend) return;
         this.takeOut(message);
         this.#send(message, message.deliveryCount, cause);
       }
@@ -134,7 +151,7 @@ export class OutcomesModel {
 
   get #isDeadLetterQueue(): boolean {
     const { queueName, settings } = this.#owner;
-    return queueName.endsWith(".dead") || settings.forDeadLetters;
+    return isDeadLetterQueue(queueName, settings);
   }
 
   isLate({ expiresAtMs }: ModelMessage): boolean {
@@ -149,7 +166,9 @@ export class OutcomesModel {
   }
 
   get #deadLetterQueue(): string {
-    return this.#owner.settings.deadLetterQueue || `${this.#owner.queueName}.dead`;
+    const { deadLetterTopic, deadLetterForward, deadLetterQueue } = this.#owner.settings;
+    if (deadLetterTopic !== "") return `topic:${deadLetterTopic}`;
+    return deadLetterForward || deadLetterQueue || `${this.#owner.queueName}.dead`;
   }
 
   /** Dead-letters or parks a message. Returns `false` if it must be retried. */
@@ -161,15 +180,11 @@ export class OutcomesModel {
   ): boolean {
     const cause = { reason, ...(detail === undefined ? {} : { detail }) };
     this.#parked = this.#parked.filter(({ messages }) => messages.some(isParked));
-    const { outbox, level } = this.#shard;
-    const fits = level < 3
-      ? outbox.hasCapacityFor(1)
-      : outbox.takesDeadLetter(this.#deadLetterQueue);
-    if (this.#parked.length === 0 && fits) {
+    if (this.#parked.length === 0 && this.#canSend) {
       this.#send(message, deliveryCount, cause);
       return true;
     }
-    if (level < 3) return false;
+    if (this.#shard.level < 3) return false;
     message.deliveryCount = deliveryCount;
     this.#delay(message, Infinity);
     this.#owner.jobs.set(message.offset, { reason });
@@ -184,7 +199,16 @@ export class OutcomesModel {
   #send(message: ModelMessage, deliveryCount: number, cause: DeathCause): void {
     const { offset, entryIndex, position } = message;
     const { outbox, nowMs: atMs } = this.#shard;
-    const { queueName: queue, number: partition } = this.#owner;
+    const { queueName: queue, number: partition, settings } = this.#owner;
+    if (settings.discardDeadLetters) {
+      message.state = cause.reason === "expired" ? "expired" : "dropped";
+      return this.#owner.note(HistoryEventKind[message.state], message);
+    }
+    const { deadLetterTopic, deadLetterForward, deadLetterRoutingKey: routingKey } = settings;
+    const route = {
+      ...(routingKey === "{routingKey}" ? {} : { routingKey }),
+      ...(deadLetterForward.endsWith("{routingKey}") ? { byKey: true as const } : {}),
+    };
     outbox.put({
       target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
@@ -195,6 +219,7 @@ export class OutcomesModel {
         offset,
         deliveryCount,
         ...cause,
+        ...(deadLetterTopic || deadLetterForward ? { route } : {}),
         atMs,
         ...this.#owner.jobs.originOf(offset),
       },

@@ -39,6 +39,8 @@ import { DedupWindowsModel } from "./dedup_windows_model.ts";
 import { JobBatchesModel } from "./job_batch_model.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import { JobsModel } from "./jobs_model.ts";
+import { changesDestination } from "../format/dead_letter_route.ts";
+import { isDeadLetterQueue } from "../format/queue_name.ts";
 
 /** The fields of a partition that change with its queue. */
 type ModelQueueState = Omit<QueueState, "growingFrom"> & { growingFrom?: number | undefined };
@@ -121,7 +123,7 @@ export class PartitionModel {
   }
 
   get isDeadLetterPartition(): boolean {
-    return this.queueName.endsWith(".dead") || this.settings.forDeadLetters;
+    return isDeadLetterQueue(this.queueName, this.settings);
   }
 
   get isFull(): boolean {
@@ -674,7 +676,7 @@ export class PartitionModel {
     if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
       this.#changeDelay(settings.delayMs - before.delayMs);
     }
-    if (settings.deadLetterQueue !== before.deadLetterQueue) this.#outcomes.sendParked();
+    if (changesDestination(before, settings)) this.#outcomes.sendParked();
     if (movingTo === undefined) this.#dropOldest();
   }
 
@@ -839,8 +841,7 @@ export class PartitionModel {
       const isTooMany = live > this.#shareOf(maxMessages);
       const isTooLarge = bytes > this.#shareOf(maxBytes) && live > 1;
       if (!isTooMany && !isTooLarge) continue;
-      message.state = "dropped";
-      this.note(HistoryEventKind.dropped, message);
+      this.#outcomes.overflow(message);
     }
   }
 }

@@ -31,6 +31,18 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   retroactiveDelay: fc.boolean(),
   purgeDeduplication: fc.boolean(),
   deadLetterExpired: fc.boolean(),
+  deadLetterOverflow: fc.boolean(),
+  deadLetterRoutingKey: fc.constantFrom("{routingKey}", "", "key"),
+  destination: fc.constantFrom<Partial<QueueSettings>>(
+    {},
+    {},
+    {},
+    {},
+    { deadLetterTopic: "failed" },
+    { deadLetterForward: "next" },
+    { deadLetterForward: "{routingKey}" },
+    { discardDeadLetters: true },
+  ),
   starvationLimit: fc.constantFrom(0, 0, 1, 3),
   order: fc.constantFrom("fifo", "fifo", "key"),
   keyConcurrency: fc.constantFrom(0, 0, 0, 2),
@@ -55,7 +67,9 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   ),
   feedsOnly: fc.boolean(),
   ...limits,
-}, { requiredKeys: ["partitions"] }).map(queueSettings);
+}, { requiredKeys: ["partitions"] }).map(({ destination, ...others }) =>
+  queueSettings({ ...others, ...destination })
+);
 
 /** Tags and tag changes for queues in the catalog. */
 export const tags = fc.constantFrom<QueueSettings["tags"]>({}, { a: "1" }, { b: "2", a: "3" });

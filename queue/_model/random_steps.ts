@@ -285,6 +285,15 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.record({
+      kind: fc.constant("divertDeadLetters" as const),
+      which: fc.nat(2),
+      queues: fc.array(fc.constantFrom("", "next", "other"), { minLength: 1, maxLength: 4 }),
+      passMs,
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({
       kind: fc.constant("rerouteTransfers" as const),
       which: fc.nat(4),
       takenId: fc.nat(12),

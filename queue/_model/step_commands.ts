@@ -86,6 +86,7 @@ export type Step =
   }
   /** The reconciler removes transfers from the outbox. */
   | { kind: "transferDone"; count: number; passMs: number }
+  | { kind: "divertDeadLetters"; which: number; queues: string[]; passMs: number }
   | { kind: "rerouteTransfers"; which: number; takenId: number; passMs: number }
   | { kind: "answerRequest"; which: number; passMs: number }
   | {
@@ -247,6 +248,11 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
     case "replay": {
       const { kind, partitionId, sinceMs, indexBack } = step;
       return { kind, partitionId, sinceMs, untilIndex: Math.max(0, index - indexBack) };
+    }
+    case "divertDeadLetters": {
+      const { kind, which, queues } = step;
+      const routed = model.outbox.transfers.filter(({ death }) => death?.route !== undefined);
+      return { kind, queues, ids: queues.map((_, at) => routed[which + at]?.id ?? 0) };
     }
     case "rerouteTransfers": {
       const { kind, which, takenId } = step;

@@ -14,6 +14,11 @@ import { FEATURE_LEVEL, hasFeature } from "../format/feature_level.ts";
 import type { QueueInfo } from "../format/queue_info.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../format/queue_name.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import {
+  changesDestination,
+  destinationProblem,
+  routeTargetOf,
+} from "../format/dead_letter_route.ts";
 
 /** The settings of an automatically created shared dead-letter queue. */
 export const SHARED_DEAD_LETTER_SETTINGS: QueueSettings = queueSettings({ forDeadLetters: true });
@@ -64,8 +69,8 @@ export class QueueLinks {
   }
 
   /** Whether a queue with these settings forwards dead letters instead of keeping them. */
-  forwardsDeadLetters({ deadLetterQueue }: QueueSettings): boolean {
-    return deadLetterQueue !== "" && this.#allowsChains;
+  forwardsDeadLetters(settings: QueueSettings): boolean {
+    return hasDestination(settings) && this.#allowsChains;
   }
 
   /** Whether any queue names this one as its dead-letter queue. */
@@ -80,13 +85,13 @@ export class QueueLinks {
   }
 
   /**
-   * Applies an edit to a queue's settings. If it changes `deadLetterQueue` without setting
+   * Applies an edit to a queue's settings. If it changes where dead letters go without setting
    * `forDeadLetters`, that flag is recomputed.
    */
   edited(queue: string, before: QueueSettings, edit: Partial<QueueSettings>): QueueSettings {
     const settings = { ...before, ...edit };
     const follows = this.#allowsChains && edit.forDeadLetters === undefined &&
-      settings.deadLetterQueue !== before.deadLetterQueue;
+      changesDestination(before, settings);
     return follows ? this.asTarget(queue, { ...settings, forDeadLetters: false }) : settings;
   }
 
@@ -133,7 +138,9 @@ export class QueueLinks {
     const { deadLetterQueue: target } = settings;
     const name = JSON.stringify(queue);
     if (target === queue) return `Queue ${name} cannot be its own dead-letter queue`;
-    if (target !== "" && isDeadLetterQueue(queue, settings)) {
+    const conflict = destinationProblem(settings);
+    if (conflict !== undefined) return conflict;
+    if (hasDestination(settings) && isDeadLetterQueue(queue, settings)) {
       const fix = this.#allowsChains
         ? "A chain needs a queue without forDeadLetters whose name does not end in .dead"
         : "Dead-letter chains need FlowMQ 0.4.0 on all nodes";
@@ -177,7 +184,7 @@ export class QueueLinks {
       if (name === end) continue;
       const settings = this.#find(name)?.settings ?? DEFAULT_SETTINGS;
       for (const next of fanOutTargets(settings)) reached.add(next);
-      if (!isDeadLetterQueue(name, settings)) withoutFanOut.add(deadLetterQueueOf(name, settings));
+      if (usesDeadLetterQueue(name, settings)) withoutFanOut.add(deadLetterQueueOf(name, settings));
     }
     for (const name of reached) {
       if (name === end) return true;
@@ -221,7 +228,18 @@ function fanOutTargets({ feeds }: QueueSettings): readonly string[] {
 /** The queues that receive messages from a queue with these settings. */
 function receiversOf(queue: string, settings: QueueSettings): readonly string[] {
   const targets = fanOutTargets(settings);
-  return isDeadLetterQueue(queue, settings)
-    ? targets
-    : [...targets, deadLetterQueueOf(queue, settings)];
+  return usesDeadLetterQueue(queue, settings)
+    ? [...targets, deadLetterQueueOf(queue, settings)]
+    : targets;
+}
+
+/** Whether the settings name a queue or a topic for dead letters. */
+function hasDestination(settings: QueueSettings): boolean {
+  return settings.deadLetterQueue !== "" || routeTargetOf(settings) !== undefined;
+}
+
+/** Routed dead letters are not links: their cycles are detected per message (`death_history.ts`). */
+function usesDeadLetterQueue(queue: string, settings: QueueSettings): boolean {
+  return !isDeadLetterQueue(queue, settings) && !settings.discardDeadLetters &&
+    routeTargetOf(settings) === undefined;
 }

@@ -201,6 +201,20 @@ export const COMMANDS = {
       queue: "text",
     },
   },
+  /**
+   * Sends dead letters in this shard's outbox to the queues that their routing keys name, in order,
+   * until one of those has no capacity. Idempotent.
+   */
+  divertDeadLetters: {
+    code: 163,
+    from: ["node"],
+    level: FEATURES.deadLetterRoutes,
+    fields: {
+      ids: "uints",
+      /** The queue for each transfer id. The empty name drops the dead letter. */
+      queues: "texts",
+    },
+  },
 
   // Redrives run by the cluster.
 

@@ -141,6 +141,8 @@ export const FEATURES = {
   sessionlessAckPublish: 3,
   /** Topics and subscriptions (`topic.ts`). */
   topics: 3,
+  /** Dead letters go to a topic or an ordinary queue, or are discarded (`dead_letter_route.ts`). */
+  deadLetterRoutes: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

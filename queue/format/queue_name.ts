@@ -53,13 +53,18 @@ const DEAD_LETTER_SUFFIX = ".dead";
 
 /**
  * Whether a queue is a dead-letter queue, by name or by setting. Messages rejected there are
- * dropped.
+ * dropped. The name does not count for a queue that routes its own dead letters.
  */
 export function isDeadLetterQueue(
   name: string,
-  { forDeadLetters }: { readonly forDeadLetters?: boolean } = {},
+  { forDeadLetters, deadLetterTopic, deadLetterForward }: {
+    readonly forDeadLetters?: boolean;
+    readonly deadLetterTopic?: string;
+    readonly deadLetterForward?: string;
+  } = {},
 ): boolean {
-  return forDeadLetters === true || name.endsWith(DEAD_LETTER_SUFFIX);
+  return forDeadLetters === true ||
+    name.endsWith(DEAD_LETTER_SUFFIX) && !deadLetterTopic && !deadLetterForward;
 }
 
 /**

@@ -73,4 +73,12 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "Maximum number of ready messages, split evenly across the partitions. Leased and delayed messages do not count. -1 means no limit.",
   maxReadyBytes:
     "Maximum total size of ready messages in bytes, split evenly across the partitions. -1 means no limit.",
+  deadLetterTopic:
+    "Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they are dropped.",
+  deadLetterForward:
+    "Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A trailing {routingKey} stands for the routing key. If the queue does not exist, they are dropped.",
+  deadLetterRoutingKey:
+    "The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's own.",
+  discardDeadLetters: "Drop messages instead of dead-lettering them.",
+  deadLetterOverflow: "Dead-letter the messages that dropOldest removes instead of dropping them.",
 };

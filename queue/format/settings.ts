@@ -25,6 +25,11 @@ import {
 } from "./setting_kinds.ts";
 import { changedTags, type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
 import { type Feature, FEATURES } from "./feature_level.ts";
+import {
+  deadLetterForwardSetting,
+  deadLetterRoutingKeySetting,
+  deadLetterTopicSetting,
+} from "./dead_letter_route.ts";
 
 /** Settings of a queue. Every field has a value: see {@linkcode queueSettings}. */
 export interface QueueSettings {
@@ -160,6 +165,25 @@ export interface QueueSettings {
    * @default {false}
    */
   readonly singleActiveConsumer: boolean;
+  /**
+   * Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they are dropped.
+   * @default {""}
+   */
+  readonly deadLetterTopic: string;
+  /**
+   * Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A
+   * trailing {routingKey} stands for the routing key. If the queue does not exist, they are dropped. @default {""}
+   */
+  readonly deadLetterForward: string;
+  /**
+   * The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's
+   * own. @default {"{routingKey}"}
+   */
+  readonly deadLetterRoutingKey: string;
+  /** Drop messages instead of dead-lettering them. @default {false} */
+  readonly discardDeadLetters: boolean;
+  /** Dead-letter the messages that dropOldest removes instead of dropping them. @default {false} */
+  readonly deadLetterOverflow: boolean;
 }
 
 /** The settings given when creating or updating a queue. All are optional. */
@@ -224,6 +248,11 @@ export const QUEUE_SETTINGS = {
     integerSetting({ default: -1, min: -1, max: 1_000_000_000_000_000 }),
   ),
   singleActiveConsumer: since("consumerControl", booleanSetting()),
+  deadLetterTopic: since("deadLetterRoutes", deadLetterTopicSetting()),
+  deadLetterForward: since("deadLetterRoutes", deadLetterForwardSetting()),
+  deadLetterRoutingKey: since("deadLetterRoutes", deadLetterRoutingKeySetting()),
+  discardDeadLetters: since("deadLetterRoutes", booleanSetting()),
+  deadLetterOverflow: since("deadLetterRoutes", booleanSetting()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */

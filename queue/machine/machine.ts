@@ -39,6 +39,7 @@ import type { PartitionFlow } from "../partition/message_view.ts";
 import type { Outbox } from "../tables/outbox.ts";
 import {
   answerRequest,
+  divertDeadLetters,
   rerouteTransfers,
   settleAndPublish,
   transfer,
@@ -553,6 +554,8 @@ export class ShardMachine {
         return transferDone(tables, command);
       case "rerouteTransfers":
         return rerouteTransfers(tables, command);
+      case "divertDeadLetters":
+        return divertDeadLetters(tables, command);
       case "answerRequest":
         return answerRequest(tables, command);
       case "startRedrive":

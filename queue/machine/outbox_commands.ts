@@ -193,6 +193,31 @@ export function rerouteTransfers(
   return OK;
 }
 
+/** Drops dead letters in transit, or sends them to the queues that their routing keys name. */
+export function divertDeadLetters(
+  tables: ShardTables,
+  { ids, queues }: CommandOf<"divertDeadLetters">,
+): Reply {
+  if (!hasFeature(tables.level, "deadLetterRoutes")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
+  if (ids.length !== queues.length || queues.some((name) => name && queueNameProblem(name))) {
+    return refused("invalidArgument", "Each diverted dead letter needs a valid queue name");
+  }
+  const { outbox } = tables;
+  const freed = outbox.queuesOf(ids);
+  for (const [at, id] of ids.entries()) {
+    if (queues[at] !== "") {
+      if (!outbox.resolve(id, queues[at]!)) break;
+    } else if (outbox.has(id)) {
+      outbox.done(id);
+      tables.tally.dropped++;
+    }
+  }
+  tables.sendPending(freed);
+  return OK;
+}
+
 /** Forwards a dead-lettered request to the requester's reply queue. */
 export function answerRequest(tables: ShardTables, command: CommandOf<"answerRequest">): Reply {
   const { id, queue } = command;

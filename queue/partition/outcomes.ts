@@ -31,7 +31,7 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
 import { PARKED_DUE_MS, ParkedMessages } from "./parked_messages.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
-import { deadLetterQueueOf } from "../format/queue_name.ts";
+import { deadLetterTargetOf, routeOf } from "../format/dead_letter_route.ts";
 import type { Retention } from "./retention.ts";
 import type { Tally } from "./tally.ts";
 import type { DeathCause, DeathReason } from "../format/transfer.ts";
@@ -91,7 +91,7 @@ export class Outcomes {
   /** The number of dead-lettered messages. */
   dead = 0;
   expired = 0;
-  /** Messages dropped because the queue was full, or rejected in a dead-letter queue. */
+  /** Messages dropped because the queue was full, or failed in a queue that keeps no dead letters. */
   dropped = 0;
   /** Messages that were purged, removed by id or canceled. */
   purged = 0;
@@ -395,6 +395,17 @@ export class Outcomes {
   }
 
   /**
+   * Drops or dead-letters a ready message of a full queue. It is never parked, because the queue
+   * would then exceed its limit: without outbox capacity, it is dropped.
+   */
+  overflow(offset: number, nowMs: number): void {
+    const { isDeadLetterPartition, identity: { settings } } = this.#partition;
+    const isSent = settings.deadLetterOverflow && !isDeadLetterPartition &&
+      this.#send(offset, this.#messages.deliveryCountOf(offset), { reason: "overflow" }, nowMs);
+    if (!isSent) this.end(offset, "dropped");
+  }
+
+  /**
    * Sends a request that is being canceled to its reply queue. If the outbox has no capacity, the
    * cancellation still succeeds, and the requester times out.
    */
@@ -562,10 +573,15 @@ export class Outcomes {
     return true;
   }
 
-  /** Moves a dead letter to the outbox. Returns `false` if that has no capacity for it. */
+  /** Discards a dead letter, or moves it to the outbox. Returns `false` if that has no capacity. */
   #send(offset: number, deliveryCount: number, cause: DeathCause, atMs: number): boolean {
     const { queueName: queue, number: partition, settings } = this.#partition.identity;
-    const target = deadLetterQueueOf(queue, settings);
+    if (settings.discardDeadLetters) {
+      this.end(offset, cause.reason === "expired" ? "expired" : "dropped");
+      return true;
+    }
+    const target = deadLetterTargetOf(queue, settings);
+    const route = routeOf(settings);
     if (this.#partition.parksDeadLetters && !this.#outbox.admitsDeadLetter(target)) return false;
     const { batches } = this.#ranges;
     batches.locate(offset);
@@ -579,6 +595,7 @@ export class Outcomes {
       deliveryCount,
       atMs,
       ...cause,
+      ...route && { route },
       ...this.jobs && { origin: this.jobs.noteOf(offset)?.origin ?? jobOrigin(partition, offset) },
     }, target);
     if (isTaken) this.end(offset, "dead", undefined, deliveryCount, cause.reason);

@@ -53,6 +53,7 @@ import { JobTable } from "./job_table.ts";
 import type { ArrivingMembers } from "../batches/batch_members.ts";
 import { JobBatches } from "../batches/job_batches.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { changesDestination } from "../format/dead_letter_route.ts";
 
 /** The mutable fields of a partition's identity. */
 export type QueueState = Pick<
@@ -377,7 +378,7 @@ export class Partition {
     for (const consumer of this.consumers) this.setLease(consumer, consumer.leaseMs, nowMs);
     this.#applySettings();
     this.#applyRetroactively(identity.settings, nowMs);
-    if (state.settings.deadLetterQueue !== identity.settings.deadLetterQueue) {
+    if (changesDestination(identity.settings, state.settings)) {
       // The old dead-letter queue may have been the only obstacle.
       this.#outcomes.sendParked(nowMs);
       this.freeEnded();
@@ -898,7 +899,7 @@ export class Partition {
   #dropOldest(): void {
     const messages = this.#messages;
     while (messages.ready > 0 && this.#limits?.isOverfull) {
-      this.#outcomes.end(messages.oldestReady, "dropped");
+      this.#outcomes.overflow(messages.oldestReady, this.#shard.nowMs);
     }
     this.freeEnded();
   }

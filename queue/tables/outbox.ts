@@ -121,7 +121,7 @@ export class Outbox {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
-    const { deliveryCount, reason, detail, stack, origin, atMs } = death;
+    const { deliveryCount, reason, detail, stack, origin, route, atMs } = death;
     this.#add({
       id: this.#nextId++,
       target,
@@ -136,6 +136,7 @@ export class Outbox {
         ...(detail === undefined ? {} : { detail }),
         ...(stack === undefined ? {} : { stack }),
         ...(origin === undefined ? {} : { origin }),
+        ...(route === undefined ? {} : { route }),
         atMs,
       },
     });
@@ -243,6 +244,26 @@ export class Outbox {
     // to read dead letters.
     const { stack: _, ...death } = transfer.death;
     this.#add({ ...forwarded, death });
+  }
+
+  /**
+   * Gives a dead letter the queue that its routing key names. Returns `false` if that queue's quota
+   * is used up. Idempotent, because the transfer gets a new id.
+   */
+  resolve(id: number, queue: string): boolean {
+    const transfer = this.#transfers.get(id);
+    if (transfer?.death?.route === undefined) return true;
+    const target = { queue, partition: 0 };
+    // It takes no further capacity, so a full outbox must not stop it.
+    if (this.lane(target) !== undefined && !this.admitsDeadLetter(queue)) return false;
+    this.done(id);
+    const { byKey: _, ...route } = transfer.death.route;
+    this.#add({ ...transfer, id: this.#nextId++, target, death: { ...transfer.death, route } });
+    return true;
+  }
+
+  has(id: number): boolean {
+    return this.#transfers.has(id);
   }
 
   /**

@@ -327,6 +327,8 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "rerouteTransfers":
         this.count("queue: transfers rerouted", command.ids.length);
         return this.outbox.reroute(entry, command);
+      case "divertDeadLetters":
+        throw new Error("No simulated application routes dead letters");
       case "answerRequest":
         return this.outbox.answer(entry, command.id, command.queue);
       case "openSession":
