@@ -13,8 +13,8 @@ import type { Method, MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
-import { MessageRenderer, type RenderedMessage } from "../messages/mod.ts";
 import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
+import { DeliveryRenderer } from "./delivery_renderer.ts";
 import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
 import { DirectReplies } from "./direct_replies.ts";
 import { BufferedBytes, type PartitionReader, type ReaderHost } from "./partition_reader.ts";
@@ -41,7 +41,7 @@ export class ChannelConsumers {
   readonly #host: ReaderHost;
   readonly #scheduler: DeliveryScheduler;
   readonly #poller: QueuePoller;
-  readonly #renderer: MessageRenderer;
+  readonly #renderer: DeliveryRenderer;
   readonly #unacked = new UnackedMessages();
   readonly #consumers = new Map<string, AmqpConsumer>();
   /** Consumers that are being canceled. */
@@ -55,7 +55,7 @@ export class ChannelConsumers {
     this.#host = { core: channel.connection.core, settles: new PendingSettles(), buffered };
     this.#scheduler = new DeliveryScheduler(channel, buffered);
     this.#poller = new QueuePoller(channel, this.#host);
-    this.#renderer = new MessageRenderer(channel.virtualHost, channel.connection.frameMax);
+    this.#renderer = new DeliveryRenderer(channel);
   }
 
   qos({ prefetchSize, prefetchCount, global }: MethodOf<"basic.qos">): void {
@@ -110,7 +110,7 @@ export class ChannelConsumers {
       unacked: 0,
       isActive: false,
       send: (route, delivery) => {
-        const { exchange, routingKey, properties } = this.#render(queue, delivery);
+        const { exchange, routingKey, properties } = this.#renderer.render(queue, delivery);
         const deliver = {
           kind: "basic.deliver",
           consumerTag,
@@ -172,7 +172,7 @@ export class ChannelConsumers {
     const { queue, partition, messageCount } = polled;
     const delivery = partition.take();
     if (delivery === undefined) return await this.get({ kind: "basic.get", queue: name, noAck });
-    const { exchange, routingKey, properties } = this.#render(queue, delivery);
+    const { exchange, routingKey, properties } = this.#renderer.render(queue, delivery);
     const getOk = {
       kind: "basic.get-ok",
       deliveryTag: this.#unacked.nextTag,
@@ -182,10 +182,6 @@ export class ChannelConsumers {
       messageCount: Math.min(messageCount, 0xffff_ffff),
     } as const;
     this.#send(getOk, properties, queue, partition, undefined, delivery, noAck);
-  }
-
-  #render(queue: QueueReader, delivery: Delivery): RenderedMessage {
-    return this.#renderer.render(delivery, queue.deliveryCountOf(delivery));
   }
 
   /** Sends a message under the next tag. Returns `false` if that failed the channel. */

@@ -193,6 +193,15 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
+   * The encoded key, headers and options, without a copy.
+   *
+   * @ignore
+   */
+  get borrowedHead(): Uint8Array {
+    return this.#memory.records.subarray(this.#start, this.#bodyStart);
+  }
+
+  /**
    * The size of the stored message.
    *
    * @ignore
