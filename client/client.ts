@@ -401,7 +401,8 @@ export class Client implements AsyncDisposable {
       if (ifEmpty === undefined && ifUnused === undefined) {
         return await deleteQueue(this.#core, name, wait);
       }
-      return await deleteQueueIf(this.#core, name, options);
+      const queue = await this.#core.queues.refresh(name, wait);
+      return await deleteQueueIf(this.#core, queue, options);
     } catch (error) {
       isKept = hasCode(error, ErrorCode.queueNotEmpty, ErrorCode.queueInUse);
       throw error;

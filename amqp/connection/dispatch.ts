@@ -9,6 +9,7 @@
 
 import { AmqpError, type Method } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
+import { declareQueue, deleteQueue, purgeQueue } from "../topology/queues.ts";
 import { ChannelPublisher } from "../publish/channel_publisher.ts";
 import {
   bindExchange,
@@ -87,7 +88,12 @@ export class Dispatcher {
       case "queue.unbind":
         return await unbindQueue(channel, method);
 
-      // STUB queues: queue.declare, queue.delete, queue.purge
+      case "queue.declare":
+        return await declareQueue(channel, method);
+      case "queue.delete":
+        return await deleteQueue(channel, method);
+      case "queue.purge":
+        return await purgeQueue(channel, method);
 
       case "basic.qos":
         return this.#ownConsumers.qos(method);

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
 import { ownsQueue } from "../../client/cluster/temporary_queues.ts";
 import { hasCode } from "../../client/common/errors.ts";
 import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
@@ -34,7 +33,7 @@ export async function lookUpQueue(
   name: string,
   use = false,
 ): Promise<QueueInfo | undefined> {
-  const core = coreOf(channel.client);
+  const { core } = channel.connection;
   const request = { kind: "findQueue", name: channel.virtualHost.toNative(name), use } as const;
   let queue: QueueInfo;
   try {

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { argumentTypeError, ErrorCode } from "../../wire/mod.ts";
-import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
+import { argumentTypeError, ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { awaitRemoval, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
@@ -34,16 +34,16 @@ export async function deleteQueue(
  */
 export async function deleteQueueIf(
   core: ClientCore,
-  name: string,
+  queue: QueueInfo,
   options: DeleteQueueOptions,
 ): Promise<number> {
+  const { name } = queue;
   const { ifEmpty = false, ifUnused = false } = options;
   if (typeof ifEmpty !== "boolean" || typeof ifUnused !== "boolean") {
     throw argumentTypeError("Cannot delete a queue: ifEmpty and ifUnused must be true or false");
   }
   const what = `delete queue ${JSON.stringify(name)}`;
   const wait = waitOf(options);
-  const queue = await core.queues.refresh(name, wait);
   if (queue.partitions.length > 1 && !ifEmpty && !ifUnused) {
     const replies = await requestEachShard(queue, (shard, partitions) => {
       const request = { kind: "queueStats", partitionIds: partitions.map(({ id }) => id) } as const;
@@ -59,7 +59,7 @@ export async function deleteQueueIf(
     return (await core.shards.request(what, request, wait, shard)).count;
   } catch (error) {
     if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-    if (error instanceof FlowMQError && error.maybeApplied) return 0;
+    if (error.maybeApplied) return 0;
     throw new QueueNotFoundError(name, { cause: error });
   }
 }

@@ -1,0 +1,44 @@
+/**
+ * Maps the declaration of an AMQP queue to queue settings.
+ *
+ * @module
+ */
+
+import { QUEUE_SETTINGS, type QueueSettings } from "../../queue/format/settings.ts";
+import type { Tags } from "../../queue/format/tags.ts";
+import type { VirtualHost } from "../common/virtual_host.ts";
+import { deadLetterSettings } from "../messages/mod.ts";
+import { declaredArgument, type DeclaredName } from "./queue_declaration.ts";
+
+/** @param tags A validated declaration. */
+export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueSettings> {
+  const text = (name: DeclaredName) => declaredArgument({ tags }, name);
+  const number = (name: DeclaredName, absent: number) => Number(text(name) ?? absent);
+  // A limit beyond the setting's range cannot be reached, or not for a year.
+  const limit = (value: number, { max }: { readonly max: number }, none: number) =>
+    value > max ? none : value;
+  const { maxDeliveries, maxReady, maxReadyBytes, removeUnusedMs } = QUEUE_SETTINGS;
+  const overflow = text("x-overflow") ?? "drop-head";
+  return {
+    tags,
+    autoDelete: text("auto_delete") === "true",
+    removeUnusedMs: limit(number("x-expires", 0), removeUnusedMs, 0),
+    backoffFirstMs: 0,
+    // A negative limit means none. The first delivery is not counted.
+    maxDeliveries: limit(Math.max(-1, number("x-delivery-limit", -1)) + 1, maxDeliveries, 0),
+    // With 1 ms, the command that stores a message delivers it, or the message expires.
+    ttlMs: text("x-message-ttl") === "0" ? 1 : number("x-message-ttl", 0),
+    maxReady: limit(number("x-max-length", -1), maxReady, -1),
+    maxReadyBytes: limit(number("x-max-length-bytes", -1), maxReadyBytes, -1),
+    overflow: overflow === "drop-head" && (text("x-max-length") ?? text("x-max-length-bytes"))
+      ? "dropOldest"
+      : "reject",
+    singleActiveConsumer: text("x-single-active-consumer") === "true",
+    ...deadLetterSettings(
+      virtualHost,
+      text("x-dead-letter-exchange"),
+      text("x-dead-letter-routing-key"),
+    ),
+    ...(overflow === "reject-publish" && { deadLetterOverflow: false }),
+  };
+}

@@ -1,0 +1,206 @@
+/**
+ * `queue.declare`, `queue.delete` and `queue.purge`.
+ *
+ * An exclusive queue is a temporary queue of the connection's client, so closing that client deletes
+ * it.
+ *
+ * @module
+ */
+
+import { invalidateQueue } from "../../client/client.ts";
+import { deleteQueueIf } from "../../client/cluster/queue_deletion.ts";
+import { requestEachShard } from "../../client/cluster/partitions.ts";
+import { createTemporaryQueue } from "../../client/cluster/temporary_queues.ts";
+import { hasCode } from "../../client/common/errors.ts";
+import type { Tags } from "../../queue/format/tags.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import type { MethodOf } from "../codec/mod.ts";
+import type { ChannelContext } from "../common/context.ts";
+import { REPLY_TO, replyTargetOf } from "../common/direct_reply.ts";
+import { AmqpError } from "../common/errors.ts";
+import { checkEquivalence, declarationOf } from "./queue_declaration.ts";
+import {
+  findQueue,
+  lookUpQueue,
+  queueLocked,
+  queueNameOf,
+  queueNotFound,
+  withAccessText,
+} from "./queue_lookup.ts";
+import { settingsOf } from "./queue_settings.ts";
+
+type Declare = MethodOf<"queue.declare">;
+
+interface Counts {
+  readonly messageCount: number;
+  readonly consumerCount: number;
+}
+
+const EMPTY: Counts = { messageCount: 0, consumerCount: 0 };
+
+/** The largest count that a method can carry. */
+const COUNT_MAX = 0xffff_ffff;
+
+/** The pause before a declaration that raced with a creation or deletion is repeated. */
+const RETRY_MS = 10;
+
+export async function declareQueue(channel: ChannelContext, method: Declare): Promise<void> {
+  const { queue: given, passive, noWait } = method;
+  const isReplyTo = given === REPLY_TO || given.startsWith(`${REPLY_TO}.`);
+  const name = given === "" && !passive
+    ? channel.port.uniqueName("amq.gen-")
+    : queueNameOf(channel, given);
+  const counts = isReplyTo
+    ? await probeReplyAddress(channel, name)
+    : passive
+    ? await untilDecided(channel, name, () => inspect(channel, name))
+    : await declare(channel, name, method);
+  channel.lastQueue = name;
+  if (!noWait) channel.send({ kind: "queue.declare-ok", queue: name, ...counts });
+}
+
+/** Succeeds if the queue does not exist. */
+export async function deleteQueue(
+  channel: ChannelContext,
+  { queue: given, ifEmpty, ifUnused, noWait }: MethodOf<"queue.delete">,
+): Promise<void> {
+  const name = queueNameOf(channel, given);
+  const queue = await lookUpQueue(channel, name);
+  let count = 0;
+  if (queue !== undefined) {
+    try {
+      count = await deleteQueueIf(channel.connection.core, queue, { ifEmpty, ifUnused });
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.queueNotFound)) throw deletionError(channel, name, error);
+    }
+    invalidateQueue(channel.client, queue.name);
+  }
+  if (!noWait) channel.send({ kind: "queue.delete-ok", messageCount: Math.min(count, COUNT_MAX) });
+}
+
+export async function purgeQueue(
+  channel: ChannelContext,
+  { queue: given, noWait }: MethodOf<"queue.purge">,
+): Promise<void> {
+  const name = queueNameOf(channel, given);
+  const queue = await findQueue(channel, name);
+  const count = await channel.client.queue(queue.name).purge().catch((error) => {
+    const isDeleted = hasCode(error, ErrorCode.queueNotFound, ErrorCode.partitionNotFound);
+    throw isDeleted ? queueNotFound(channel, name) : withAccessText(channel, name, error);
+  });
+  if (!noWait) channel.send({ kind: "queue.purge-ok", messageCount: Math.min(count, COUNT_MAX) });
+}
+
+function declare(channel: ChannelContext, name: string, method: Declare): Promise<Counts> {
+  const { virtualHost } = channel;
+  const what = virtualHost.describe("queue", name);
+  const reserved = method.queue.startsWith("amq.")
+    ? "amq."
+    : topicNameOf(virtualHost.toNative(name)) === undefined
+    ? undefined
+    : "topic:";
+  if (reserved !== undefined) {
+    throw new AmqpError(
+      "ACCESS_REFUSED",
+      `queue name '${name}' contains reserved prefix '${reserved}*'`,
+    );
+  }
+  const tags = declarationOf(method, what);
+  return untilDecided(channel, name, async () => {
+    // The lookup comes first, because it needs neither a commit nor the permission `manage`.
+    const queue = method.queue === "" ? undefined : await lookUpQueue(channel, name, true);
+    if (queue === undefined) return await create(channel, name, tags, method.exclusive);
+    if (method.exclusive !== (queue.owner !== undefined)) throw queueLocked(channel, name);
+    checkEquivalence(queue.settings, tags, what);
+    return await countsOf(channel, queue);
+  });
+}
+
+async function inspect(channel: ChannelContext, name: string): Promise<Counts | undefined> {
+  const queue = await lookUpQueue(channel, name, true);
+  if (queue === undefined) throw queueNotFound(channel, name);
+  return await countsOf(channel, queue);
+}
+
+/** Repeats an attempt while it returns `undefined`, because the queue changed meanwhile. */
+async function untilDecided(
+  { connection: { core }, virtualHost }: ChannelContext,
+  name: string,
+  attempt: () => Promise<Counts | undefined>,
+): Promise<Counts> {
+  const endMs = core.nowMs + core.settings.requestTimeoutMs;
+  do {
+    const counts = await attempt();
+    if (counts !== undefined) return counts;
+    await core.pause(RETRY_MS, core.cluster.closed);
+  } while (core.nowMs < endMs);
+  const what = virtualHost.describe("queue", name);
+  throw new AmqpError("CONNECTION_FORCED", `timed out waiting for the deletion of ${what}`);
+}
+
+/** Returns `undefined` if another client has just created the queue differently, or deleted it. */
+async function create(
+  channel: ChannelContext,
+  name: string,
+  tags: Tags,
+  isExclusive: boolean,
+): Promise<Counts | undefined> {
+  const { virtualHost, connection: { core } } = channel;
+  const native = virtualHost.toNative(name);
+  const settings = settingsOf(tags, virtualHost);
+  try {
+    if (isExclusive) await createTemporaryQueue(core, native, settings);
+    else await core.queues.create(native, settings, false);
+    return EMPTY;
+  } catch (error) {
+    const { queueExists, queueLocked, queueNotFound } = ErrorCode;
+    if (hasCode(error, queueExists, queueLocked, queueNotFound)) return undefined;
+    throw withAccessText(channel, name, error);
+  } finally {
+    // A long-lived connection may declare any number of short-lived queues.
+    core.queues.evict(native);
+  }
+}
+
+/** Returns `undefined` if the queue's partition is deleted, and its catalog entry is about to be. */
+async function countsOf(
+  { connection: { core } }: ChannelContext,
+  queue: QueueInfo,
+): Promise<Counts | undefined> {
+  const replies = await requestEachShard(queue, (shard, partitions) => {
+    const request = { kind: "queueStats", partitionIds: partitions.map(({ id }) => id) } as const;
+    return core.shards.request(`inspect queue ${JSON.stringify(queue.name)}`, request, {}, shard);
+  });
+  const stats = replies.flatMap(({ partitions }) => partitions);
+  if (stats.length < queue.partitions.length) return undefined;
+  return {
+    messageCount: Math.min(COUNT_MAX, stats.reduce((sum, { ready }) => sum + ready, 0)),
+    // A consumer attaches to every partition.
+    consumerCount: Math.max(...stats.map(({ consumers }) => consumers)),
+  };
+}
+
+/** RPC clients declare the pseudo-queue, and servers declare an address to see if its caller is left. */
+async function probeReplyAddress(channel: ChannelContext, name: string): Promise<Counts> {
+  if (name !== REPLY_TO) {
+    const target = replyTargetOf(name);
+    if (target === undefined) throw queueNotFound(channel, name);
+    const request = { kind: "findQueue", name: target.queue } as const;
+    await channel.connection.core.queues.request("look up", request, {}).catch((error) => {
+      if (hasCode(error, ErrorCode.queueNotFound)) throw queueNotFound(channel, name);
+      // Another user's reply queue is invisible. A reply to a missing one is dropped.
+      if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+    });
+  }
+  return { messageCount: 0, consumerCount: 1 };
+}
+
+function deletionError(channel: ChannelContext, name: string, error: unknown): unknown {
+  const isInUse = hasCode(error, ErrorCode.queueInUse);
+  if (!isInUse && !hasCode(error, ErrorCode.queueNotEmpty)) {
+    return withAccessText(channel, name, error);
+  }
+  const what = channel.virtualHost.describe("queue", name);
+  return new AmqpError("PRECONDITION_FAILED", `${what} ${isInUse ? "in use" : "not empty"}`);
+}
