@@ -205,6 +205,7 @@ function limitsPage(): string {
       "Deduplication key (`unique`)": size(bounds.uniqueBytesMax),
       "Deduplication window (`uniqueForMs`)": duration(bounds.uniqueForMsMax),
       "Messages in an atomic batch": formatCount(bounds.batchCountMax),
+      "Messages in an atomic batch for a topic": formatCount(bounds.topicBatchCountMax),
       "Size of an atomic batch": size(clientLimits.batchBytesMax),
       "Name of a producer": characters(clientLimits.producerNameLengthMax),
       "Retention of a named producer's sequence numbers": duration(
@@ -240,6 +241,7 @@ function limitsPage(): string {
       "Sessions": formatCount(machine.sessions),
       "Partitions that one session publishes to": formatCount(machine.producersPerSession),
       "Schedules": formatCount(machine.schedulesPerShard),
+      "Copies waiting in a topic": formatCount(machine.topicCopies),
       "Messages in the outbox": formatCount(machine.outboxTransfers),
       "Dead letters in the outbox, per target": formatCount(machine.outboxDeadLetters),
       "Memory for message history, approximately": size(machine.historyBytes),

@@ -100,6 +100,7 @@ const constants = new Set([
   "markToken",
   "isUniqueTicket",
   "isFinished",
+  "TOPIC_PREFIX",
   "routingKeyProblem",
   "subscriptionKey",
   "subscriptionProblem",

@@ -74,6 +74,8 @@ interface PartitionLocation {
   readonly partitions: number;
   /** The id of its queue's partition 0. */
   readonly firstPartitionId: number;
+  /** The most messages that it takes in one transfer. */
+  readonly countMax: number;
 }
 
 /**
@@ -170,7 +172,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     // Without a target, later transfers may be for a queue that was created after the lookup.
     const first = place === undefined
       ? transfers.values().take(BATCH_COUNT_MAX).filter(({ id }) => id <= knownId).toArray()
-      : transfers.values().take(this.#countMaxFor(lane)).toArray();
+      : transfers.values().take(Math.min(this.#countMaxFor(lane), place.countMax)).toArray();
     const diverted = this.#findDiverted(first, place !== undefined);
     if (diverted.length > 0) return await this.#divert(target, diverted);
     if (place === undefined) {
@@ -550,7 +552,9 @@ function locationIn(
   const found = queue?.partitions.find(({ number }) => number === partition);
   if (found === undefined) return undefined;
   const { length: partitions, 0: first } = queue!.partitions;
-  return { partitionId: found.id, shard: found.shard, partitions, firstPartitionId: first!.id };
+  const countMax = queue!.topic ? COMMAND_BOUNDS.topicBatchCountMax : BATCH_COUNT_MAX;
+  const { id: partitionId, shard } = found;
+  return { partitionId, shard, partitions, firstPartitionId: first!.id, countMax };
 }
 
 /** The settings of an automatically created dead-letter queue: no delivery limit. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { batchCountMax, partitionOfKey } from "../../wire/mod.ts";
+import { partitionOfKey } from "../../wire/mod.ts";
 import type { CheckedMessage } from "./checked_message.ts";
 import { clientLimits } from "../common/options.ts";
 
@@ -22,6 +22,7 @@ export function groupMessages(
   messages: readonly CheckedMessage[],
   unkeyed: number,
   partitionCount: number,
+  batchCountMax: number,
 ): Iterable<readonly MessageGroup[]> {
   const groups = new Map<number, MessageGroup[]>();
   for (let position = 0; position < messages.length; position++) {

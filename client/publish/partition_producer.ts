@@ -31,6 +31,7 @@
  */
 
 import {
+  COMMAND_BOUNDS,
   decodePublished,
   ErrorCode,
   type Frame,
@@ -65,6 +66,7 @@ import {
   unsupportedExtension,
 } from "./rejected_messages.ts";
 import { isTemporaryRejection, SendBackoff } from "./send_backoff.ts";
+import { TOPIC_PREFIX } from "../../queue/format/topic.ts";
 import { SendWindow } from "./send_window.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 
@@ -163,6 +165,7 @@ export class PartitionProducer implements SessionMember {
   #partitionCount: number;
   /** While set, the producer is on hold: it only resends batches and sends no new ones. */
   #isHeld = false;
+  readonly #batchCountSoft: number;
 
   /**
    * Creates a producer. The caller must pass it to `session.add`.
@@ -178,6 +181,10 @@ export class PartitionProducer implements SessionMember {
   ) {
     this.#partitionCount = partitionCount;
     this.partition = partition;
+    // Smaller batches do no harm to a plain queue that has the prefix.
+    this.#batchCountSoft = partition.queue.startsWith(TOPIC_PREFIX)
+      ? COMMAND_BOUNDS.topicBatchCountMax
+      : clientLimits.batchCountSoft;
     this.session = session;
     this.#window = new SendWindow(session.takeSequence(partition.partitionId));
     this.#runtime = runtime;
@@ -213,7 +220,7 @@ export class PartitionProducer implements SessionMember {
       (open.timeoutMs !== timeoutMs || open.leftMs !== leftMs || open.create !== create ||
         open.messages.failsWhenFull !== call.failsWhenFull ||
         open.messages.bytes + bytes > clientLimits.batchBytesSoft ||
-        open.messages.count + count > clientLimits.batchCountSoft)
+        open.messages.count + count > this.#batchCountSoft)
     ) {
       this.#seal();
       this.#pump();

@@ -18,6 +18,7 @@
 
 import {
   argumentTypeError,
+  COMMAND_BOUNDS,
   ErrorCode,
   partitionOfKey,
   PublishArena,
@@ -442,7 +443,18 @@ export class Publisher implements ProducerEvents, ClientPart {
       this.#unconfirmedBytes < this.#core.settings.windowBytes;
   }
 
+  get #batchCountMax(): number {
+    return this.isTopic ? COMMAND_BOUNDS.topicBatchCountMax : COMMAND_BOUNDS.batchCountMax;
+  }
+
   #warnOfUnique(): void {
+    if (this.isTopic) {
+      return warnOnce(
+        "unique with a topic",
+        `cannot deduplicate messages of ${JSON.stringify(this.#queue)} by unique alone, because ` +
+          "a topic keeps no messages. Add uniqueForMs",
+      );
+    }
     warnOnce(
       "unique with feedsOnly",
       `cannot deduplicate fanned-out messages of queue ${JSON.stringify(this.#queue)} by unique ` +
@@ -477,7 +489,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (held !== undefined && messages.some((one) => held.concerns(one))) {
       return this.#distributeCall(messages, call, leftMs);
     }
-    for (const groups of groupMessages(messages, this.#nextPartition, this.#producers.length)) {
+    const { length } = this.#producers;
+    for (
+      const groups of groupMessages(messages, this.#nextPartition, length, this.#batchCountMax)
+    ) {
       for (const { partition, positions, bytes } of groups) {
         const producer = this.#producers[partition]!;
         const batch = producer.begin(positions.length, bytes, call, leftMs);
@@ -510,7 +525,7 @@ export class Publisher implements ProducerEvents, ClientPart {
       }
       let batches = distributed.get(group.partition);
       if (batches === undefined) {
-        distributed.set(group.partition, batches = new RedistributedBatches());
+        distributed.set(group.partition, batches = new RedistributedBatches(this.#batchCountMax));
       }
       batches.add(group);
     }

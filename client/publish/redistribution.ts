@@ -86,6 +86,12 @@ function messagesOf({ batch, partition }: Unsent, partitionCount: number): Messa
 export class RedistributedBatches {
   readonly #arena = new PublishArena();
   readonly batches: Batch[] = [];
+  readonly #countMax: number;
+
+  /** @param countMax The most messages that the partition takes in one batch. */
+  constructor(countMax: number = batchCountMax) {
+    this.#countMax = countMax;
+  }
 
   /** Adds the messages of a group, to one batch if they fit. */
   add({ messages }: Group): void {
@@ -97,7 +103,7 @@ export class RedistributedBatches {
     for (const { batch, at } of messages) {
       const record = batch.messages.recordAt(at);
       if (
-        into === undefined || into.messages.count === batchCountMax ||
+        into === undefined || into.messages.count === this.#countMax ||
         into.messages.count > 0 && into.messages.bytes + record.length > clientLimits.batchBytesMax
       ) this.batches.push(into = batch.emptyLike(this.#arena));
       into.copyFrom(batch, at);
@@ -112,7 +118,7 @@ export class RedistributedBatches {
       last.messages.failsWhenFull === like.messages.failsWhenFull &&
       // Deadlines may differ by one sweep interval, because timeouts are checked only that often.
       Math.abs(last.deadlineMs - like.deadlineMs) <= clientLimits.sweepIntervalMs &&
-      last.messages.count + count <= clientLimits.batchCountSoft &&
+      last.messages.count + count <= Math.min(clientLimits.batchCountSoft, this.#countMax) &&
       last.messages.bytes + bytes <= clientLimits.batchBytesSoft;
     return belongs ? last : undefined;
   }

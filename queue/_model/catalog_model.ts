@@ -9,6 +9,7 @@ import { type ModelReply, refused } from "./model_reply.ts";
 import type { PartitionTask } from "../catalog/partition_task.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 import { type GivenSettings, type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { TopicSettings } from "../format/topic.ts";
 
 interface QueueModel {
   info: QueueInfo;
@@ -22,13 +23,18 @@ interface QueueModel {
   grownAt: number;
 }
 
+interface CatalogShard {
+  readonly level: number;
+  readonly topics: { queueGrown(name: string): void; queueDeleted(name: string): void };
+}
+
 export class CatalogModel {
   readonly queues: QueueModel[] = [];
   #nextQueueId = 1;
   #nextPartitionId = 1;
-  readonly #shard: { readonly level: number };
+  readonly #shard: CatalogShard;
 
-  constructor(shard: { readonly level: number }) {
+  constructor(shard: CatalogShard) {
     this.#shard = shard;
   }
 
@@ -69,6 +75,22 @@ export class CatalogModel {
     this.#updateFanOutSources(name);
     this.#ensureDeadLetterQueue(settings, shardCount);
     return { kind: "queue", queue: info, created: true };
+  }
+
+  /** Adds the entry of a topic, whose partition is created by the same command. */
+  addTopic(name: string, topic: TopicSettings): QueueInfo {
+    const info: QueueInfo = {
+      id: this.#nextQueueId++,
+      name,
+      settings: queueSettings(),
+      paused: false,
+      revision: 0,
+      partitions: this.#place(0, 1, 1),
+      state: "ready",
+      topic,
+    };
+    this.queues.push({ info, tasks: new Map(), added: [], draining: [], grownAt: 0 });
+    return info;
   }
 
   /** Creates a dead-letter queue, or marks an existing queue as one. */
@@ -247,6 +269,7 @@ export class CatalogModel {
     queue.draining = [];
     queue.tasks = new Map(queue.info.partitions.map(({ id }) => [id, "delete"]));
     this.#updateFanOutSources(name);
+    this.#shard.topics.queueDeleted(name);
     return { kind: "ok" };
   }
 
@@ -276,6 +299,7 @@ export class CatalogModel {
       else {
         exposePartitions(queue);
         this.#updateFanOutSources(queue.info.name);
+        this.#shard.topics.queueGrown(queue.info.name);
       }
     }
     if (action === "delete" && left.length === 0) {

@@ -9,11 +9,19 @@ import type { ModelMessage } from "./message_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
 import type { TransferTarget } from "../format/transfer.ts";
 
+interface Lane {
+  readonly target: TransferTarget;
+  readonly messages: ModelMessage[];
+}
+
 export class CopiesModel {
   /** The pending copies per target partition, in the order in which the targets started to wait. */
-  lanes: { readonly target: TransferTarget; readonly messages: ModelMessage[] }[] = [];
+  lanes: Lane[] = [];
   /** By queue: the waiting messages that were routed before it grew. */
   readonly #outdated = new Map<string, ModelMessage[]>();
+
+  /** @param topic The name of the topic, if the copies are those of one. */
+  constructor(readonly topic?: string) {}
 
   /** Called when a target queue gains partitions. */
   grown(queue: string): void {
@@ -34,7 +42,7 @@ export class CopiesModel {
       target.queue === to.queue && target.partition < to.partition &&
       messages.some((one) => one.offset < message.offset && this.#isOutdated(target, one))
     );
-    return !isBehind && send(message, to, outbox);
+    return !isBehind && send(message, to, outbox, this.topic);
   }
 
   /** Copies a message once to each matching queue, and returns the number of those queues. */
@@ -57,19 +65,24 @@ export class CopiesModel {
       const partitions = partitionsOf.get(queue);
       if (partitions === undefined) continue;
       const own = labels.partitionOf(message.position, partitions);
-      const target = { queue, partition: own ?? message.offset % partitions };
-      const lane = this.lanes.find((one) => isSame(one.target, target));
-      if (lane !== undefined) lane.messages.push(message);
-      else if (!this.#send(message, target, outbox)) {
-        this.lanes.push({ target, messages: [message] });
-      }
+      this.add(message, { queue, partition: own ?? message.offset % partitions }, outbox);
     }
     return partitionsOf.size;
   }
 
   /** Sends pending copies while the outbox has capacity. */
-  flush(outbox: OutboxModel): void {
-    for (const { target, messages } of this.lanes) {
+  flush(outbox: OutboxModel, _freed?: readonly string[]): void {
+    this.resume(this.lanes, outbox);
+  }
+
+  protected add(message: ModelMessage, target: TransferTarget, outbox: OutboxModel): void {
+    const lane = this.lanes.find((one) => isSame(one.target, target));
+    if (lane !== undefined) lane.messages.push(message);
+    else if (!this.#send(message, target, outbox)) this.lanes.push({ target, messages: [message] });
+  }
+
+  protected resume(lanes: readonly Lane[], outbox: OutboxModel): void {
+    for (const { target, messages } of lanes) {
       const isFullAbove = outbox.transfers.some(({ target: other }) =>
         other.queue === target.queue && other.partition > target.partition &&
         !outbox.takesFor(other)
@@ -85,9 +98,10 @@ function send(
   { entryIndex, position }: ModelMessage,
   target: TransferTarget,
   outbox: OutboxModel,
+  topic: string | undefined,
 ): boolean {
-  if (!outbox.takesFor(target)) return false;
-  outbox.put({ target, entryIndex, position, as: "copy" });
+  if (!outbox.takesFor(target, topic !== undefined)) return false;
+  outbox.put({ target, entryIndex, position, as: "copy", ...(topic && { topic }) });
   return true;
 }
 

@@ -13,7 +13,7 @@
  * @module
  */
 
-import type { MessageKeys } from "../format/feeds.ts";
+import type { MessageKeys, MessageLabels } from "../format/feeds.ts";
 import type {
   Command,
   CommandMeta,
@@ -35,6 +35,7 @@ import { type Arrived, byId, PartitionModel } from "./partition_model.ts";
 import { RedriveListModel } from "./redrive_model.ts";
 import { ScheduleListModel } from "./schedule_model.ts";
 import { PublishedModel, SessionListModel } from "./session_model.ts";
+import { TopicsModel } from "./topics_model.ts";
 import { JobBatchHeader } from "../format/job_batch.ts";
 
 /** The reference model of shard 0. */
@@ -43,6 +44,10 @@ export class Model implements ModelShard {
   readonly partitions: PartitionModel[] = [];
   readonly sessions = new SessionListModel(this, this.partitions);
   readonly catalog: CatalogModel = new CatalogModel(this);
+  readonly topics: TopicsModel = new TopicsModel(this, {
+    create: (command) => this.partitions.push(new PartitionModel(command, this, true)),
+    delete: (partitionId) => this.#deletePartition(partitionId),
+  });
   readonly access = new AccessModel();
   readonly schedules = new ScheduleListModel();
   readonly redrives = new RedriveListModel();
@@ -73,6 +78,7 @@ export class Model implements ModelShard {
     const acking = "results" in command ? this.#partition(command.partitionId)?.jobs : undefined;
     if (acking !== undefined) acking.hasResults = true;
     const reply = this.#execute(meta, command);
+    this.topics.deleteUnused();
     if (acking !== undefined) acking.hasResults = false;
     for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const partition of byId(this.partitions)) partition.dispatcher.dispatch();
@@ -172,26 +178,37 @@ export class Model implements ModelShard {
         return this.#receive(command);
       case "transfer":
         return this.#transfer(meta, command);
-      case "transferDone":
+      case "transferDone": {
+        const freed = this.outbox.queuesOf(command.ids);
         this.outbox.done(command.ids);
-        for (const partition of byId(this.partitions)) partition.sendPending();
+        for (const partition of byId(this.partitions)) partition.sendPending(freed);
         return { kind: "ok" };
+      }
       case "rerouteTransfers":
         if (this.level < 3) return refused("overloaded");
         this.outbox.reroute(command);
-        for (const partition of byId(this.partitions)) partition.sendPending();
+        for (const partition of byId(this.partitions)) partition.sendPending([command.queue]);
         return { kind: "ok" };
-      case "divertDeadLetters":
+      case "divertDeadLetters": {
         if (this.level < 3) return refused("overloaded");
+        const freed = this.outbox.queuesOf(command.ids);
         this.outbox.divert(command);
-        for (const partition of byId(this.partitions)) partition.sendPending();
+        for (const partition of byId(this.partitions)) partition.sendPending(freed);
         return { kind: "ok" };
-      case "answerRequest":
+      }
+      case "answerRequest": {
+        const freed = this.outbox.queuesOf([command.id]);
         this.outbox.forwardToRequester(command.id, command.queue);
         if (this.level >= 3) {
-          for (const partition of byId(this.partitions)) partition.sendPending();
+          for (const partition of byId(this.partitions)) partition.sendPending(freed);
         }
         return { kind: "ok" };
+      }
+      case "createTopic":
+      case "deleteTopic":
+      case "subscribe":
+      case "unsubscribe":
+        return this.topics.apply(command);
       case "startRedrive":
       case "cancelRedrive":
       case "moveDeadLetters":
@@ -334,11 +351,6 @@ export class Model implements ModelShard {
         return { kind: "ok" };
       case "moveQueue":
         return this.level === 0 ? refused("overloaded") : this.catalog.move(command);
-      case "createTopic":
-      case "deleteTopic":
-      case "subscribe":
-      case "unsubscribe":
-        throw new Error("Topics are not modeled");
       case "cancelMove":
         return this.catalog.cancelMove(command);
       case "partitionMoved":
@@ -568,7 +580,10 @@ export class Model implements ModelShard {
     if (this.level >= 3 && count > 256 && !partition.fits(count, bytes)) {
       return { kind: "transferred", takenId };
     }
-    const { details, labels } = command;
+    const { details, keys, returning } = command;
+    const labels = partition.isTopic && returning !== undefined
+      ? { ...keys, ...returning } as MessageLabels
+      : command.labels;
     const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels, command);
     if (command.returning !== undefined) partition.jobs.link(firstOffset, command.returning);
     partition.taken.set(sourceShard, lastId);

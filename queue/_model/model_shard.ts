@@ -13,6 +13,7 @@ import type {
 import type { MachineLimits } from "../format/limits.ts";
 import type { AccessModel } from "./access_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
+import type { TopicsModel } from "./topics_model.ts";
 import type { HeldMessage } from "../partition/message_view.ts";
 
 /** The machine limits that the model implements. */
@@ -24,6 +25,7 @@ export type ModelLimits = Pick<
   | "dueAtOnce"
   | "outboxTransfers"
   | "outboxDeadLetters"
+  | "topicCopies"
   | "historyBytes"
 >;
 
@@ -51,6 +53,7 @@ export interface ModelShard {
   readonly index: number;
   readonly access: AccessModel;
   readonly outbox: OutboxModel;
+  readonly topics: Pick<TopicsModel, "routesOf">;
   readonly effects: ModelEffects;
   /** The client names of all sessions, including past ones. */
   readonly clientNames: Map<number, string>;

@@ -36,11 +36,13 @@ export class OutboxModel {
    * Whether it has capacity for another message to a partition that could also wait, such as a
    * fan-out copy.
    */
-  takesFor({ queue, partition }: TransferTarget): boolean {
+  takesFor({ queue, partition }: TransferTarget, isFromTopic = false): boolean {
     const lane = this.transfers.filter(({ target }) =>
       target.queue === queue && target.partition === partition
     );
-    return lane.length < this.capacityForCopies;
+    if (!isFromTopic) return lane.length < this.capacityForCopies;
+    const { length } = this.transfers;
+    return lane.length < Math.max((this.#max / 4 - length) / 50, (this.#max / 2 - length) / 5_000);
   }
 
   /** Whether it admits a dead letter that can be parked. */
@@ -101,6 +103,11 @@ export class OutboxModel {
         this.put({ ...letter, target: { queue, partition: 0 }, death: { ...death, route } });
       }
     }
+  }
+
+  /** The queues that these transfers go to. */
+  queuesOf(ids: readonly number[]): string[] {
+    return ids.flatMap((id) => this.transfers.find((one) => one.id === id)?.target.queue ?? []);
   }
 
   done(ids: readonly number[]): void {

@@ -18,6 +18,8 @@ import type { QueueState } from "../partition/partition.ts";
 import { CancellationsModel } from "./cancellations_model.ts";
 import { ConsumersModel } from "./consumers_model.ts";
 import { CopiesModel } from "./copies_model.ts";
+import { TopicCopiesModel } from "./topic_copies_model.ts";
+import { topicNameOf } from "../format/topic.ts";
 import { DispatcherModel } from "./dispatcher_model.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { HistoryModel, type PartialEvent } from "./history_model.ts";
@@ -84,7 +86,8 @@ export class PartitionModel {
   /** The id of the last transfer stored from each shard. */
   readonly taken = new Map<number, number>();
   readonly history = new HistoryModel();
-  readonly copies = new CopiesModel();
+  readonly isTopic: boolean;
+  readonly copies: CopiesModel;
   readonly cancellations = new CancellationsModel();
   /** The partition count of each fan-out target. */
   feedPartitions: readonly number[];
@@ -101,10 +104,12 @@ export class PartitionModel {
    */
   #drainTo: number | undefined;
 
-  constructor(command: CommandOf<"createPartition">, shard: ModelShard) {
+  constructor(command: CommandOf<"createPartition">, shard: ModelShard, isTopic = false) {
     const { partitionId, queueName, partitionNumber, settings } = command;
     const { paused = false, revision = 0, growingFrom } = command;
     this.id = partitionId;
+    this.isTopic = isTopic;
+    this.copies = isTopic ? new TopicCopiesModel(topicNameOf(queueName)) : new CopiesModel();
     this.queueName = queueName;
     this.number = partitionNumber;
     this.settings = settings;
@@ -127,6 +132,8 @@ export class PartitionModel {
   }
 
   get isFull(): boolean {
+    const { copies } = this;
+    if (copies instanceof TopicCopiesModel) return copies.size >= this.#shard.limits.topicCopies;
     return this.#isAtLimit &&
       this.messages.some((message) => isLive(message) && !this.jobBatches.isHeld(message));
   }
@@ -402,6 +409,7 @@ export class PartitionModel {
 
   /** Fans out new messages. */
   #copy(messages: ModelMessage[], labels: MessageLabels): void {
+    if (this.copies instanceof TopicCopiesModel) return this.#route(messages, labels, this.copies);
     const { feeds, feedsOnly } = this.settings;
     for (const message of messages.filter(isLive)) {
       const { outbox } = this.#shard;
@@ -411,6 +419,20 @@ export class PartitionModel {
       message.state = "acked";
       this.history.replayed.add(message.offset);
       this.note(HistoryEventKind.acked, { offset: message.offset });
+    }
+  }
+
+  /** Copies the new messages of a topic, and keeps none. */
+  #route(messages: ModelMessage[], labels: MessageLabels, copies: TopicCopiesModel): void {
+    const { topics, outbox } = this.#shard;
+    const live = messages.filter(isLive);
+    const routes = live.flatMap((message) =>
+      topics.routesOf(this.queueName, message, labels.headersOf(message.position))
+    );
+    copies.copyAll(routes, labels, outbox);
+    for (const message of live) {
+      this.#outcomes.takeOut(message);
+      message.state = routes.some((route) => route.message === message) ? "acked" : "dropped";
     }
   }
 
@@ -681,9 +703,9 @@ export class PartitionModel {
   }
 
   /** Sends parked dead letters and pending copies while the outbox has capacity. */
-  sendPending(): void {
+  sendPending(freed: readonly string[] = []): void {
     this.#outcomes.sendParked();
-    this.copies.flush(this.#shard.outbox);
+    this.copies.flush(this.#shard.outbox, freed);
   }
 
   #changeTtl(fromMs: number): void {

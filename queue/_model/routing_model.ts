@@ -39,3 +39,25 @@ function matchesWords([first, ...rest]: string[], words: string[]): boolean {
   return words.length > 0 && (first === "*" || first === words[0]) &&
     matchesWords(rest, words.slice(1));
 }
+
+/** A topic of a model. */
+export interface NaiveTopic {
+  readonly routes: readonly Route[];
+  readonly fallback?: string | undefined;
+}
+
+/** The names other than topics that a message reaches from a topic, sorted. They may not exist. */
+export function naiveWalk(
+  topicOf: (name: string) => NaiveTopic | undefined,
+  start: string,
+  labels: RoutingLabels,
+): string[] {
+  const reached = new Set([start]);
+  for (const name of reached) {
+    const { routes = [], fallback } = topicOf(name) ?? {};
+    const matched = naiveMatch(routes, labels);
+    for (const target of matched) reached.add(target);
+    if (matched.length === 0 && fallback !== undefined) reached.add(fallback);
+  }
+  return [...reached].filter((name) => topicOf(name) === undefined).sort();
+}

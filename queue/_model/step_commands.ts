@@ -13,6 +13,7 @@ import { redriveCommand, type RedriveStep } from "./redrive_steps.ts";
 import { replyQueueOf } from "../format/reply_queue.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { jobBatchCommand, type JobBatchStep } from "./job_batch_steps.ts";
+import { topicCommand, type TopicStep } from "./topic_steps.ts";
 
 export const REPLY_QUEUE: string = replyQueueOf("0".repeat(32));
 
@@ -125,6 +126,7 @@ export type Step =
   | { kind: "move"; pickPartition: number }
   | RedriveStep
   | JobBatchStep
+  | TopicStep
   | { kind: "passToDeadline"; lessMs: number }
   | { kind: "failover" }
   | { kind: "capture" };
@@ -243,6 +245,8 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
     }
     case "jobBatch":
       return jobBatchCommand(step, model, (other) => commandOf(other, model, index));
+    case "topic":
+      return topicCommand(step, model);
     case "redrive":
       return redriveCommand(step, model);
     case "replay": {

@@ -61,6 +61,13 @@ import { Topics } from "../topics/topics.ts";
 
 const NONE: readonly never[] = [];
 
+/** The shard of the catalog, which keeps the copies of topics. */
+interface CatalogShard {
+  readonly level: number;
+  queueGrown?(name: string): void;
+  queueDeleted?(name: string): void;
+}
+
 /** All queues of the cluster. */
 export class Catalog {
   readonly topics: Topics;
@@ -77,14 +84,14 @@ export class Catalog {
     revise: (...wanted) => this.#revise(...wanted),
   });
   readonly #counts: PartitionCounts;
-  readonly #shard: { readonly level: number };
+  readonly #shard: CatalogShard;
   readonly #links: QueueLinks;
   #nextQueueId = 1;
   #nextPartitionId = 1;
   /** All queues sorted by name. Built on first use. */
   #sorted: QueueInfo[] | undefined;
 
-  constructor(limits: MachineLimits, shard: { readonly level: number } = { level: 0 }) {
+  constructor(limits: MachineLimits, shard: CatalogShard = { level: 0 }) {
     this.#shard = shard;
     this.#links = new QueueLinks((name) => this.find(name), shard);
     this.#limits = limits;
@@ -495,7 +502,10 @@ export class Catalog {
     const partitions = [...known, ...queue.growth?.added ?? NONE];
     const settings = { ...info.settings, partitions: partitions.length };
     queue.info = { ...info, settings, partitions, state: "deleting" };
-    if (!this.#restorations.isShadow(queue)) this.#updateFanOutSources(info.name);
+    if (!this.#restorations.isShadow(queue)) {
+      this.#updateFanOutSources(info.name);
+      this.#shard.queueDeleted?.(info.name);
+    }
     this.#growing.remove(queue);
     this.#updateSorted(queue.info.name);
     this.topics.dropStaged(info.id);
@@ -780,7 +790,10 @@ export class Catalog {
     queue.info = { ...queue.info, ...change };
     if (this.#restorations.isShadow(queue)) return;
     this.#links.update(name, settings, queue.info.settings);
-    if (settings.partitions !== queue.info.settings.partitions) this.#updateFanOutSources(name);
+    if (settings.partitions !== queue.info.settings.partitions) {
+      this.#updateFanOutSources(name);
+      this.#shard.queueGrown?.(name);
+    }
     this.#updateSorted(queue.info.name);
   }
 

@@ -52,6 +52,8 @@ export interface MachineLimits {
   readonly outboxTransfers: number;
   /** Dead letters in the outbox of a shard, per dead-letter queue. @default {20_000} */
   readonly outboxDeadLetters: number;
+  /** Copies that wait in one topic before it rejects messages. @default {10_000_000} */
+  readonly topicCopies: number;
   /** Schedules of one partition. @default {1_000} */
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
@@ -95,6 +97,7 @@ export const DEFAULT_LIMITS: MachineLimits = {
   users: 1_000,
   outboxTransfers: 100_000,
   outboxDeadLetters: 20_000,
+  topicCopies: 10_000_000,
   schedulesPerPartition: 1_000,
   schedulesPerShard: 10_000,
   batches: 10_000,
@@ -113,6 +116,8 @@ export const DEFAULT_LIMITS: MachineLimits = {
 export const COMMAND_BOUNDS = {
   /** Messages of one publish command. */
   batchCountMax: 65_536,
+  /** The same for a topic, where each message may have thousands of copies. */
+  topicBatchCountMax: 1_024,
   /** Offsets of one settle command. */
   settleCountMax: 65_536,
   /** Messages that one `receive` leases. */

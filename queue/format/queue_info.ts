@@ -77,4 +77,9 @@ export interface PartitionIdentity {
   readonly movingTo?: number;
   /** The partition count of each fan-out target, in the order of `feeds`; 0 for a missing queue. */
   readonly feedPartitions?: readonly number[];
+  /**
+   * Set for the partition of a topic. The catalog cannot answer that for a partition that a restore
+   * has staged or replaced.
+   */
+  readonly isTopic?: true;
 }

@@ -11,6 +11,8 @@
 import type { PublishCommand, PublishDetails } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import type { MessageKeys } from "../format/feeds.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { topicNameOf } from "../format/topic.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { type Duplicate, refused, type Reply } from "../format/replies.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -23,6 +25,13 @@ export type PendingPublish = Omit<PublishCommand, "kind" | "bytes" | "details"> 
 
 /** Why a partition rejects a publish; `undefined` if it admits it. */
 export function publishRejection(partition: Partition, command: PendingPublish): Reply | undefined {
+  if (partition.identity.isTopic && command.count > COMMAND_BOUNDS.topicBatchCountMax) {
+    return refused(
+      "invalidArgument",
+      `A batch for a topic can have at most ${COMMAND_BOUNDS.topicBatchCountMax} messages: ` +
+        `current value is ${command.count}`,
+    );
+  }
   const lacksCapacity = partition.isFull && !command.failsWhenFull &&
     !partition.onlyReplaces(command.count, command.details);
   return growthRejection(partition, command) ??
@@ -106,7 +115,14 @@ export function hasMovedKey(
 }
 
 /** The rejection for a full partition. */
-export function queueFull({ queueName, settings }: PartitionIdentity): Reply {
+export function queueFull({ queueName, settings, isTopic }: PartitionIdentity): Reply {
+  if (isTopic) {
+    return refused(
+      "queueFull",
+      `Topic "${topicNameOf(queueName)}" is full: too many copies wait for slow or full queues. ` +
+        "Consume or delete those queues",
+    );
+  }
   const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
   const limits = [
     ...(maxMessages > 0 ? [`${maxMessages} message${maxMessages === 1 ? "" : "s"}`] : []),

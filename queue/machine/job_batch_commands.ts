@@ -112,6 +112,12 @@ function create(
     );
   }
   const { queueName } = partition.identity;
+  if (partition.identity.isTopic) {
+    return refused(
+      "invalidArgument",
+      `"${queueName}" is a topic: choose a queue for the completion job`,
+    );
+  }
   if (partition.isDeadLetterPartition || isReplyQueue(queueName)) {
     return refused(
       "invalidArgument",

@@ -39,6 +39,7 @@ import { commandOf, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
 import type { Transfer } from "../format/transfer.ts";
 import { jobBatchStep } from "../_model/job_batch_steps.ts";
+import { topicSetUp, topicStep } from "../_model/topic_steps.ts";
 import { withJobs } from "../_model/job_steps.ts";
 
 const anyStep = fc.oneof(
@@ -55,6 +56,7 @@ const LIMITS = {
   dueAtOnce: 4,
   outboxTransfers: 6,
   outboxDeadLetters: 2,
+  topicCopies: 12,
   historyBytes: 4_000,
 };
 const OPTIONS = { shard: 0, limits: LIMITS };
@@ -462,4 +464,8 @@ Deno.test("ShardMachine.apply() matches the reference model with key runs", () =
 
 Deno.test("ShardMachine.apply() matches the reference model with direct replies", () => {
   compare(settings, replyStep, Math.ceil(RUNS / 10), replySetUp);
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with topics", () => {
+  compare(settings, topicStep, Math.ceil(RUNS / 20), topicSetUp);
 });

@@ -13,6 +13,7 @@ import {
   SettleStatus,
   type TransferCommand,
 } from "../format/commands.ts";
+import type { NewBatch } from "../fanout/copies.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { hasMovedKey, queueFull } from "./admission.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
@@ -160,13 +161,21 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     details,
     tables.nowMs,
     0,
-    command.labels,
+    command.labels ?? (partition.identity.isTopic ? returningLabels(command) : undefined),
     batchMembers && arrivingMembers(tables, batchMembers, true),
   );
   if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   tables.transferMarks.set(partitionId, sourceShard, lastId);
   tables.touch(partition);
   return { kind: "transferred", takenId: lastId, firstOffset };
+}
+
+/** A returning message skips `feeds`, but a topic has no other place for it than its subscribers. */
+function returningLabels({ returning, keys }: TransferCommand): NewBatch["labels"] {
+  return {
+    headersOf: (position) => returning?.headersOf(position) ?? {},
+    partitionOf: (position, partitions) => keys?.partitionOf(position, partitions),
+  };
 }
 
 /** Removes completed transfers from the outbox. */

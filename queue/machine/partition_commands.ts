@@ -263,6 +263,7 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
     settings: sharedSettings(settings),
     paused,
     revision,
+    ...(tables.catalog?.topics.owns({ queueName, queueId }) && { isTopic: true }),
     ...extrasOf(command),
   });
   return OK;

@@ -14,6 +14,7 @@ import { Catalog } from "../catalog/catalog.ts";
 import { DeadlineWatch } from "../tables/deadline_watch.ts";
 import { Departures } from "../moves/departures.ts";
 import { EffectBuffer } from "../messages/effects.ts";
+import { TopicCopies } from "../fanout/topic_copies.ts";
 import { HistoryBudget } from "../partition/history_budget.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MachineLimits } from "../format/limits.ts";
@@ -185,6 +186,25 @@ export class ShardTables {
       partition.sendPending(freed);
       this.touch(partition);
     }
+  }
+
+  /** Called by the catalog when a queue has gained partitions. */
+  queueGrown(queue: string): void {
+    for (const { copies, nextOffset } of this.#waitingForOutbox) {
+      if (copies instanceof TopicCopies) copies.targetGrown(queue, nextOffset);
+    }
+  }
+
+  /**
+   * Called by the catalog when a queue's deletion begins. Drops the copies from topics at once, so
+   * that none reaches a later queue of that name.
+   */
+  queueDeleted(queue: string): void {
+    let isDropped = this.outbox.dropTopicCopies(queue);
+    for (const { copies } of this.#waitingForOutbox) {
+      if (copies instanceof TopicCopies && copies.targetDeleted(queue)) isDropped = true;
+    }
+    if (isDropped) this.sendPending([]);
   }
 
   /** The rejection for a partition that is not in this shard. */

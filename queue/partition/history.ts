@@ -25,6 +25,8 @@ import {
   HistoryEvents,
   type HistoryEventsCapture,
 } from "./history_events.ts";
+import type { TopicShard } from "../fanout/topic_copies.ts";
+import { DEFAULT_LIMITS } from "../format/limits.ts";
 import { HistoryBudget } from "./history_budget.ts";
 import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -37,7 +39,7 @@ import { NULL_TALLY, type Tally } from "./tally.ts";
 import { JobBudget, type JobShard } from "./job_table.ts";
 
 /** The shard state that a partition and its history depend on. */
-export interface PartitionShard {
+export interface PartitionShard extends TopicShard {
   /** The log index of the command that is being applied. */
   readonly appliedIndex: number;
   /** Log time. */
@@ -62,6 +64,7 @@ export interface PartitionShard {
 
 /** A stub shard, for tests of a single partition. */
 export const NO_SHARD: PartitionShard = {
+  limits: DEFAULT_LIMITS,
   appliedIndex: 0,
   nowMs: 0,
   level: 0,

@@ -19,11 +19,10 @@ import { backoffMs } from "../messages/backoff.ts";
 import { Cancellations } from "./cancellations.ts";
 import { CANCELED_REQUEST } from "../format/cancellation.ts";
 import type { Consumer } from "../messages/consumer.ts";
-import type { Copies } from "../fanout/copies.ts";
+import type { Copies, NewBatch } from "../fanout/copies.ts";
 import { HistoryEventKind } from "./history_events.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
-import type { MessageLabels } from "../format/feeds.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
@@ -203,10 +202,10 @@ export class Outcomes {
 
   /**
    * Fans out the batch just published. With `feedsOnly`, messages that match a target are then
-   * removed from this partition.
+   * removed from this partition. A topic keeps no message, and counts the others as dropped.
    */
-  copy(copies: Copies, firstOffset: number, entryIndex: number, labels: MessageLabels): void {
-    const { feedsOnly } = this.#partition.identity.settings;
+  copy(copies: Copies, firstOffset: number, entryIndex: number, labels: NewBatch["labels"]): void {
+    const { isTopic, settings: { feedsOnly } } = this.#partition.identity;
     copies.copy({
       firstOffset,
       count: this.#messages.nextOffset - firstOffset,
@@ -214,7 +213,8 @@ export class Outcomes {
       labels,
       isStored: (offset) => this.#messages.has(offset),
       routed: (offset, isMatched) => {
-        if (isMatched && feedsOnly) this.#endFannedOut(offset);
+        if (isMatched && (feedsOnly || isTopic)) this.#endFannedOut(offset);
+        else if (isTopic) this.end(offset, "dropped");
       },
     });
   }

@@ -17,7 +17,7 @@ import {
 } from "../format/commands.ts";
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import { CanceledStage, Cancellations } from "./cancellations.ts";
-import type { Copies } from "../fanout/copies.ts";
+import type { Copies, NewBatch } from "../fanout/copies.ts";
 import { Debouncer } from "./debounce.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { MessageLabels } from "../format/feeds.ts";
@@ -151,9 +151,9 @@ export class Partition {
     return this.#outcomes.parked !== undefined || (this.copies?.hasPending ?? false);
   }
 
-  /** The counters for its message events. Events in a dead-letter queue are not counted. */
+  /** The counters for its message events. Events in a dead-letter queue or a topic are not counted. */
   get tally(): Tally {
-    return this.isDeadLetterPartition ? NULL_TALLY : this.#shard.tally;
+    return this.isDeadLetterPartition || this.#identity.isTopic ? NULL_TALLY : this.#shard.tally;
   }
 
   get history(): History | undefined {
@@ -220,6 +220,7 @@ export class Partition {
    * waiting for those messages.
    */
   get isFull(): boolean {
+    if (this.copies?.isFull) return true;
     return this.isAtLimit && this.#messages.count > (this.jobBatches?.heldCount ?? 0);
   }
 
@@ -234,6 +235,7 @@ export class Partition {
 
   /** Whether a batch fits within the size limits. */
   fits(count: number, bytes: number): boolean {
+    if (this.#identity.isTopic) return count <= COMMAND_BOUNDS.topicBatchCountMax;
     if (this.#limits === undefined) return true;
     return this.#limits.fits(count, bytes) &&
       this.readyCapacity(count, Math.ceil(bytes / (count || 1))) === count;
@@ -296,7 +298,7 @@ export class Partition {
     details: PublishDetails | undefined,
     nowMs: number,
     sessionId = 0,
-    labels?: MessageLabels,
+    labels?: NewBatch["labels"],
     members?: ArrivingMembers,
   ): number {
     const { settings } = this.#identity;
@@ -768,7 +770,8 @@ export class Partition {
     const { id, queueId, queueName, number, paused = false, revision = 0 } = part;
     const settings = sharedSettings(part.settings);
     const identity = { id, queueId, queueName, number, settings, paused, revision };
-    const partition = new Partition({ ...identity, ...extrasOf(part) }, shard);
+    const flag = part.isTopic && { isTopic: part.isTopic };
+    const partition = new Partition({ ...identity, ...flag, ...extrasOf(part) }, shard);
     partition.#growth?.restore(part);
     partition.#messages.restore(part);
     partition.dispatcher.restore(part);

@@ -10,6 +10,7 @@
 
 import type { Copies } from "../fanout/copies.ts";
 import { FeedCopies } from "../fanout/feed_copies.ts";
+import { TopicCopies } from "../fanout/topic_copies.ts";
 import { History, type PartitionShard } from "./history.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MessageLocation } from "./message_view.ts";
@@ -46,7 +47,7 @@ export class Retention {
     return this.#history;
   }
 
-  /** Set while the queue has fan-out targets, or copies are pending. */
+  /** Set in a topic, and while the queue has fan-out targets or copies are pending. */
   get copies(): Copies | undefined {
     return this.#copies;
   }
@@ -58,7 +59,10 @@ export class Retention {
 
   /** Returns the fan-out state, creating it if needed. */
   ensureCopies(): Copies {
-    return this.#copies ??= new FeedCopies(this.#shard.outbox);
+    const { isTopic, queueName } = this.#partition.identity;
+    return this.#copies ??= isTopic
+      ? new TopicCopies(this.#shard, queueName)
+      : new FeedCopies(this.#shard.outbox);
   }
 
   /** Applies the queue's settings. */
@@ -66,7 +70,7 @@ export class Retention {
     const { identity } = this.#partition;
     const { historyMs, feeds } = identity.settings;
     if (historyMs > 0) this.ensureHistory();
-    if (feeds.length > 0) this.ensureCopies();
+    if (feeds.length > 0 || identity.isTopic) this.ensureCopies();
     this.#history?.setWindow(historyMs);
     this.#copies?.applySettings(identity, this.#messages.nextOffset, this.#shard.level);
     this.#discardUnused();

@@ -90,7 +90,7 @@ export class Topics implements TopicGraph {
   }
 
   /** Whether a partition is that of a topic. */
-  owns({ queueName, queueId }: PartitionIdentity): boolean {
+  owns({ queueName, queueId }: Pick<PartitionIdentity, "queueName" | "queueId">): boolean {
     return this.#nodes.get(queueName)?.id === queueId;
   }
 

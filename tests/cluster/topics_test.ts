@@ -138,6 +138,39 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
       }),
   );
 
+  await t.step(
+    "copies wait for a full queue, also in a backup, and block no other",
+    () =>
+      withDirectory(async (directory) => {
+        await client.createTopic("news");
+        const news = client.topic("news");
+        await client.createQueue("fast");
+        await client.createQueue("slow", { maxMessages: 1 });
+        await Promise.all([news.subscribe("fast"), news.subscribe("slow")]);
+        const bodies = Array.from({ length: 1_500 }, (_, at) => `${at}`);
+        const receive = async (queue: string) => {
+          const seen: string[] = [];
+          for await (const message of client.queue(queue).consume({ prefetch: 2_000 })) {
+            assertEquals(message.headers["flowmq-topic"], "news");
+            if (seen.push(message.text()) === bodies.length) break;
+          }
+          assertEquals(seen, bodies);
+        };
+        // More than one batch, and without the header that `Topic` sets.
+        await client.queue(news.target).publishBatch(bodies.map((body) => ({ body })));
+        await receive("fast");
+        assert((await news.info()).pendingCopies > 0);
+        for (const args of [["backup"], ["restore", "--replace"]]) {
+          const { code } = await flowmq([...args, `${directory}/b`, "--server", cluster.server()]);
+          assertEquals(code, 0);
+        }
+        await client.editQueue("slow", { maxMessages: 0 });
+        await receive("slow");
+        assertEquals((await client.queue("slow").info()).published, bodies.length);
+        assertEquals((await news.info()).pendingCopies, 0);
+      }),
+  );
+
   await t.step("permissions cover both ends, and hide other queues", async () => {
     const login = async (admin: Client, name: string, allow: string[]) =>
       await connect(cluster.server(), { token: (await admin.users.add(name, allow)).token });

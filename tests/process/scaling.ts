@@ -44,6 +44,10 @@ const JOBS_PER_WORKER = 10;
 
 const CONNECTS_IN_FLIGHT = 50;
 
+const TOPIC = "events";
+const REQUESTS_IN_FLIGHT = 100;
+const MESSAGES_PER_SUBSCRIPTION = 10;
+
 const flags = parseArgs(Deno.args, {
   string: ["cases", "sizes", "nodes", "batch", "program"],
   default: { nodes: "1", batch: "500" },
@@ -67,6 +71,7 @@ const COLUMNS = [
 
 const MESSAGES = [100_000, 1_000_000];
 const JOBS = [20_000, 200_000];
+const SUBSCRIPTIONS = [1_000, 10_000];
 
 const CASES: Record<string, Case> = {
   /** Deliveries are out of log order, and the larger backlog does not fit the log cache. */
@@ -216,6 +221,47 @@ const CASES: Record<string, Case> = {
       assertEquals((await client.waitForBatch(batch.id)).succeeded, size);
     },
   },
+  /** One queue gets this many subscriptions, one request each. */
+  "subscribe": {
+    sizes: SUBSCRIPTIONS,
+    async run(client, size) {
+      await subscribeByKey(client, size);
+      assertEquals((await client.topic(TOPIC).info()).subscriptions, size);
+    },
+  },
+  /** Each message matches one of the subscriptions, of which there is one per ten messages. */
+  "topic-keys": {
+    sizes: SUBSCRIPTIONS.map((count) => count * MESSAGES_PER_SUBSCRIPTION),
+    async run(client, size) {
+      const keys = size / MESSAGES_PER_SUBSCRIPTION;
+      await subscribeByKey(client, keys);
+      const batch = Number(flags.batch);
+      await Promise.all([
+        consume(client, QUEUE, size),
+        inParallel(Math.ceil(size / batch), BATCHES_IN_FLIGHT, (n) => {
+          const messages = Array.from({ length: Math.min(batch, size - n * batch) }, (_, i) => {
+            return { body: BODY, routingKey: `key-${(n * batch + i) % keys}` };
+          });
+          return client.topic(TOPIC).publishBatch(messages);
+        }),
+      ]);
+    },
+  },
+  /** One message goes to this many queues. Creating and subscribing them is included. */
+  "topic-fan-out": {
+    sizes: SUBSCRIPTIONS,
+    async run(client, size) {
+      await client.createTopic(TOPIC);
+      await inParallel(size, REQUESTS_IN_FLIGHT, async (i) => {
+        await client.createQueue(`queue-${i}`);
+        await client.topic(TOPIC).subscribe(`queue-${i}`);
+      });
+      await client.topic(TOPIC).publish(BODY);
+      await inParallel(size, REQUESTS_IN_FLIGHT, async (i) => {
+        while ((await client.queue(`queue-${i}`).info()).ready === 0) await sleep(200);
+      });
+    },
+  },
   /** Each worker has its own connection, and runs one job at a time. */
   "workers": {
     sizes: [500, 5_000],
@@ -259,6 +305,15 @@ function publish(
       return { body: BODY, ...propertiesOf(n * batch + i) };
     });
     return client.queue(QUEUE).publishBatch(messages);
+  });
+}
+
+/** Subscribes one queue to `count` exact routing keys. */
+async function subscribeByKey(client: Client, count: number): Promise<void> {
+  await client.createQueue(QUEUE);
+  await client.createTopic(TOPIC);
+  await inParallel(count, REQUESTS_IN_FLIGHT, (i) => {
+    return client.topic(TOPIC).subscribe(QUEUE, { routingKey: `key-${i}` });
   });
 }
 

@@ -34,8 +34,8 @@
  * ## What is checked
  *
  * The checkers in `checkers/` run after every step. They cover the Raft invariants, every response
- * and delivery, what clients observe, reads, job results, cancellations, job batches, time, and
- * bounded growth. The models in `model/` specify how a queue must behave. They are simple and
+ * and delivery, what clients observe, reads, job results, cancellations, job batches, topics,
+ * time, and bounded growth. The models in `model/` specify how a queue must behave. They are simple and
  * slow, and independent of the queue machine's tables. At the end, no message may remain and all
  * replicas must have the same state.
  *

@@ -28,6 +28,8 @@ export interface RunOptions {
   readonly hasOperator?: boolean;
   /** Whether nodes are recovered by mistake. @default {the seed decides} */
   readonly hasMistakenRecovery?: boolean;
+  /** Whether applications use topics. @default {the seed decides} */
+  readonly usesTopics?: boolean;
 }
 
 /** The result of a run. */
@@ -69,6 +71,8 @@ const MISTAKEN_RECOVERY = 3;
 const TINY_CACHES = 5;
 /** Selects the random number stream for a tiny quota of dead letters. */
 const TINY_QUOTA = 6;
+/** Selects the random number stream that decides whether a run uses topics. */
+const TOPICS = 7;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -128,7 +132,8 @@ async function play(world: World, options: RunOptions): Promise<void> {
   const cluster = new SimulatedCluster(world, settings, random.fork());
   const faultsMs = options.faultsMs ??
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
-  const plan = drawWorkload(random.fork(), faultsMs);
+  const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
+  const plan = { ...drawWorkload(random.fork(), faultsMs), ...(usesTopics && { usesTopics }) };
   const workload = new Workload(cluster, plan, random.fork());
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);

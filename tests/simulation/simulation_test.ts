@@ -54,6 +54,12 @@ Deno.test("the original cluster loses nothing when nodes are recovered by mistak
   assert(counters.get("client: acks confirmed") > 0);
 });
 
+Deno.test("confirmed messages of a topic reach each subscriber once, in key order", async () => {
+  const { violation, counters } = await runSeed(3, { faultsMs: 4_000, usesTopics: true });
+  assertEquals(violation, undefined);
+  assert(counters.get("topics: copies checked") > 100);
+});
+
 Deno.test("worker threads produce the same runs, in seed order", async () => {
   const seeds = [21, 22, 23];
   const threaded: string[] = [];

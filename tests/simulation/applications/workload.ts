@@ -34,6 +34,7 @@ import { type OpenLease, receive } from "./receiving.ts";
 import { redrive } from "./redriver.ts";
 import { manageSchedules } from "./scheduler.ts";
 import { ShardWatch } from "./shard_watch.ts";
+import { manageTopics, publishToTopic } from "./topic_user.ts";
 import { manageUsers } from "./user_admin.ts";
 import {
   drawFanOutTargets,
@@ -92,6 +93,10 @@ export class Workload {
     for (let i = 0; i < cancelers; i++) add(`canceler-${i}`, cancelJobs);
     for (let i = 0; i < batchers; i++) add(`batcher-${i}`, runBatches);
     for (let i = 0; i < workers; i++) add(`worker-${i}`, runWorkers);
+    if (settings.usesTopics) {
+      add("topic-manager", manageTopics);
+      for (let i = 0; i < 2; i++) add(`topic-publisher-${i}`, publishToTopic);
+    }
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);

@@ -104,6 +104,8 @@ export interface WorkloadSettings {
    */
   readonly guests: number;
   readonly jobs: JobFeatures;
+  /** Whether applications publish to topics and change their subscriptions. */
+  readonly usesTopics?: boolean;
 }
 
 /** How a run uses job records, cancellation and job batches. */

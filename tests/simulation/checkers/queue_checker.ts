@@ -28,6 +28,7 @@ import type { ModelPartition } from "../model/partition_model.ts";
 import { newClusterModel, ShardModel } from "../model/queue_model.ts";
 import { findMisplaced } from "./publisher_order.ts";
 import { ReadChecker } from "./read_checker.ts";
+import { TopicChecker } from "./topic_checker.ts";
 import type { World } from "../world/world.ts";
 
 /** A message's location, as reported to clients. */
@@ -70,6 +71,7 @@ export class QueueChecker {
   readonly reads: ReadChecker;
   readonly jobs: JobChecker;
   readonly batches: JobBatchChecker;
+  readonly topics: TopicChecker;
   readonly #conservation: Conservation[];
   /** By shard: the id of the newest transfer seen in its outbox. */
   readonly #sent: number[] = [];
@@ -94,12 +96,13 @@ export class QueueChecker {
       returnsOf: (queue, name) => this.#cluster.returns.get(`${queue} ${name}`) ?? [],
     });
     this.batches = new JobBatchChecker(world, this.#cluster.jobBatches);
+    this.topics = new TopicChecker(world);
   }
 
   /** Called the first time any node applies an entry. */
   applied({ id, machine }: Shard, entry: Entry, reply: Reply | undefined): void {
     const model = this.shards[id]!;
-    model.apply(entry, reply, machine.effects, this.#sentBy(id, machine));
+    model.apply(entry, reply, machine.effects, this.#sentBy(id, machine), machine.catalog);
     if (machine.outbox.size !== model.outbox.size) {
       const counts = `${machine.outbox.size} of ${model.outbox.size}`;
       this.#world.violated("messages in transit are in the outbox", `shard ${id}: ${counts}`);
@@ -113,7 +116,8 @@ export class QueueChecker {
     this.#conservation[id]!.record(entry.index, model.partitions);
     this.jobs.applied();
     const mayChangeCatalog = id === 0 && (reply?.kind === "queue" || reply?.kind === "ok");
-    this.reads.applied(id, entry.index, mayChangeCatalog ? machine.catalog?.list() : undefined);
+    const entries = mayChangeCatalog ? machine.catalog?.list() : undefined;
+    this.reads.applied(id, entry.index, entries?.filter(({ topic }) => topic === undefined));
   }
 
   /** The transfers that an entry added to the outbox. */
@@ -326,6 +330,7 @@ export class QueueChecker {
   checkEnd(): void {
     this.#checkOrder();
     this.batches.checkEnd();
+    this.topics.checkEnd(this.#partitions());
     for (const id of this.#notForwarded) {
       if (!this.#wasPosted(id)) continue;
       this.#world.violated("nothing is published with an ack that definitely failed", id);

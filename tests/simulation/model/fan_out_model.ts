@@ -39,14 +39,26 @@ export class FanOutModel {
       const isMeant = key === undefined || key === message.key;
       if (isMeant && partitions > 0) fed.set(queue, partitions);
     }
+    return this.copyTo(message, fed);
+  }
+
+  /** Copies a message to queues, given with their partition counts. Returns their number. */
+  copyTo(message: ModelMessage, fed: ReadonlyMap<string, number>): number {
     for (const [queue, partitions] of fed) {
       const partition = message.key === undefined
         ? message.offset % partitions
         : partitionOfKey(message.key, partitions);
       const lane = laneOf({ queue, partition });
-      this.#waiting.set(lane, [...this.#waiting.get(lane) ?? [], message]);
+      if (this.#waiting.get(lane)?.push(message) === undefined) this.#waiting.set(lane, [message]);
     }
     return fed.size;
+  }
+
+  /** Drops the copies for a deleted queue. */
+  drop(queue: string): void {
+    for (const lane of this.#waiting.keys()) {
+      if (lane.slice(0, lane.lastIndexOf("/")) === queue) this.#waiting.delete(lane);
+    }
   }
 
   /**

@@ -20,6 +20,7 @@ export type MessageState =
 
 /** A message as it is published. */
 export interface NewMessage {
+  readonly headers?: { readonly [name: string]: string };
   readonly id: string;
   readonly key: string | undefined;
   /** The index of the entry that published it. */

@@ -49,7 +49,7 @@ export function readMessages(
     const id = nameIn(rest);
     const { uniqueForMs, uniqueUntil, debounceMs, debounceMaxMs } = details?.at(i) ?? {};
     const all = { id, key, index, term, priority, ...times, unique, uniqueForMs, uniqueUntil };
-    return { ...all, debounceMs, debounceMaxMs, bytes: end - start, share };
+    return { ...all, headers: rest.headers, debounceMs, debounceMaxMs, bytes: end - start, share };
   });
 }
 

@@ -28,6 +28,7 @@ interface Traveller {
   readonly isDead: boolean;
   /** Whether it is redriven or replayed, and so must not fan out again in its target queue. */
   readonly comesBack?: boolean;
+  readonly isFromTopic?: boolean;
 }
 
 /** An acked message that is being replayed. */
@@ -48,6 +49,8 @@ export class OutboxModel {
    * its entry.
    */
   #redriven: (Traveller & { readonly entryIndex: number })[] = [];
+  /** Copies for deleted queues. A transfer that was under way may still reach the old partition. */
+  readonly #dropped = new Map<number, Traveller>();
   readonly #arrived = new Set<number>();
   #newestId = 0;
 
@@ -117,15 +120,16 @@ export class OutboxModel {
     copied: (target: TransferTarget, entryIndex: number) => string | undefined = () => undefined,
   ): void {
     const lastOffsets = new Map<string, number>();
-    for (const { id, target, entryIndex, position, death, replayOf, as } of transfers) {
+    for (const { id, target, entryIndex, position, death, replayOf, as, topic } of transfers) {
       if (as === "copy") {
         const name = copied(target, entryIndex);
+        const isFromTopic = topic !== undefined;
         if (name === undefined || id !== this.#newestId + 1) {
           const what = `${id} of entry ${entryIndex} for ${target.queue}/${target.partition}`;
           this.#host.violated("each message is copied once, in order", entry, what);
         }
         this.#newestId = id;
-        this.#waiting.set(id, { name, target, isDead: false, origin: `copy ${id}` });
+        this.#waiting.set(id, { name, target, isDead: false, isFromTopic, origin: `copy ${id}` });
         continue;
       }
       if (as === "redrive") {
@@ -189,9 +193,10 @@ export class OutboxModel {
     lastId: number,
     names: readonly string[],
   ): { readonly dead: number; readonly comeBack: boolean } {
-    const lane = [...this.#waiting].filter(([id, { target: { queue, partition } }]) =>
-      id >= firstId && id <= lastId && queue === target.queue && partition === target.partition
-    );
+    const lane = [...this.#dropped, ...this.#waiting].filter((
+      [id, { target: { queue, partition } }],
+    ) => id >= firstId && id <= lastId && queue === target.queue && partition === target.partition)
+      .sort(([a], [b]) => a - b);
     const expected = lane.map(([, { name }]) => name);
     if (names.join() !== expected.join()) {
       this.#host.violated("messages in transit arrive", entry, `${names} should be ${expected}`);
@@ -233,6 +238,15 @@ export class OutboxModel {
         this.#host.violated("nothing overtakes a rerouted transfer", entry, inTransit.name);
       }
       this.#waiting.set(id, { ...inTransit, target: { queue, partition: to } });
+    }
+  }
+
+  /** Drops the copies from topics to a deleted queue. */
+  dropTopicCopies(queue: string): void {
+    for (const [id, inTransit] of this.#waiting) {
+      if (!inTransit.isFromTopic || inTransit.target.queue !== queue) continue;
+      this.#waiting.delete(id);
+      this.#dropped.set(id, inTransit);
     }
   }
 

@@ -89,6 +89,7 @@ export class ModelPartition {
   grownIndex = 0;
   /** Whether it was added while its queue was in use. */
   cameLater = false;
+  isTopic = false;
   readonly messages: ModelMessage[] = [];
   /** How many messages are in each state. */
   readonly counts: Record<MessageState, number> = {
@@ -356,6 +357,15 @@ export class ModelPartition {
       if (!this.settings.feedsOnly) continue;
       this.#become(message, "acked");
       this.#host.count("queue: messages kept only by fan-out targets");
+    }
+  }
+
+  /** Copies the new messages of a topic to the queues that `route` returns, and keeps none. */
+  routeFrom(firstOffset: number, route: (message: ModelMessage) => Map<string, number>): void {
+    for (const message of this.messages.slice(firstOffset).filter(isAlive)) {
+      const count = this.copies.copyTo(message, route(message));
+      this.#host.count("topics: copies", count);
+      this.#become(message, count > 0 ? "acked" : "dropped");
     }
   }
 

@@ -17,6 +17,7 @@
  * | `producer_model.ts`              | named producers                       |
  * | `job_record_model.ts`            | job records                           |
  * | `job_batch_model.ts`             | job batches                           |
+ * | `topic_model.ts`                 | subscriptions and routing             |
  * | `schedule_model.ts`              | schedules                             |
  * | `moving_model.ts`                | partitions that move to other shards  |
  * | `../checkers/delivery_checker.ts` | delivery order and credit             |
@@ -54,6 +55,7 @@ import { ScheduleModel } from "./schedule_model.ts";
 import { SessionModel } from "./session_model.ts";
 import { DoneAcks, SettleModel } from "./settle_model.ts";
 import type { ShardHost } from "./shard_host.ts";
+import { type CatalogView, TopicModel } from "./topic_model.ts";
 import type { World } from "../world/world.ts";
 import { JobBatchModel } from "./job_batch_model.ts";
 
@@ -137,6 +139,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly #producers = new ProducerModel(this);
   readonly #sessions = new SessionModel(this, this.#producers);
   readonly #access = new AccessModel(this);
+  readonly #topics = new TopicModel();
   readonly #settles: SettleModel;
   readonly #deliveries: DeliveryChecker;
   readonly #moves: MovingModel;
@@ -168,6 +171,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     reply: Reply | undefined,
     effects: Effects,
     transfers: readonly Transfer[],
+    catalog?: CatalogView,
   ): void {
     if (entry.kind !== EntryKind.command || entry.data.length === 0) return;
     if (reply === undefined) {
@@ -179,6 +183,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     );
     this.index = entry.index;
     this.#transfers = transfers;
+    this.#topics.catalog = catalog;
     this.nowMs = Math.max(this.nowMs, commandTimestampMs(entry.data));
     if (command.kind === "beginTerm") {
       this.#schedules.beginTerm();
@@ -194,6 +199,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       if (!replaced.has(sessionId)) this.#sessions.timedOut(entry, sessionId);
     }
     this.#follow(entry, command, reply, transfers);
+    this.#forgetDeleted();
     this.#cluster.jobBatches.posted(command, transfers);
     this.#deliveries.withdraw();
     for (const partition of this.partitions.values()) partition.sendParked();
@@ -220,6 +226,33 @@ export class ShardModel implements PartitionHost, ShardHost {
       this.#access.apply(entry, command, reply, (id) => this.#cluster.queueOf.get(id)!);
       this.#execute(entry, command, reply, transfers);
     }
+  }
+
+  #forgetDeleted(): void {
+    for (const name of this.#topics.takeDeleted()) this.#forgetInTopics(name);
+  }
+
+  /** Removes a deleted topic, or the copies from topics to a deleted queue. */
+  #forgetInTopics(name: string): void {
+    this.outbox.dropTopicCopies(name);
+    for (const { id, queue, copies, isTopic } of this.partitions.values()) {
+      if (!isTopic) continue;
+      copies.drop(name);
+      if (queue !== name) continue;
+      this.partitions.delete(id);
+      this.#schedules.forgetPartition(id);
+    }
+  }
+
+  #createTopic(reply: Reply): void {
+    if (reply.kind !== "queue" || !reply.created) return;
+    const { name: queue, settings, partitions } = reply.queue;
+    const { id } = partitions[0]!;
+    const partition = new ModelPartition({ shard: 0, id, queue, number: 0 }, settings, this);
+    partition.isTopic = true;
+    this.partitions.set(id, partition);
+    this.#cluster.queueOf.set(id, queue);
+    this.#topics.created(reply.queue);
   }
 
   #settleGroup(entry: Entry, { settles }: Command & { kind: "settleGroup" }, reply: Reply): void {
@@ -458,16 +491,19 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "raiseLevel":
         this.level = Math.max(this.level, command.level);
         return;
+      case "createTopic":
+        return this.#createTopic(reply);
+      case "subscribe":
+      case "unsubscribe":
+        if (reply.kind === "subscription" && reply.changed === this.#topics.apply(command)) return;
+        return this.violated("a subscription changes once", entry, JSON.stringify(command));
+      case "deleteTopic":
       case "beginTerm":
       case "tick":
       case "createQueue":
       case "editQueue":
       case "deleteQueue":
       case "partitionDone":
-      case "createTopic":
-      case "deleteTopic":
-      case "subscribe":
-      case "unsubscribe":
       case "setUser":
       case "removeUser":
       case "copyUsers":
@@ -712,7 +748,11 @@ export class ShardModel implements PartitionHost, ShardHost {
       repeats.push({ position, offset, index, term, ...where });
     }
     this.#cluster.jobBatches.stored(this, entry, partition, firstOffset);
-    if (areNew) partition.copyFrom(firstOffset);
+    if (partition.isTopic) {
+      // A temporary queue may have ended with its session, earlier in this entry.
+      this.#forgetDeleted();
+      partition.routeFrom(firstOffset, (message) => this.#topics.route(partition.queue, message));
+    } else if (areNew) partition.copyFrom(firstOffset);
     partition.dropOldest();
     return repeats;
   }
