@@ -215,9 +215,11 @@ export class FastForward {
     for (const { name, partitions, settings } of machine.catalog!.list()) {
       if (queues?.has(name) === false) continue;
       occupancy += `;${settings.maxMessages} ${settings.maxBytes}`;
+      occupancy += ` ${settings.maxReady} ${settings.maxReadyBytes}`;
       for (const { id } of partitions) {
         const { nextOffset = 0, ready = 0, delayed = 0, leased = 0 } = machine.stats(id) ?? {};
         occupancy += `,${nextOffset} ${ready + delayed + leased}`;
+        if (settings.maxReady >= 0 || settings.maxReadyBytes >= 0) occupancy += ` ${ready}`;
       }
     }
     return occupancy;

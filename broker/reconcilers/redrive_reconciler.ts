@@ -11,6 +11,7 @@
  * @module
  */
 
+import { hasByteLimit, hasSizeLimit } from "../../queue/format/settings.ts";
 import type {
   CommandOf,
   QueueInfo,
@@ -249,8 +250,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
 
   async #capacityOf(info: QueueInfo): Promise<{ messages: number; bytes: number }> {
     const { name: queue, settings, partitions, growingFrom } = info;
-    const { maxMessages, maxBytes } = settings;
-    if (maxMessages === 0 && maxBytes === 0) return UNLIMITED;
+    if (!hasSizeLimit(settings)) return UNLIMITED;
     // Count the outbox before the queue, so that a dead letter that arrives in between is counted
     // twice instead of not at all.
     const inTransit = partitions.reduce((sum, { number: partition }) => {
@@ -260,7 +260,10 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     const { messages, bytes } = freeCapacity(settings, stats, growingFrom);
     // The size of the dead letters in transit is unknown, so with a byte limit, add nothing until
     // they have arrived.
-    return { messages: messages - inTransit, bytes: maxBytes > 0 && inTransit > 0 ? 0 : bytes };
+    return {
+      messages: messages - inTransit,
+      bytes: hasByteLimit(settings) && inTransit > 0 ? 0 : bytes,
+    };
   }
 
   #propose(command: CommandOf<"moveDeadLetters" | "failRedrive">): Promise<void> {

@@ -72,6 +72,12 @@ export class SavedShard implements MessageSource {
 
   /** Releases all leases without counting a failed attempt, and processes all due deadlines. */
   quiesce(): void {
+    // Closing the consumers must not delete a queue. The restore takes its settings from the catalog.
+    const autoDeleted = this.machine.partitions().map(({ identity }) => identity)
+      .filter(({ settings }) => settings.autoDelete).toArray();
+    for (const { id, settings } of autoDeleted) {
+      this.#update(id, { settings: { ...settings, autoDelete: false } });
+    }
     for (const { sessionId } of this.machine.sessions()) {
       this.apply({ kind: "closeSession", sessionId });
     }
@@ -120,7 +126,8 @@ export class SavedShard implements MessageSource {
   /** Removes a partition's size limits. */
   liftLimits(partitionId: number): void {
     const { settings } = this.machine.identity(partitionId)!;
-    this.#update(partitionId, { settings: { ...settings, maxMessages: 0, maxBytes: 0 } });
+    const noLimits = { maxMessages: 0, maxBytes: 0, maxReady: -1, maxReadyBytes: -1 };
+    this.#update(partitionId, { settings: { ...settings, ...noLimits } });
   }
 
   /** Closes a partition, and returns its state without the messages. */

@@ -58,6 +58,12 @@ export class SavedTransfers {
     // partitions can end up in the same one.
     const saved = [...transfers].sort((a, b) => a.transfer.id - b.transfer.id);
     for (const shard of shards) shard.quiesce();
+    // Finish the deletions that had not reached the catalog.
+    for (
+      const { queueName, queueId } of shards.flatMap((one) => [...one.machine.retired.values()])
+    ) {
+      shards[0]!.apply({ kind: "deleteQueue", name: queueName, queueId });
+    }
     this.#transfers = [...saved, ...this.#newTransfers()];
     const entries = shards.map(() => new Set<number>());
     for (const { shard, transfer } of this.#transfers) {

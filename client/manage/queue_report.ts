@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasByteLimit } from "../../queue/format/settings.ts";
 import type {
   PartitionCounts,
   PartitionInspection,
@@ -175,7 +176,7 @@ async function reportPage(
         if (stats === undefined) return [];
         // Brief responses omit zeros. Restore `bytesHeld: 0` for queues with `maxBytes`, because an
         // absent value would mean that bytes are not tracked.
-        const held = queue.settings.maxBytes === 0 ? {} : { bytesHeld: 0 };
+        const held = hasByteLimit(queue.settings) ? { bytesHeld: 0 } : {};
         return [{ ...held, ...stats, partition: number, shard }];
       }),
     )

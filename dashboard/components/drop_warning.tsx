@@ -5,6 +5,7 @@
  */
 
 import type { JSX } from "preact";
+import { hasSizeLimit } from "../../queue/format/settings.ts";
 import { endpoint } from "../api/request.ts";
 import { useResource } from "../state/resource.ts";
 import { live } from "../state/live.ts";
@@ -12,8 +13,8 @@ import { live } from "../state/live.ts";
 export function DropWarning({ queue }: { readonly queue: string }): JSX.Element | null {
   const exists = live.value?.queues.has(queue) === true;
   const { value } = useResource(exists ? endpoint("GET /v1/queues/{queue}", { queue }) : undefined);
-  const { overflow, maxMessages = 0, maxBytes = 0 } = value?.settings ?? {};
-  if (overflow !== "dropOldest" || maxMessages + maxBytes === 0) return null;
+  const settings = value?.settings;
+  if (settings?.overflow !== "dropOldest" || !hasSizeLimit(settings)) return null;
   return (
     <p class="error-text">
       Queue {queue}{" "}

@@ -117,9 +117,16 @@ export const queueOperations = [
     path: "/v1/queues/{queue}",
     tag,
     summary: "Delete a queue and all messages in it",
+    query: {
+      ifEmpty: booleanParameter(
+        "Whether to fail with 409 if the queue has messages. Default: false.",
+      ),
+      ifUnused: booleanParameter("Whether to fail with 409 if it has consumers. Default: false."),
+    },
     answers: { 204: { description: "The queue was deleted" } },
-    async handle({ client, path, wait }) {
-      await client.deleteQueue(path.queue, wait);
+    async handle({ client, path, query: { ifEmpty, ifUnused }, wait }) {
+      const conditions = ifEmpty || ifUnused ? { ifEmpty, ifUnused } : {};
+      await client.deleteQueue(path.queue, { ...conditions, ...wait });
       return noContent();
     },
   }),

@@ -49,6 +49,7 @@ export class CatalogModel {
     if (existing !== undefined) {
       if (existing.state === "deleting") return refused("queueDeleting");
       if (acceptExisting) return { kind: "queue", queue: existing, created: false };
+      if (existing.owner !== command.owner) return refused("queueLocked");
       const forDeadLetters = settings.forDeadLetters || existing.settings.forDeadLetters;
       if (!sameSettings(existing.settings, { ...settings, forDeadLetters })) {
         return refused("queueExists");
@@ -69,6 +70,7 @@ export class CatalogModel {
       revision: 0,
       partitions,
       state: "creating",
+      ...(command.owner === undefined ? {} : { owner: command.owner }),
     };
     const tasks = new Map(partitions.map(({ id }) => [id, "create" as const]));
     this.queues.push({ info, tasks, added: [], draining: [], grownAt: 0 });
@@ -138,6 +140,7 @@ export class CatalogModel {
   #mayHave(name: string, settings: QueueSettings): boolean {
     const { deadLetterQueue, forDeadLetters } = settings;
     if (settings.maxConcurrency > 0 && settings.maxConcurrency < settings.partitions) return false;
+    if (settings.autoDelete && settings.partitions > 1) return false;
     if (this.#hasLoop(name, settings)) return false;
     if (destinationsOf(settings).filter(Boolean).length > 1) return false;
     if (isRouting(settings)) {

@@ -92,6 +92,11 @@ export class ConsumersModel {
     if (this.#partition.settings.singleActiveConsumer) this.updateTurns();
   }
 
+  /** The number of messages that the consumers could take now. */
+  get credit(): number {
+    return this.#turns.reduce((sum, one) => sum + one.prefetch - this.held(one).length, 0);
+  }
+
   get hasNext(): boolean {
     return this.#turns.length > 0;
   }

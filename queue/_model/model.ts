@@ -58,6 +58,8 @@ export class Model implements ModelShard {
   level = 0;
   calendarAheadMs = 0;
   index = 0;
+  /** The ids of the retired partitions. */
+  readonly retired = new Set<number>();
   #deleted = new Set<number>();
 
   constructor(readonly limits: ModelLimits) {
@@ -81,7 +83,7 @@ export class Model implements ModelShard {
     this.topics.deleteUnused();
     if (acking !== undefined) acking.hasResults = false;
     for (const { jobBatches } of this.partitions) jobBatches.observe();
-    for (const partition of byId(this.partitions)) partition.dispatcher.dispatch();
+    for (const partition of byId(this.partitions)) partition.dispatch();
     for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const { consumers } of byId(this.partitions)) consumers.reportDrained();
     return reply;
@@ -146,7 +148,18 @@ export class Model implements ModelShard {
       published.set(partition.id, own!);
     }
     partition.arrive(arrived);
-    partition.dispatcher.dispatch();
+    partition.dispatch();
+  }
+
+  retire(partitionId: number): void {
+    this.#deletePartition(partitionId);
+    this.retired.add(partitionId);
+  }
+
+  deleteOwnedBy(sessionId: number): void {
+    for (const { info: { name, owner } } of this.catalog.queues) {
+      if (owner === sessionId) this.catalog.delete({ kind: "deleteQueue", name });
+    }
   }
 
   isAttached(sessionId: number): boolean {
@@ -251,9 +264,12 @@ export class Model implements ModelShard {
           return refused("invalidArgument");
         }
         if (partition === undefined) return refused("partitionNotFound");
+        const known = partition.consumers.find(sessionId, command.consumerId);
+        const wasCounted = known !== undefined && !known.stopped;
         const consumer = partition.consumers.attach(command);
         if (consumer === undefined) return refused("exclusiveConsumer");
         if (isControl) partition.dispatcher.control(consumer, command);
+        if (wasCounted && consumer.stopped) partition.retireIfAbandoned();
         return { kind: "ok" };
       }
       case "detachConsumer": {
@@ -302,9 +318,21 @@ export class Model implements ModelShard {
         if (partition === undefined) return refused("partitionNotFound");
         return { kind: "purged", count: partition.purge(command.leased) };
       }
-      case "retirePartition":
-        throw new Error(`The model does not know ${command.kind}`);
+      case "retirePartition": {
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        const { settings, consumers, messages, copies } = partition;
+        if (settings.partitions > 1) return refused("invalidArgument");
+        if (command.ifUnused && consumers.counted.length > 0) return refused("queueInUse");
+        const hasCopies = copies.lanes.some(({ messages }) => messages.length > 0);
+        if (command.ifEmpty && (messages.some(isLive) || hasCopies)) {
+          return refused("queueNotEmpty");
+        }
+        this.retire(partition.id);
+        return { kind: "purged", count: messages.filter(isWaiting).length };
+      }
       case "deletePartition":
+        this.retired.delete(command.partitionId);
         this.#deletePartition(command.partitionId);
         return { kind: "ok" };
       case "cancelJob":
@@ -340,8 +368,13 @@ export class Model implements ModelShard {
         const { sinceMs, untilIndex } = command;
         return { kind: "replayed", count: history.replay(sinceMs, untilIndex, this.nowMs) };
       }
-      case "createQueue":
-        return this.catalog.create(command);
+      case "createQueue": {
+        const { owner } = command;
+        const state = owner === undefined
+          ? "attached"
+          : this.sessions.find(owner)?.state ?? "ended";
+        return state === "ended" ? refused("sessionNotFound") : this.catalog.create(command);
+      }
       case "editQueue":
         return this.catalog.edit(command);
       case "deleteQueue":

@@ -60,6 +60,10 @@ export interface ModelShard {
   /** The memory limit for one partition's history. */
   readonly historyShare: number;
   isAttached(sessionId: number): boolean;
+  /** Deletes a partition ahead of its queue. */
+  retire(partitionId: number): void;
+  /** Starts deleting the temporary queues of a session. */
+  deleteOwnedBy(sessionId: number): void;
   /** Trims all histories to their share of the memory budget. Called when a history is added. */
   trimHistories(): void;
 }

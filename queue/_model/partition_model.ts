@@ -141,15 +141,58 @@ export class PartitionModel {
   get #isAtLimit(): boolean {
     const { overflow, maxMessages, maxBytes } = this.settings;
     const { live, bytes } = this.#size;
+    const free = this.#freeForReady;
+    const isAtReadyLimit = this.#ready.length > 0 && (free.count <= 0 || free.bytes <= 0);
     return overflow === "reject" &&
-      (live >= this.#shareOf(maxMessages) || bytes >= this.#shareOf(maxBytes));
+      (live >= this.#shareOf(maxMessages) || bytes >= this.#shareOf(maxBytes) || isAtReadyLimit);
+  }
+
+  get #ready(): ModelMessage[] {
+    return this.messages.filter(({ state }) => state === "ready");
+  }
+
+  /** The distance from the limits on ready messages; negative above them. */
+  get #freeForReady(): { count: number; bytes: number } {
+    const share = (max: number) => max === 0 ? 0 : this.#shareOf(Math.max(0, max));
+    const ready = this.#ready;
+    return {
+      count: share(this.settings.maxReady) - ready.length,
+      bytes: share(this.settings.maxReadyBytes) - ready.reduce((sum, one) => sum + one.bytes, 0),
+    };
+  }
+
+  /** Whether the new messages that no consumer takes at once fit the limits on ready messages. */
+  #fitsReady(count: number, each: number): boolean {
+    const waiting = count - (this.paused || this.#ready.length > 0 ? 0 : this.consumers.credit);
+    const free = this.#freeForReady;
+    return waiting <= 0 || waiting <= free.count && waiting * each <= free.bytes;
+  }
+
+  /** Delivers messages, and then enforces the limits on ready messages. */
+  dispatch(): void {
+    this.dispatcher.dispatch();
+    const { overflow, maxReady, maxReadyBytes } = this.settings;
+    if (overflow === "reject" || maxReady < 0 && maxReadyBytes < 0) return;
+    for (const message of this.#ready) {
+      const { count, bytes } = this.#freeForReady;
+      if (count < 0 || bytes < 0) this.#outcomes.overflow(message);
+    }
+    this.dispatcher.dispatch();
+  }
+
+  /** Applies `autoDelete` after a consumer has left or stopped. */
+  retireIfAbandoned(): void {
+    if (this.settings.autoDelete && this.consumers.counted.length === 0) {
+      this.#shard.retire(this.id);
+    }
   }
 
   fits(count: number, addedBytes: number): boolean {
     const { maxMessages, maxBytes } = this.settings;
     const { live, bytes } = this.#size;
     return live + count <= this.#shareOf(maxMessages) &&
-      bytes + addedBytes <= this.#shareOf(maxBytes);
+      bytes + addedBytes <= this.#shareOf(maxBytes) &&
+      this.#fitsReady(count, Math.ceil(addedBytes / count));
   }
 
   /**
@@ -186,7 +229,7 @@ export class PartitionModel {
       ready: count("ready"),
       leased: count("leased"),
       bytesPublished: this.#bytesPublished,
-      ...(this.settings.maxBytes === 0 ? {} : { bytesHeld: this.#size.bytes }),
+      ...(this.#countsBytes ? { bytesHeld: this.#size.bytes } : {}),
       redelivered: this.dispatcher.redelivered,
       consumers: this.consumers.counted.length,
       nextOffset: this.messages.length,
@@ -354,14 +397,22 @@ export class PartitionModel {
     const stored =
       batch.filter((_, at) =>
         isUnlimited || size.live + at < this.#shareOf(maxMessages) &&
-          size.bytes + (at + 1) * each <= this.#shareOf(maxBytes)
+          size.bytes + (at + 1) * each <= this.#shareOf(maxBytes) && this.#fitsReady(at + 1, each)
       ).length;
     if (stored === count) return this.store(meta, count, bytes, details, sessionId, labels);
     const { index, term, timestampMs: publishedAtMs } = meta;
     const firstOffset = this.messages.length;
-    const { repeats = [] } = stored === 0
+    const keepsRejected = this.settings.deadLetterOverflow && this.settings.feeds.length === 0;
+    const admitted = { hasOptions: true, at: (at: number) => at < stored ? batch[at]! : {} };
+    const { repeats = [] } = keepsRejected
+      ? this.store(meta, count, bytes, admitted, sessionId, labels)
+      : stored === 0
       ? {}
       : this.store(meta, stored, stored * each, details, sessionId, labels);
+    for (const message of this.messages.slice(firstOffset + stored)) {
+      this.#outcomes.takeOut(message);
+      this.#outcomes.overflow(message);
+    }
     const rejected = batch.slice(stored).map((_, at): Duplicate => {
       return { position: stored + at, offset: 0, index: 0, term: 0, refusal: "queueFull" };
     });
@@ -673,7 +724,7 @@ export class PartitionModel {
     }
     const { consumers, settings: before } = this;
     const lastedMs = consumers.all.map((consumer) => consumers.leaseMs(consumer));
-    if (this.settings.maxBytes === 0) {
+    if (!this.#countsBytes) {
       // Messages that predate the byte limit count as the average size.
       const average = Math.ceil(this.#bytesPublished / this.messages.length);
       for (const one of this.messages) one.bytes = average;
@@ -766,6 +817,7 @@ export class PartitionModel {
       if (failure === undefined) this.#release(message);
       else this.#outcomes.failLease(message, failure, 0);
     }
+    if (!consumer.stopped) this.retireIfAbandoned();
   }
 
   /** Releases a message without counting a failure. */
@@ -786,6 +838,10 @@ export class PartitionModel {
     const { sessionId, consumerId } = holder!;
     const said = detail === undefined ? {} : { detail };
     this.note(kind, { offset, deliveryCount, sessionId, consumerId, ...said });
+  }
+
+  get #countsBytes(): boolean {
+    return this.settings.maxBytes > 0 || this.settings.maxReadyBytes >= 0;
   }
 
   /** The count and bytes of the live messages. */

@@ -13,6 +13,8 @@ export const leaseMs = fc.constantFrom(100, 250, 1_000);
 export const limits = {
   maxMessages: fc.constantFrom(0, 0, 0, 3, 8),
   maxBytes: fc.constantFrom(0, 0, 0, 25, 90),
+  maxReady: fc.constantFrom(-1, -1, -1, -1, 0, 2, 6),
+  maxReadyBytes: fc.constantFrom(-1, -1, -1, -1, 0, 35),
   maxConcurrency: fc.constantFrom(0, 0, 0, 0, 2, 3, 7),
   overflow: fc.constantFrom<"reject" | "dropOldest">("reject", "dropOldest"),
 };
@@ -50,6 +52,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   delayMs: fc.constantFrom(0, 0, 0, 0, 0, 0, 150, 600),
   ratePerSecond: fc.constantFrom(0, 0, 0, 0, 0.9, 7, 30),
   rateBurst: fc.constantFrom(0, 0, 4),
+  autoDelete: fc.constantFrom(false, false, true),
   fairKeys: fc.boolean(),
   singleActiveConsumer: fc.constantFrom(false, false, true),
   historyMs: fc.constantFrom(0, 300, 2_500),
@@ -68,7 +71,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   feedsOnly: fc.boolean(),
   ...limits,
 }, { requiredKeys: ["partitions"] }).map(({ destination, ...others }) =>
-  queueSettings({ ...others, ...destination })
+  queueSettings({ ...others, ...destination, ...others.partitions > 1 && { autoDelete: false } })
 );
 
 /** Tags and tag changes for queues in the catalog. */

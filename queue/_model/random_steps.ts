@@ -430,6 +430,26 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
     ),
   },
   {
+    weight: 1,
+    arbitrary: command(
+      fc.record({ partitionId, ifEmpty: fc.boolean(), ifUnused: fc.boolean() })
+        .map((fields) => ({ kind: "retirePartition", ...fields })),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: ofSession(
+      fc.record({ name: queueName, settings }).map((fields) =>
+        describe(
+          (owner: number): Command => (
+            { kind: "createQueue", shardCount: 2, acceptExisting: false, owner, ...fields }
+          ),
+          `createQueue with an owner ${JSON.stringify(fields)}`,
+        )
+      ),
+    ),
+  },
+  {
     weight: 2,
     arbitrary: command(
       fc.record({ name: queueName, settings, acceptExisting: fc.boolean(), deadLetterQueue, feeds })

@@ -188,12 +188,14 @@ export class SessionListModel {
   #end(session: ModelSession): void {
     const { nowMs, limits: { producerRetentionMs, namedProducerRetentionMs } } = this.#shard;
     session.state = "ended";
+    this.#shard.deleteOwnedBy(session.id);
     session.deadlineMs = nowMs +
       (session.producer === undefined ? producerRetentionMs : namedProducerRetentionMs);
   }
 
   #forget(session: ModelSession): void {
     this.all.splice(this.all.indexOf(session), 1);
+    this.#shard.deleteOwnedBy(session.id);
   }
 
   /**

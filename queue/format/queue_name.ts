@@ -53,18 +53,20 @@ const DEAD_LETTER_SUFFIX = ".dead";
 
 /**
  * Whether a queue is a dead-letter queue, by name or by setting. Messages rejected there are
- * dropped. The name does not count for a queue that routes its own dead letters.
+ * dropped. The name does not count for a queue that routes or discards its own dead letters.
  */
 export function isDeadLetterQueue(
   name: string,
-  { forDeadLetters, deadLetterTopic, deadLetterForward }: {
+  { forDeadLetters, deadLetterTopic, deadLetterForward, discardDeadLetters }: {
+    readonly discardDeadLetters?: boolean;
     readonly forDeadLetters?: boolean;
     readonly deadLetterTopic?: string;
     readonly deadLetterForward?: string;
   } = {},
 ): boolean {
   return forDeadLetters === true ||
-    name.endsWith(DEAD_LETTER_SUFFIX) && !deadLetterTopic && !deadLetterForward;
+    name.endsWith(DEAD_LETTER_SUFFIX) && !deadLetterTopic && !deadLetterForward &&
+      !discardDeadLetters;
 }
 
 /**

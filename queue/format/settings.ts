@@ -406,6 +406,19 @@ export function partitionsProblem(
     "fewer partitions";
 }
 
+type SizeLimits = Partial<
+  Pick<QueueSettings, "maxMessages" | "maxBytes" | "maxReady" | "maxReadyBytes">
+>;
+
+export function hasByteLimit({ maxBytes = 0, maxReadyBytes = -1 }: SizeLimits): boolean {
+  return maxBytes > 0 || maxReadyBytes >= 0;
+}
+
+export function hasSizeLimit(settings: SizeLimits): boolean {
+  const { maxMessages = 0, maxReady = -1 } = settings;
+  return maxMessages > 0 || maxReady >= 0 || hasByteLimit(settings);
+}
+
 /** Names each setting that differs, with both values. */
 export function settingsDifferences(current: QueueSettings, wanted: QueueSettings): string[] {
   return NAMES.filter((name) => !isSameSetting(current[name], wanted[name]))

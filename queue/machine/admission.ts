@@ -58,6 +58,20 @@ export function admittedCount(partition: Partition, command: PublishCommand): nu
   return admitted;
 }
 
+/**
+ * Whether the messages that `failsWhenFull` rejects are stored, in order to be dead-lettered. A queue
+ * that fans out never stores them, because it would also copy them.
+ */
+export function deadLettersRejected({ identity: { settings } }: Partition): boolean {
+  return settings.deadLetterOverflow && settings.feeds.length === 0;
+}
+
+/** Drops the options from a position on, so that a rejected message has no deduplication key. */
+export function detailsBelow(end: number, details?: PublishDetails): PublishDetails | undefined {
+  if (details === undefined) return undefined;
+  return { hasOptions: details.hasOptions, at: (at) => at < end ? details.at(at) : {} };
+}
+
 /** Appends the rejections of the messages at the positions `from` to `count - 1`. */
 export function withOverflow(
   repeats: readonly Duplicate[] | undefined,

@@ -135,6 +135,7 @@ class Pair {
         assertSame(leases, partition.consumers.leases(consumer), "leases");
       }
     }
+    assertSame([...machine.retired.keys()], [...model.retired], "retired partitions");
     assertSame(transfersOf(machine), model.outbox.transfers, "the outbox");
     const lowest = model.lowestLiveEntryIndex();
     assertSame(machine.lowestLiveEntryIndex(), lowest, "lowestLiveEntryIndex");

@@ -4,7 +4,13 @@
  * @module
  */
 
-import { admittedCount, publishRejection, withOverflow } from "./admission.ts";
+import {
+  admittedCount,
+  deadLettersRejected,
+  detailsBelow,
+  publishRejection,
+  withOverflow,
+} from "./admission.ts";
 import { cancelJob } from "./cancel_commands.ts";
 import {
   type CommandMeta,
@@ -96,18 +102,20 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
   if (rejection !== undefined) return rejection;
   const { index, term, timestampMs: publishedAtMs } = meta;
   const admitted = command.failsWhenFull ? admittedCount(partition, command) : count;
-  const firstOffset = admitted === 0 ? partition.nextOffset : partition.publish(
-    admitted,
-    admitted === count ? bytes : admitted * Math.ceil(bytes / count),
+  const stored = admitted < count && deadLettersRejected(partition) ? count : admitted;
+  const firstOffset = stored === 0 ? partition.nextOffset : partition.publish(
+    stored,
+    stored === count ? bytes : stored * Math.ceil(bytes / count),
     index,
     term,
-    details,
+    stored > admitted ? detailsBelow(admitted, details) : details,
     tables.nowMs,
     sessionId,
     command.labels,
     batchMembers && arrivingMembers(tables, batchMembers, false),
   );
-  let repeats = admitted === 0 ? undefined : partition.repeats;
+  let repeats = stored === 0 ? undefined : partition.repeats;
+  if (stored > admitted) partition.overflowFrom(firstOffset + admitted);
   if (admitted < count) repeats = withOverflow(repeats, admitted, count);
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
   tables.touch(partition);

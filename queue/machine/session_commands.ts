@@ -322,7 +322,7 @@ function endConsumer(
 
 /** Applies `autoDelete` after a consumer has left. No other consumer can attach in between. */
 function retireIfAbandoned(tables: ShardTables, partition: Partition): void {
-  if (partition.identity.settings.autoDelete && partition.stats().consumers === 0) {
+  if (partition.identity.settings.autoDelete && partition.consumerCount === 0) {
     tables.retire(partition);
   }
 }

@@ -44,7 +44,7 @@ import { isDeadLetterQueue } from "../format/queue_name.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Duplicate } from "../format/replies.ts";
 import { Retention } from "./retention.ts";
-import { type QueueSettings, sharedSettings } from "../format/settings.ts";
+import { hasSizeLimit, type QueueSettings, sharedSettings } from "../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { NULL_TALLY, type Tally } from "./tally.ts";
 import { Deduplicator } from "../messages/deduplicator.ts";
@@ -258,9 +258,17 @@ export class Partition {
    * dispatch, so that a message for which a consumer has credit never counts.
    */
   dropUndelivered(): boolean {
-    if (!this.#limits?.dropExcessReady(this.#outcomes)) return false;
+    if (!this.#limits?.dropExcessReady(this.#outcomes, this.#shard.nowMs)) return false;
     this.freeEnded();
     return true;
+  }
+
+  /** Dead-letters the newest messages, from an offset on, which did not fit. */
+  overflowFrom(firstOffset: number): void {
+    for (let offset = firstOffset; offset < this.nextOffset; offset++) {
+      if (this.#messages.isWaiting(offset)) this.#outcomes.overflow(offset, this.#shard.nowMs);
+    }
+    this.freeEnded();
   }
 
   /** The oldest log entry that it needs, if any. */
@@ -883,8 +891,7 @@ export class Partition {
     this.isDeadLetterPartition = isDeadLetterQueue(queueName, settings);
     this.#messages.setKeyLimits(settings, this.#shard.level);
     this.#consumers.setSingleActive(settings.singleActiveConsumer);
-    const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;
-    if (maxMessages > 0 || maxBytes > 0 || maxReady >= 0 || maxReadyBytes >= 0) {
+    if (hasSizeLimit(settings)) {
       this.#limits ??= new PartitionLimits(this.#messages, this.#ranges.ownHeld);
     }
     // An old partition of a growing queue keeps its previous capacity and rate limit.

@@ -9,8 +9,9 @@ import type { HeldBytes } from "../messages/held_bytes.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
+import type { Outcomes } from "./outcomes.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import { hasByteLimit, type QueueSettings } from "../format/settings.ts";
 
 interface Thresholds {
   /** At this many messages or bytes, publishes are rejected. */
@@ -59,7 +60,7 @@ export class PartitionLimits {
       drops: overflow === "dropOldest",
     };
     const { lowOffset, nextOffset, count: live, bytesPublished } = this.#messages;
-    if (maxBytes > 0 || maxReadyBytes >= 0) {
+    if (hasByteLimit(settings)) {
       this.#held.begin({ lowOffset, nextOffset, live, bytesPublished });
     } else this.#held.end();
   }
@@ -93,7 +94,7 @@ export class PartitionLimits {
    * Drops the oldest ready messages while the limits on ready messages are exceeded.
    * Returns whether it did.
    */
-  dropExcessReady(outcomes: { end(offset: number, state: "dropped"): void }): boolean {
+  dropExcessReady(outcomes: Pick<Outcomes, "overflow">, nowMs: number): boolean {
     const max = this.#ready;
     const messages = this.#messages;
     const { ready: before } = messages;
@@ -102,7 +103,7 @@ export class PartitionLimits {
     while (messages.ready > max.count || bytes > max.bytes) {
       const offset = messages.oldestReady;
       bytes -= this.#held.sizeOf(offset);
-      outcomes.end(offset, "dropped");
+      outcomes.overflow(offset, nowMs);
     }
     return messages.ready < before;
   }

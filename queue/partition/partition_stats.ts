@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { QueueSettings } from "../format/settings.ts";
+import { hasByteLimit, type QueueSettings } from "../format/settings.ts";
 import type { PartitionFlow } from "./message_view.ts";
 
 /**
@@ -96,7 +96,7 @@ export function statsOf(
     purged,
     repeated,
   };
-  return settings.maxBytes === 0 ? stats : { ...stats, bytesHeld };
+  return hasByteLimit(settings) ? { ...stats, bytesHeld } : stats;
 }
 
 /** Selects the counts used for monitoring. */

@@ -412,3 +412,30 @@ Deno.test("an impossible restore is rejected before it changes anything", async 
   await refused({}, 'Queue "one" already exists');
   assertEquals((await client.queues()).map(({ name }) => name), ["one", "two"]);
 });
+
+Deno.test("a restore keeps auto-delete queues, and skips temporary and half-deleted ones", async () => {
+  const { cluster, inside } = await startNode(2);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  await client.createQueue("temporary", { temporary: true });
+  await client.createQueue("auto", { autoDelete: true });
+  const { id: partitionId, shard } = (await client.createQueue("retired")).partitions[0]!;
+  const consumeOne = async (whileLeased = () => {}) => {
+    await using consumer = client.queue("auto").consume();
+    assertEquals((await consumer.next()).value!.text(), "kept");
+    whileLeased();
+  };
+  await client.queue("auto").publish("kept");
+  let backup!: SavedCluster;
+  await consumeOne(() => backup = backupOf(inside));
+  const machine = backup.machines[shard]!;
+  machine.apply(
+    { index: machine.appliedIndex + 1, term: 1, timestampMs: machine.timestampMs },
+    { kind: "retirePartition", partitionId, ifEmpty: true, ifUnused: true },
+  );
+
+  const { plan } = await restoreInto(client, backup);
+  assertEquals(plan.queues.map(({ name }) => name), ["auto"]);
+  await consumeOne();
+  await assertRejects(() => client.queue("auto").info(), Error, "not found");
+});

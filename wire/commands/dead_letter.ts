@@ -263,7 +263,7 @@ interface Backlog {
  * publish to the queue meanwhile.
  */
 export function freeCapacity(
-  { maxMessages, maxBytes }: QueueSettings,
+  { maxMessages, maxBytes, maxReady, maxReadyBytes }: QueueSettings,
   partitions: readonly Backlog[],
   growingFrom: number | undefined,
 ): { messages: number; bytes: number } {
@@ -272,8 +272,14 @@ export function freeCapacity(
     const share = Math.max(1, Math.floor(max / (growingFrom ?? partitions.length)));
     return partitions.reduce((sum, one) => sum + Math.max(0, share - used(one)), 0);
   };
+  const freeReady: typeof free = (max, used) => max === 0 ? 0 : free(Math.max(0, max), used);
+  const held = ({ bytesHeld = 0 }: Backlog) => bytesHeld;
   return {
-    messages: free(maxMessages, ({ ready, leased, delayed }) => ready + leased + delayed),
-    bytes: free(maxBytes, ({ bytesHeld = 0 }) => bytesHeld),
+    messages: Math.min(
+      free(maxMessages, ({ ready, leased, delayed }) => ready + leased + delayed),
+      freeReady(maxReady, ({ ready }) => ready),
+    ),
+    // The ready bytes are not reported, so leased messages count here.
+    bytes: Math.min(free(maxBytes, held), freeReady(maxReadyBytes, held)),
   };
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasSizeLimit } from "../../../queue/format/settings.ts";
 import {
   type Client,
   type DeadLetter,
@@ -242,8 +243,8 @@ async function dropOldestWarning(
   const targets = to === undefined && isDeadLetterQueue(name, info.settings)
     ? (await client.queues()).filter((one) => deadLetterQueueOf(one.name, one.settings) === name)
     : [info];
-  const dropping = targets.find(({ settings: { overflow, maxMessages, maxBytes } }) =>
-    overflow === "dropOldest" && maxMessages + maxBytes > 0
+  const dropping = targets.find(({ settings }) =>
+    settings.overflow === "dropOldest" && hasSizeLimit(settings)
   );
   return dropping &&
     `warning: queue ${dropping.name} drops its oldest messages when it is full, so this redrive can lose ` +

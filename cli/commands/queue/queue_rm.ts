@@ -4,14 +4,19 @@
  * @module
  */
 
-import { type Client, QueueNotFoundError } from "../../../mod.ts";
+import { type Client, type DeleteQueueOptions, QueueNotFoundError } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
+import { switchFlag } from "../../flags/flags.ts";
 
 /** Deletes a queue, and returns whether it existed. */
-async function removeQueue(client: Client, name: string): Promise<boolean> {
+async function removeQueue(
+  client: Client,
+  name: string,
+  conditions: DeleteQueueOptions,
+): Promise<boolean> {
   try {
-    await client.deleteQueue(name);
+    await client.deleteQueue(name, conditions);
     return true;
   } catch (error) {
     if (error instanceof QueueNotFoundError) return false;
@@ -28,12 +33,17 @@ export const queueRm = clusterCommand({
     "not exist is not an error.",
   ],
   positionals: [queueArgument],
+  flags: {
+    ifEmpty: switchFlag({ help: "Fail if the queue has messages." }),
+    ifUnused: switchFlag({ help: "Fail if the queue has consumers." }),
+  },
   examples: {
     "flowmq queue rm mail": "Delete queue mail.",
   },
 
-  async answer({ positionals: [name] }, withCluster) {
-    const removed = await withCluster((client) => removeQueue(client, name!));
+  async answer({ flags: { ifEmpty, ifUnused }, positionals: [name] }, withCluster) {
+    const conditions = ifEmpty || ifUnused ? { ifEmpty, ifUnused } : {};
+    const removed = await withCluster((client) => removeQueue(client, name!, conditions));
     return {
       json: { name, removed },
       text: removed ? `removed queue ${name}` : `queue ${name} does not exist`,

@@ -120,6 +120,7 @@ export interface ModelConsumer {
   leaseMs: number;
   /** False while its session has no connection. */
   attached: boolean;
+  stopped?: boolean;
   /** Number of messages that it has leased. */
   held: number;
   /** The last poison candidate that it received. */

@@ -475,6 +475,7 @@ export class ModelPartition {
       if (message?.lease?.consumer !== consumer) continue;
       if (message.deliveryCount === unseen[at + 1]) this.#withdraw(message);
     }
+    if (stopped) consumer.stopped = true;
     if (stopped) consumer.prefetch = pull ? consumer.held + 1 : 0;
     if (stopped || consumer.prefetch === 0) this.withdraw((one) => one === consumer);
   }

@@ -194,11 +194,16 @@ export class ShardModel implements PartitionHost, ShardHost {
       partition.passTime();
       this.#cluster.jobBatches.passTime(partition);
     }
+    const autoDeleted = [...this.partitions].filter(([, one]) =>
+      one.settings.autoDelete && isConsumed(one)
+    );
     const replaced = this.#replacedBy(command);
     for (const { sessionId } of effects.sessionsEnded) {
       if (!replaced.has(sessionId)) this.#sessions.timedOut(entry, sessionId);
     }
+    this.#deleteAbandoned(autoDeleted);
     this.#follow(entry, command, reply, transfers);
+    this.#deleteAbandoned(autoDeleted);
     this.#forgetDeleted();
     this.#cluster.jobBatches.posted(command, transfers);
     this.#deliveries.withdraw();
@@ -212,6 +217,22 @@ export class ShardModel implements PartitionHost, ShardHost {
     });
     this.#schedules.passed(this.#calendarMs, this.#world.nowMs, this.#world.roomSinceMs);
     this.#deliveries.check(entry, effects);
+  }
+
+  /** Applies `autoDelete` to partitions that had consumers before this entry. */
+  #deleteAbandoned(partitions: readonly (readonly [number, ModelPartition])[]): void {
+    for (const [id, partition] of partitions) {
+      if (this.partitions.has(id) && !isConsumed(partition)) this.#deletePartition(id);
+    }
+  }
+
+  #deletePartition(partitionId: number): void {
+    this.partitions.delete(partitionId);
+    for (const [text, { partitionId: home }] of this.#cluster.timedTexts) {
+      if (home === partitionId) this.#cluster.timedTexts.delete(text);
+    }
+    this.#schedules.forgetPartition(partitionId);
+    this.#moves.deleted(partitionId);
   }
 
   /** Executes a command, unless the machine has rejected it. */
@@ -454,12 +475,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       }
       case "retirePartition":
       case "deletePartition":
-        this.partitions.delete(command.partitionId);
-        for (const [text, { partitionId }] of this.#cluster.timedTexts) {
-          if (partitionId === command.partitionId) this.#cluster.timedTexts.delete(text);
-        }
-        this.#schedules.forgetPartition(command.partitionId);
-        return this.#moves.deleted(command.partitionId);
+        return this.#deletePartition(command.partitionId);
       case "createBatch":
         return this.#createBatch(entry, command, reply);
       case "sealBatch":
@@ -855,4 +871,8 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.count("queue: messages transferred", command.count);
     this.count("queue: dead letters stored", dead);
   }
+}
+
+function isConsumed({ consumers }: ModelPartition): boolean {
+  return consumers.values().some(({ stopped }) => !stopped);
 }
