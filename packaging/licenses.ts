@@ -45,7 +45,15 @@ export async function licenses(...others: string[]): Promise<string> {
   }
   const texts = [await Deno.readTextFile(`${repositoryRoot}LICENSE`)];
   for (const one of packages.values()) texts.push(await licenseOf(one));
+  texts.push(await amqpNotice());
   return texts.join(`\n${"-".repeat(80)}\n\n`);
+}
+
+/** The license of the specification from which the AMQP codec is generated. */
+async function amqpNotice(): Promise<string> {
+  const source = await Deno.readTextFile(`${repositoryRoot}amqp/codec/methods.ts`);
+  const [, notice] = /this notice:\n(.*?) \* @module/s.exec(source)!;
+  return `The AMQP 0-9-1 specification\n${notice!.replaceAll(/^ \* ?/gm, "").trimEnd()}\n`;
 }
 
 async function licenseOf({ name, version, localPath: folder }: Package): Promise<string> {

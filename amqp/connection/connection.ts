@@ -78,6 +78,7 @@ export class Connection implements ChannelOwner {
     this.#login = new Login(host, this.remoteAddress);
     this.#acceptedAtMs = socket.waitingSinceMs = host.clock.monotonic();
     this.transport = new Transport(socket, host, {
+      channelCount: () => this.#channels.size,
       started: () => {
         this.#state = "connection.start-ok";
         this.#send(startMethod(host.node));
@@ -305,16 +306,17 @@ export class Connection implements ChannelOwner {
   }
 
   async #closeAll(): Promise<void> {
-    const { clock, log, timeouts: { drainMs } } = this.port;
+    const { clock, log, timeouts: { drainMs, lingerMs } } = this.port;
     const onError = (error: unknown): void =>
       log.debug("Cannot close an AMQP connection cleanly", { error: String(error) });
     const overdue = this.#overdue.promise;
     const ended = Promise.all(Array.from(this.#channels.values(), (one) => one.end(overdue)));
-    await Promise.race([ended, overdue]);
+    const isLate = await Promise.race([ended.then(() => false), overdue.then(() => true)]);
+    const stepMs = isLate ? lingerMs : drainMs;
     // Channels that had to drop waiting methods have only just begun to requeue.
-    await withTimeout(ended, clock, drainMs, undefined);
-    await withTimeout(this.#parts.close(onError), clock, drainMs, undefined);
-    await this.#client?.close({ timeoutMs: drainMs }).catch(onError);
+    await withTimeout(ended, clock, stepMs, undefined);
+    await withTimeout(this.#parts.close(onError), clock, stepMs, undefined);
+    await this.#client?.close({ timeoutMs: stepMs }).catch(onError);
     this.#channels.clear();
   }
 

@@ -38,7 +38,7 @@ export interface AmqpTimeouts {
   readonly unreadMs: number;
   /** How long each step of closing waits for the cluster, unless the client waits for `close-ok`. */
   readonly drainMs: number;
-  /** How long a client has to close its socket after the node's last method. */
+  /** How long a client has to close its socket after the node's last method. Also replaces `drainMs` after a step has timed out. */
   readonly lingerMs: number;
   /** How long a node may be without any leader before it closes its connections. */
   readonly isolatedMs: number;

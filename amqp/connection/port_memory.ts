@@ -69,7 +69,7 @@ export class PortMemory {
       new AmqpError(
         "RESOURCE_ERROR",
         `AMQP connections have used up the node's ${this.bytesMax} bytes of buffers, and this one ` +
-          "was slow to read or to send: set a prefetch count, or raise --amqp-buffer-bytes",
+          "held the most: set a prefetch count, use fewer channels, or raise --amqp-buffer-bytes",
       ),
     );
     return true;

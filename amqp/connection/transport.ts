@@ -15,7 +15,11 @@ import type { MemoryHolder } from "./port_memory.ts";
 /** Like RabbitMQ, close a connection after this many heartbeat intervals of silence. */
 const SILENT_INTERVALS_MAX = 3;
 
+/** The memory charged for an open channel, which bounds the channels of the whole port. */
+const CHANNEL_BYTES = 2 * 1024;
+
 export interface TransportEvents {
+  channelCount(): number;
   /** The client has sent a valid protocol header. */
   started(): void;
   /** Handles the parser's current frame. Later frames wait for a returned promise, which must not reject. */
@@ -255,7 +259,8 @@ export class Transport implements MemoryHolder {
   /** Reports the memory to the port, and ends the waits that are over. */
   #update(): void {
     if (this.#isClosed) return;
-    const clientBytes = this.output.unsentBytes + this.#incompleteBytes;
+    const clientBytes = this.output.unsentBytes + this.#incompleteBytes +
+      this.#events.channelCount() * CHANNEL_BYTES;
     this.#host.memory.set(this, this.#socket.owner ?? "", this.#heldBytes, clientBytes);
     if (this.#resume !== undefined && !this.#mustPause()) this.#resumeReading();
     // A callback that waits again goes to the end, so channels take turns.
