@@ -327,8 +327,10 @@ function waitReasonOf(
   }
   const byAge = present.toSorted((a, b) => (a.heldSinceMs ?? nowMs) - (b.heldSinceMs ?? nowMs));
   const busyConsumers = byAge.map((one) =>
-    `${nameOf(one)} has ${one.held} of ${one.prefetch} in flight, the oldest since ` +
-    at(one.heldSinceMs ?? nowMs, nowMs)
+    one.prefetch + one.held === 0
+      ? `${nameOf(one)} is paused or on standby`
+      : `${nameOf(one)} has ${one.held} of ${one.prefetch} in flight, the oldest since ` +
+        at(one.heldSinceMs ?? nowMs, nowMs)
   );
   const why = `is ready, but all consumers are busy (at their prefetch limit): ${
     formatList(busyConsumers)

@@ -135,7 +135,7 @@ export const FEATURES = {
   jobRecords: 3,
   /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */
   debounce: 3,
-  /** Paused, stopped, exclusive and single active consumers (`messages/consumer.ts`). */
+  /** Paused, stopped, exclusive and single active consumers (`queue/messages/consumer.ts`). */
   consumerControl: 3,
   /** The ack of a sessionless lease can publish messages (`outbox_commands.ts`). */
   sessionlessAckPublish: 3,

@@ -116,6 +116,7 @@ export interface ConsumerInfo {
   readonly sessionId: number;
   readonly clientName: string;
   readonly consumerId: number;
+  /** 0 if it is paused, stopped or on standby. */
   readonly prefetch: number;
   /** The number of leased messages. */
   readonly held: number;

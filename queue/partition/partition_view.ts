@@ -186,10 +186,11 @@ export class PartitionView {
     return { published: oldest === Infinity ? undefined : this.#placeOf(oldest), requeuedAtMs };
   }
 
-  /** Its consumers, in order of first attachment. */
+  /** Its consumers, in order of first attachment. A stopped one is listed while it has leases. */
   consumers(countMax = Infinity): ConsumerInfo[] {
     const { consumers } = this.#partition;
-    return consumers.values().take(countMax).map((consumer) => this.#info(consumer)).toArray();
+    return consumers.values().filter(({ isStopped, held }) => !isStopped || held > 0).take(countMax)
+      .map((consumer) => this.#info(consumer)).toArray();
   }
 
   consumer(sessionId: number, consumerId: number): ConsumerInfo | undefined {
@@ -322,7 +323,8 @@ export class PartitionView {
   }
 
   #info(consumer: Consumer): ConsumerInfo {
-    const { sessionId, consumerId, prefetch, held, receiving } = consumer;
+    const { sessionId, consumerId, held, receiving } = consumer;
+    const prefetch = consumer.isStandby ? 0 : consumer.prefetch;
     const { clientName } = this.#tables.sessions.get(sessionId)!;
     const oldest = this.#tables.messages.leases.oldestOf(consumer);
     const heldSinceMs = oldest === NO_SLOT ? undefined : this.#leaseView(oldest).sinceMs;

@@ -74,6 +74,8 @@ Deno.test("the single active consumer stays active in a failover, and then hands
   await cluster.stopNode(leader);
   await queue.publishBatch(bodies(4));
   for (const text of ["0", "1", "2", "3"]) assertEquals((await next(active)).text(), text);
+  const prefetches = (await queue.activity())[0]!.consumers.map(({ prefetch }) => prefetch);
+  assertEquals(prefetches, [100, 0]);
   await active.close();
   assertEquals((await next(standby)).text(), "0");
 });

@@ -96,6 +96,9 @@ const flags = {
     minimum: 1,
     maximum: prefetchMax,
   }),
+  exclusive: switchFlag({
+    help: "Be the queue's only consumer. Fails if there are others, and rejects later ones.",
+  }),
   partitions: integersFlag({
     help: "Consume only from these partitions. Other consumers can take the rest.",
     defaultText: "all, including partitions added later",
@@ -359,6 +362,7 @@ async function print(
   const printer = deliveryPrinter(values, settle, unsettled, terminal);
   const consumer = queue.consume({
     prefetch,
+    exclusive: values.exclusive,
     drain: values.noWait,
     ...omitUndefined({ leaseMs: values.lease }),
     ...partitionsOf(values),
