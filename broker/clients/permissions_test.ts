@@ -56,7 +56,7 @@ for (const name of [...USERS].reverse()) {
     ? [name]
     : name === "nobody"
     ? ["publish=other"]
-    : [`${name}=orders`];
+    : [`${name}=orders`, `${name}=topic:orders`];
   const hash = String(index).padStart(64, "0");
   // The first user has to be an admin.
   const first = name === "nobody" ? { allow: ["admin", ...allow] } : { allow };
@@ -192,6 +192,14 @@ function requestsOf(
       priority: 0,
     },
     sealBatch: { kind: "sealBatch", partitionId, offset: 0, token: "", count: 1 },
+    createTopic: { kind: "createTopic", topic: name, options: {}, ifExists: "reject" },
+    findTopic: { kind: "findTopic", topic: name },
+    deleteTopic: { kind: "deleteTopic", topic: name },
+    listTopics: { kind: "listTopics" },
+    subscribe: { kind: "subscribe", subscription: { topic: name, target: name } },
+    unsubscribe: { kind: "unsubscribe", subscription: { topic: name, target: name } },
+    listSubscriptions: { kind: "listSubscriptions", topic: name, target: name },
+    route: { kind: "route", topic: name, messages: [] },
     cancelBatch: { kind: "cancelBatch", partitionId, offset: 0 },
     findBatch: { kind: "findBatch", partitionId, offset: 0 },
     listBatches: { kind: "listBatches", partitionId, fromOffset: 0, unfinished: false },
@@ -287,6 +295,15 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     listSchedules: whoSees,
     createBatch: "publish admin",
     sealBatch: "publish admin",
+    createTopic: "manage admin",
+    findTopic: whoSees,
+    deleteTopic: "manage admin",
+    listTopics: everybody,
+    // It needs two verbs, and each of these users has one.
+    subscribe: "admin",
+    unsubscribe: "manage admin",
+    listSubscriptions: whoSees,
+    route: "publish admin",
     cancelBatch: "publish manage admin",
     findBatch: whoSees,
     listBatches: whoSees,

@@ -13,9 +13,12 @@ import type { ShardCall } from "./shard_call.ts";
 export function serveTrend(call: ShardCall, { partitions }: RequestOf<"trend">): void {
   call.readAsync(async () => {
     const { shard: { flow: { flows, trend }, machine }, host: { clock } } = call;
-    // Reply queues are omitted, as in the queue list.
-    const all = partitions ??
-      [...flows.keys()].filter((id) => !isReplyQueue(machine.identity(id)?.queueName ?? ""));
+    // Reply queues and topics are omitted, as in the queue list.
+    const all = partitions ?? [...flows.keys()].filter((id) => {
+      const identity = machine.identity(id);
+      return identity === undefined ||
+        !isReplyQueue(identity.queueName) && !machine.catalog?.topics.owns(identity);
+    });
     const visible = new Set(call.visible(all));
     // A missing partition may just have moved to another shard. A sum without it would be wrong, so
     // the response is then empty.

@@ -3,6 +3,7 @@ import { queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { ForeignStateError } from "../../storage/mod.ts";
 import { concatBytes } from "../../wire/mod.ts";
 import {
+  decodeMachine,
   encodeMachine,
   MachineDecoder,
   MalformedStateError,
@@ -148,4 +149,19 @@ Deno.test("openMachine() rejects the state of another version without treating i
   const error = assertThrows(() => openMachine(0, [state]), ForeignStateError);
   // Otherwise every node that is downgraded would discard its replica.
   assertEquals(isCorruption(error), false);
+});
+
+Deno.test("a header named settings survives a snapshot", () => {
+  const machine = new ShardMachine({ shard: 0 });
+  const subscription = { topic: "t", target: "topic:t", headers: { settings: "on" } };
+  const commands = [
+    { kind: "raiseLevel", level: 3 },
+    { kind: "createTopic", topic: "t", options: {}, ifExists: "reject" },
+    { kind: "subscribe", subscription },
+  ] as const;
+  for (const [at, command] of commands.entries()) {
+    machine.apply({ index: at + 1, term: 1, timestampMs: 1_000 }, command);
+  }
+  const { catalog } = decodeMachine(0, encodeMachine(machine.capture().parts()));
+  assertEquals([...catalog!.topics.subscriptions.all.values()], [subscription]);
 });

@@ -93,7 +93,9 @@ export class TopicsModel {
   deleteUnused(): void {
     for (;;) {
       const due = this.#model.catalog.queues
-        .find(({ info }) => info.topic?.isUnused && this.#pendingCopies(info) === 0);
+        .find(({ info }) =>
+          info.topic?.isUnused && info.restoration === undefined && this.#pendingCopies(info) === 0
+        );
       if (due === undefined) return;
       this.#removeTopic(due.info);
     }

@@ -84,7 +84,8 @@ export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void 
   // Deleting a topic may remove the last subscription of another one.
   for (;;) {
     const due = [...catalog.topics.unused].map((name) => catalog.find(name)!)
-      .filter((info) => pendingCopies(tables, info) === 0);
+      // A restored partition may have pending copies before it is active.
+      .filter((info) => info.restoration === undefined && pendingCopies(tables, info) === 0);
     if (due.length === 0) return;
     for (const info of due.sort((a, b) => a.id - b.id)) removeTopic(tables, catalog, info);
   }

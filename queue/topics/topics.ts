@@ -35,6 +35,7 @@ import {
 import { Router } from "../routing/router.ts";
 import type { TopicGraph } from "../routing/topic_graph.ts";
 import { invariant } from "../structures/invariant.ts";
+import { restoredKindProblem } from "./entry_kinds.ts";
 import { StagedSubscriptions } from "./staged_subscriptions.ts";
 import { type KeyedSubscriptions, SubscriptionTable } from "./subscription_table.ts";
 
@@ -234,6 +235,12 @@ export class Topics implements TopicGraph {
    * current ones stay, and the saved ones are added if that other entry exists.
    */
   prepareCommit(restored: readonly QueueInfo[]): (() => void) | Reply {
+    for (const info of restored) {
+      // The name may have passed from a topic to a queue, or back, since the entry was staged.
+      const current = this.#exists(info.name) ? this.#host.find(info.name) : undefined;
+      const problem = restoredKindProblem(info, info.topic, current);
+      if (problem !== undefined) return refused("invalidArgument", problem);
+    }
     const entries = new Map(restored.map((info) => [info.name, info]));
     const isLive = (name: string) => this.#exists(name) && !this.#host.find(name)!.restoration;
     const isTopic = (name: string) =>

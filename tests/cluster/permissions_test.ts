@@ -15,6 +15,7 @@ import {
   Queue,
   RequestTimeoutError,
   Schedules,
+  type Topic,
   Users,
 } from "../../mod.ts";
 import { type Verb, VERBS } from "../../queue/tables/access.ts";
@@ -34,6 +35,14 @@ type Row = readonly [
   ...verbs: Verb[],
 ];
 
+/** A call on a topic that the admin has created. */
+function onTopic(call: (topic: Topic, client: Client) => unknown): Row[0] {
+  return async ({ name }, client, admin) => {
+    await admin.ensureTopic(name);
+    await call(client.topic(name), client);
+  };
+}
+
 const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.ensureQueue": [({ name }, client) => client.ensureQueue(name, USED_QUEUE), ...ALL],
   "Client.createQueue": [({ name }, client) => client.createQueue(name, USED_QUEUE), ...ALL],
@@ -41,6 +50,16 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.deleteQueue": [({ name }, client) => client.deleteQueue(name), "manage"],
   "Client.queues": [(_, client) => client.queues(), ...ALL],
   "Client.queueReports": [(_, client) => client.queueReports(), ...ALL],
+  "Client.listTopics": [(_, client) => client.listTopics(), ...ALL],
+  "Queue.subscriptions": [(queue) => queue.subscriptions(), ...ALL],
+  "Client.createTopic": [({ name }, client) => client.createTopic(name), "manage"],
+  "Client.ensureTopic": [onTopic(({ name }, client) => client.ensureTopic(name)), ...ALL],
+  "Client.editTopic": [
+    onTopic(({ name }, client) => client.editTopic(name, { autoDelete: true })),
+    "manage",
+  ],
+  "Client.deleteTopic": [onTopic(({ name }, client) => client.deleteTopic(name)), "manage"],
+  "Client.topic": [onTopic((topic) => topic.publish("x")), "publish"],
   "Client.trend": [({ name }, client) => client.trend(name), ...ALL],
   "Client.whoAmI": [(_, client) => client.whoAmI(), ...ALL],
   // With one shard there is nothing to move, so this needs no admin permission.
@@ -220,7 +239,7 @@ Deno.test("each call succeeds with its permission and fails without it", async (
   await addFormerNode(admin);
   const clients = new Map<Verb, Client>([["admin", admin]]);
   for (const verb of VERBS.filter((verb) => verb !== "admin")) {
-    const { token } = await admin.users.add(verb, [`${verb}=q*`]);
+    const { token } = await admin.users.add(verb, [`${verb}=q*`, `${verb}=topic:q*`]);
     clients.set(verb, await logIn(token));
   }
 

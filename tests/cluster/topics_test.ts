@@ -23,6 +23,11 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   const orders = client.topic("orders");
+  const run = async (...args: string[]) => {
+    const { code, stderr } = await flowmq([...args, "--server", cluster.server()]);
+    assertEquals(code, 0, stderr.join("\n"));
+    return stderr.join("\n");
+  };
   await Promise.all(["eu", "audit", "rest"].map((name) => client.createQueue(name)));
 
   await t.step("a missing topic is reported and never created", async () => {
@@ -105,11 +110,6 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     "a backup restores topics and subscriptions",
     () =>
       withDirectory(async (directory) => {
-        const run = async (...args: string[]) => {
-          const { code, stderr } = await flowmq([...args, "--server", cluster.server()]);
-          assertEquals(code, 0, stderr.join("\n"));
-          return stderr.join("\n");
-        };
         const [all, some] = [`${directory}/all`, `${directory}/some`];
         const saved = await orders.subscriptions();
         await run("backup", all);
@@ -142,7 +142,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     "copies wait for a full queue, also in a backup, and block no other",
     () =>
       withDirectory(async (directory) => {
-        await client.createTopic("news");
+        await client.createTopic("news", { autoDelete: true });
         const news = client.topic("news");
         await client.createQueue("fast");
         await client.createQueue("slow", { maxMessages: 1 });
@@ -151,7 +151,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         const receive = async (queue: string) => {
           const seen: string[] = [];
           for await (const message of client.queue(queue).consume({ prefetch: 2_000 })) {
-            assertEquals(message.headers["flowmq-topic"], "news");
+            assertEquals([message.topic, message.routingKey], ["news", undefined]);
             if (seen.push(message.text()) === bodies.length) break;
           }
           assertEquals(seen, bodies);
@@ -160,14 +160,18 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         await client.queue(news.target).publishBatch(bodies.map((body) => ({ body })));
         await receive("fast");
         assert((await news.info()).pendingCopies > 0);
-        for (const args of [["backup"], ["restore", "--replace"]]) {
-          const { code } = await flowmq([...args, `${directory}/b`, "--server", cluster.server()]);
-          assertEquals(code, 0);
-        }
+        await run("backup", `${directory}/b`);
+        await client.deleteTopic("news", { force: true });
+        await run("restore", `${directory}/b`, "--replace");
+        assertEquals(await Promise.all([news.unsubscribe("fast"), news.unsubscribe("slow")]), [
+          true,
+          true,
+        ]);
+        await assertFails(client.deleteTopic("news"), ErrorCode.topicInUse, "force");
         await client.editQueue("slow", { maxMessages: 0 });
         await receive("slow");
         assertEquals((await client.queue("slow").info()).published, bodies.length);
-        assertEquals((await news.info()).pendingCopies, 0);
+        await assertRejects(() => news.info(), TopicNotFoundError);
       }),
   );
 
@@ -199,4 +203,14 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     await owner.createTopic("own");
     assertEquals((await owner.listTopics()).map(({ name }) => name), ["own"]);
   });
+});
+
+Deno.test("after a failover, routes include every confirmed subscription", async () => {
+  await using cluster = await TestCluster.start(3, { shards: 1 });
+  const leader = await cluster.leader();
+  await using client = await cluster.connect(leader % 3 + 1);
+  await Promise.all([client.createQueue("q"), client.createTopic("t")]);
+  await client.topic("t").subscribe("q");
+  await cluster.stopNode(leader);
+  assertEquals(await queuesFor(client, "t"), ["q"]);
 });

@@ -245,6 +245,20 @@ const commands: EncodableCommand[] = [
     }],
   },
   { kind: "sealBatch", partitionId: 6, offset: 7, token: "ab", count: 8 },
+  { kind: "createTopic", topic: "t", options: { fallback: "q" }, ifExists: "accept" },
+  { kind: "deleteTopic", topic: "t", ifUnused: true, force: false },
+  {
+    kind: "subscribe",
+    subscription: {
+      topic: "t",
+      target: "q",
+      pattern: "a.#",
+      headers: { x: null },
+      match: "any",
+      name: "n",
+    },
+  },
+  { kind: "unsubscribe", subscription: { topic: "t", target: "q", routingKey: "k" } },
   { kind: "cancelBatch", partitionId: 6, offset: 7 },
   {
     kind: "reportBatch",
