@@ -64,6 +64,8 @@ const constants = new Set([
   "SettleOperation",
   "SettleStatus",
   "QUEUE_SETTINGS",
+  "hasByteLimit",
+  "hasSizeLimit",
   "SETTING_DESCRIPTIONS",
   "queueSettings",
   "sharedSettings",

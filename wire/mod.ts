@@ -65,7 +65,12 @@ export type { PartitionStats } from "../queue/partition/partition_stats.ts";
 export type { PartitionInfo, QueueInfo } from "../queue/format/queue_info.ts";
 export type { Duplicate, ProducerPosition } from "../queue/format/replies.ts";
 export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
-export { QUEUE_SETTINGS, type QueueSettings, queueSettings } from "../queue/format/settings.ts";
+export {
+  hasByteLimit,
+  QUEUE_SETTINGS,
+  type QueueSettings,
+  queueSettings,
+} from "../queue/format/settings.ts";
 export type { TransferTarget } from "../queue/format/transfer.ts";
 export * from "./commands/job_results.ts";
 export { JOB_ID_HEADER, originOfId } from "../queue/format/job_record.ts";

@@ -169,7 +169,8 @@ async function countsOf(
   queue: QueueInfo,
 ): Promise<Counts | undefined> {
   const replies = await requestEachShard(queue, (shard, partitions) => {
-    const request = { kind: "queueStats", partitionIds: partitions.map(({ id }) => id) } as const;
+    const partitionIds = partitions.map(({ id }) => id);
+    const request = { kind: "queueStats", partitionIds, exact: true } as const;
     return core.shards.request(`inspect queue ${JSON.stringify(queue.name)}`, request, {}, shard);
   });
   const stats = replies.flatMap(({ partitions }) => partitions);

@@ -14,11 +14,19 @@ import type { ShardCall } from "./shard_call.ts";
 
 export function serveQueueStats(
   call: ShardCall,
-  { partitionIds, brief = false, oldest = false, changedAfter }: RequestOf<"queueStats">,
+  request: RequestOf<"queueStats">,
 ): void {
+  const { partitionIds, brief = false, oldest = false, changedAfter, exact = false } = request;
   const { link, frame, shard, host: { clock } } = call;
   if (partitionIds.length > STATS_COUNT_MAX) {
     return rejectTooMany(link, frame, partitionIds.length);
+  }
+  if (exact && shard.machine.nextDeadlineMs(shard.nowMs) !== undefined) {
+    // The leader's own tick may be a Raft tick away.
+    return call.propose(
+      { kind: "tick" },
+      () => serveQueueStats(call, { ...request, exact: false }),
+    );
   }
   const sendStats = (partitions: readonly PartitionCounts[], index?: number) => {
     call.respond({

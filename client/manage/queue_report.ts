@@ -4,14 +4,14 @@
  * @module
  */
 
-import { hasByteLimit } from "../../queue/format/settings.ts";
-import type {
-  PartitionCounts,
-  PartitionInspection,
-  PartitionStorage,
-  QueueInfo,
-  QueueSettings,
-  ReplyTo,
+import {
+  hasByteLimit,
+  type PartitionCounts,
+  type PartitionInspection,
+  type PartitionStorage,
+  type QueueInfo,
+  type QueueSettings,
+  type ReplyTo,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { RequestTimeoutError } from "../common/errors.ts";

@@ -12,6 +12,8 @@ import { parseTags, writeTags } from "../../text/tags.ts";
 import { parseDuration, writeDuration } from "../../text/times.ts";
 import { pluralize } from "./numbers.ts";
 
+export { hasSizeLimit } from "../../queue/format/settings.ts";
+
 export type SettingName = keyof QueueSettings;
 
 /** The sections of the page, in order. */

@@ -1,8 +1,9 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { setTimeout as delay } from "node:timers/promises";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
-import { Buffer } from "node:buffer";
 
 /** The bodies of a queue's messages, which are removed. */
 async function drain(channel: AmqpChannel, queue: string): Promise<string[]> {
@@ -165,7 +166,8 @@ Deno.test("AMQP queues", async (t) => {
     ) {
       await channel.assertQueue(name, options);
       await send(name, "never");
-      await until("its end", async () => (await channel.checkQueue(name)).messageCount === 0);
+      await delay(2);
+      assertEquals((await channel.checkQueue(name)).messageCount, 0);
       const bodies: string[] = [];
       await channel.consume(name, (one) => bodies.push(`${one?.content}`), { noAck: true });
       await send(name, "a", "b");

@@ -12,6 +12,7 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { type CommandDeclaration, COMMANDS } from "../../queue/format/command_table.ts";
 import type { Command, CommandMeta } from "../../queue/format/commands.ts";
+import { FEATURES } from "../../queue/format/feature_level.ts";
 import type { SnapshotPart } from "../../queue/format/machine_snapshot.ts";
 import { levelOfSettings, type QueueSettings, queueSettings } from "../../queue/format/settings.ts";
 import { ShardMachine } from "../../queue/machine/machine.ts";
@@ -32,6 +33,7 @@ const LIMITS = {
   outboxTransfers: 6,
   outboxDeadLetters: 2,
   historyBytes: 4_000,
+  topicCopies: 8,
 };
 const OPTIONS = { shard: 0, limits: LIMITS };
 const { root, version } = releases.at(-1)!;
@@ -50,7 +52,7 @@ const laterNames = new Set(Object.keys(queueSettings())).difference(releasedName
 /** Whether a command can be logged only after all nodes run a later version. */
 function isLater(command: Command): boolean {
   const { level: needed = 0 }: CommandDeclaration = COMMANDS[command.kind];
-  return needed > level;
+  return needed > level || "owner" in command && FEATURES.queueLifetimes > level;
 }
 
 type Fill = (settings: Partial<QueueSettings>) => QueueSettings;
@@ -72,13 +74,15 @@ function withSettings(command: Command, fill: Fill): Command {
   } as Command;
 }
 
-/** A command without debounce options, which the leader rejects before the upgrade is complete. */
+/** A command without debounce options or priorities over 9, which the leader rejects before the upgrade is complete. */
 function withoutDebounce(command: Command): Command {
   if (!("details" in command) || command.details === undefined) return command;
   const { details } = command;
   const at = (position: number) => {
     const { debounceMs: _, debounceMaxMs: __, ...known } = details.at(position);
-    return known;
+    return known.priority === undefined
+      ? known
+      : { ...known, priority: Math.min(9, known.priority) };
   };
   return { ...command, details: { hasOptions: details.hasOptions, at } };
 }

@@ -208,6 +208,8 @@ export const queueRequests = {
       "oldest?": boolean,
       /** Allows the reply to omit partitions that have not changed since this log index. */
       "changedAfter?": uint,
+      /** Processes passed deadlines first, so that expired messages are not counted as ready. */
+      "exact?": boolean,
     },
     "queueStatsReply",
     "reads",
