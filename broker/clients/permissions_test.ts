@@ -147,6 +147,8 @@ function requestsOf(
     moveQueue: { kind: "moveQueue", name },
     cancelMove: { kind: "cancelMove", name },
     deleteQueue: { kind: "deleteQueue", name },
+    createTemporaryQueue: { kind: "createTemporaryQueue", name, settings, sessionId },
+    retirePartition: { kind: "retirePartition", partitionId, ifEmpty: true, ifUnused: false },
     findQueue: { kind: "findQueue", name },
     listQueues: { kind: "listQueues" },
     queueStats: { kind: "queueStats", partitionIds: [partitionId] },
@@ -272,6 +274,8 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     moveQueue: "manage admin",
     cancelMove: "manage admin",
     deleteQueue: "manage admin",
+    createTemporaryQueue: "manage admin",
+    retirePartition: "manage admin",
     findQueue: whoSees,
     // Any user may make these requests, because their responses omit what the user cannot see.
     listQueues: everybody,
@@ -500,6 +504,8 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     moveQueue: callerName,
     cancelMove: callerName,
     deleteQueue: callerName,
+    createTemporaryQueue: callerName,
+    retirePartition: callerName,
     // A replier finds the queue by its secret name.
     findQueue: "publish consume admin",
     purgePartition: callerName,
@@ -540,6 +546,8 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     }).join(" ");
   assertEquals(repliersWith(own), "consume admin");
   assertEquals(repliersWith(replyQueueOf("0".repeat(32), "publish")), "admin");
+  const { createTemporaryQueue } = requestsOf(sessions.get("publish")!, own, replies);
+  assertEquals(denialOf("publish", createTemporaryQueue, machine)?.name, "permissionDenied");
   const make = (settings: { readonly maxMessages?: number }) => {
     const request = { kind: "createQueue", name: own, settings, acceptExisting: false } as const;
     return denialOf("publish", request, machine)?.name;

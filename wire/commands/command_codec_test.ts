@@ -118,6 +118,7 @@ const commands: EncodableCommand[] = [
     growingFrom: 2,
   },
   { kind: "deletePartition", partitionId: 6 },
+  { kind: "retirePartition", partitionId: 6, ifEmpty: true, ifUnused: false },
   {
     kind: "createQueue",
     name: "orders",

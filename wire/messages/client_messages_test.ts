@@ -222,6 +222,8 @@ const requests: ClientRequest[] = [
   { kind: "endWait", waitId: 3 },
   { kind: "createQueue", name: "orders", settings, acceptExisting: true },
   { kind: "deleteQueue", name: "orders" },
+  { kind: "createTemporaryQueue", name: "orders", settings: { maxReady: -1 }, sessionId: 7 },
+  { kind: "retirePartition", partitionId: 3, ifEmpty: true, ifUnused: false },
   { kind: "editQueue", name: "orders", settings: { leaseMs: 500 }, paused: false },
   { kind: "editQueue", name: "orders", settings: {} },
   { kind: "moveQueue", name: "orders", shards: [0, 3] },
