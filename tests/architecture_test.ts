@@ -79,6 +79,7 @@ const constants = new Set([
   "DEATH_HISTORY_HEADER",
   "deathHistoryOf",
   "OWN_ROUTING_KEY",
+  "describeRoute",
   "ROUTING_KEY_HEADER",
   "TOPIC_HEADER",
   "JOB_ID_HEADER",

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { OWN_ROUTING_KEY } from "../../queue/format/dead_letter_route.ts";
+import { OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
 import type { QueueSettings } from "../../wire/mod.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 

@@ -48,7 +48,7 @@ import {
   type RequestKind,
   type RequestOf,
 } from "../../wire/mod.ts";
-import { forwardPrefixOf, routeTargetOf } from "../../queue/format/dead_letter_route.ts";
+import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
 
 /**
  * A publish or settle request. Its session and partition are encoded in the command that it
@@ -355,15 +355,17 @@ function deadLetterDenial(
 ): Denial | undefined {
   // Invalid settings are rejected later.
   if (queueSettingsProblem(settings) !== undefined) return undefined;
-  const target = routeTargetOf(settings);
-  if (target === undefined) return undefined;
-  const prefix = settings.deadLetterTopic ? undefined : forwardPrefixOf(target);
+  const { deadLetterTopic: topic, deadLetterForward: forward } = settings;
+  if (topic && !access.allows(user, "publish", topicTarget(topic))) {
+    return denied(user, ["publish"], topicTarget(topic));
+  }
+  if (!forward) return undefined;
+  const prefix = forwardPrefixOf(forward);
   // No pattern contains a control character, so only a trailing `*` matches it, and that matches
   // every routing key.
-  if (access.allows(user, "publish", prefix === undefined ? target : `${prefix}\0`)) {
-    return undefined;
-  }
-  return denied(user, ["publish"], prefix === undefined ? target : `${prefix}*`);
+  return access.allows(user, "publish", prefix === undefined ? forward : `${prefix}\0`)
+    ? undefined
+    : denied(user, ["publish"], prefix === undefined ? forward : `${prefix}*`);
 }
 
 /** The queues that these settings route messages to. */

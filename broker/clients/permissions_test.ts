@@ -471,6 +471,25 @@ Deno.test("a setting that routes messages to another queue requires publish perm
   assertEquals(ask({ feeds: [{ queue: "done" }, { queue: "payments" }] }), [denied, denied]);
 });
 
+Deno.test("routing dead letters requires publish permission on every possible destination", () => {
+  const allow = ["manage=orders", "publish=topic:failed", "publish=eu/*", "publish=us/*}"];
+  apply({ kind: "setUser", name: "manage", create: false, allow });
+  const missing = (settings: GivenSettings) =>
+    denialOf("manage", { kind: "editQueue", name: "orders", settings }, machine)?.message
+      .split("publish=")[1];
+  assertEquals(
+    ["failed", "other"].map((deadLetterTopic) => missing({ deadLetterTopic })),
+    [undefined, "topic:other"],
+  );
+  assertEquals(
+    ["eu/a", "failed", "eu/{routingKey}", "{routingKey}", "us/{routingKey}"]
+      .map((deadLetterForward) => missing({ deadLetterForward })),
+    [undefined, "failed", undefined, "*", "us/*"],
+  );
+  const both = { deadLetterTopic: "failed", deadLetterForward: "other" };
+  assertEquals(missing(both), "other");
+});
+
 Deno.test("a reply queue is accessible only to the user in its name, and for replies", () => {
   const secret = "0f1e2d3c4b5a69788796a5b4c3d2e1f0";
   const own = replyQueueOf(secret, "publish");

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { forwardPrefixOf } from "../../queue/format/dead_letter_route.ts";
+import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
 import {
   DEATH_HISTORY_HEADER,
   type DeathEntry,
@@ -13,7 +13,7 @@ import {
   formatDeathHistory,
   isInCycle,
   withDeath,
-} from "../../queue/format/death_history.ts";
+} from "../../queue/routing/death_history.ts";
 import {
   FILTER_BOUNDS,
   ROUTING_KEY_HEADER,

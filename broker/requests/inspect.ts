@@ -19,7 +19,7 @@ import type { Caller } from "./peek.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
 import { Slices } from "../common/slices.ts";
-import { deadLetterTargetOf } from "../../queue/format/dead_letter_route.ts";
+import { deadLetterTargetOf } from "../../queue/routing/dead_letter_route.ts";
 
 /** The maximum number of consumers listed per partition. */
 const CONSUMERS_MAX = 1_000;

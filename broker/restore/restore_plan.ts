@@ -31,6 +31,8 @@ import {
   renamedBatchHeaders,
   restoredJobHeaders,
 } from "../../wire/mod.ts";
+import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import { renamedDeathHistory } from "../../queue/routing/death_history.ts";
 
 /** The selection and options of a restore. */
 export interface RestoreChoice {
@@ -136,8 +138,11 @@ export class RestorePlan {
           } is deleted when unused, even while paused. To keep it, run ` +
           "flowmq queue edit NAME --remove-unused 0"
         ),
-      ...this.queues.flatMap(({ name, settings: { feeds, deadLetterQueue } }) =>
-        [...feeds.map(({ queue }) => queue), deadLetterQueue]
+      ...this.queues.flatMap(({ name, settings }) =>
+        [
+          ...settings.feeds.map(({ queue }) => queue),
+          routeTargetOf(settings) ?? settings.deadLetterQueue,
+        ]
           .filter((target) => target !== "" && !restored.has(target) && !kept.includes(target))
           .map((target) =>
             `queue ${JSON.stringify(name)} sends messages to queue ${
@@ -193,7 +198,10 @@ export class RestorePlan {
 
   /** Returns the same object if no header changes. */
   #renamedHeaders(given: MessageHeaders): MessageHeaders {
-    const headers = renamedBatchHeaders(given, this.nameOf);
+    const headers = renamedDeathHistory(
+      renamedBatchHeaders(given, this.nameOf),
+      (queue) => this.#renamed(queue),
+    );
     const diedIn = headers[DeadLetterHeader.queue] ?? "";
     const name = this.#renamed(diedIn);
     return name === diedIn ? headers : { ...headers, [DeadLetterHeader.queue]: name };
@@ -234,6 +242,7 @@ export class RestorePlan {
     return {
       ...settings,
       deadLetterQueue: this.#renamed(deadLetterQueue),
+      deadLetterForward: this.#renamed(settings.deadLetterForward),
       feeds: feeds.map((feed) => ({ ...feed, queue: this.#renamed(feed.queue) })),
     };
   }

@@ -9,6 +9,7 @@ import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { closestWord } from "../../text/edit_distance.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
+import { describeRoute } from "../../queue/routing/dead_letter_route.ts";
 
 /** Timeout for looking up a hint, which is not worth a longer wait. */
 const hintTimeoutMs = 1_000;
@@ -35,6 +36,10 @@ function missingQueueHint(missing: string, queues: readonly QueueInfo[]): string
   }
   const origin = queues.find(({ name, settings }) => deadLetterQueueOf(name, settings) === missing);
   if (origin !== undefined) {
+    const route = describeRoute(origin.settings);
+    if (route !== undefined) {
+      return `the dead letters of queue ${JSON.stringify(origin.name)} are ${route}`;
+    }
     return `no message of queue ${JSON.stringify(origin.name)} has been dead-lettered yet`;
   }
   const suggestion = closestWord(missing, names);

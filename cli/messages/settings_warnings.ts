@@ -8,6 +8,7 @@ import { deduplicationWarning } from "../../http/sqs/queues/fifo.ts";
 import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import { formatMs } from "../terminal/format.ts";
+import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
 export async function settingsWarnings(
@@ -35,7 +36,9 @@ export async function conversionWarning(
   if (target === "") return undefined;
   const info = await client.queue(target).info().catch(() => undefined);
   if (info === undefined || isDeadLetterQueue(target, info.settings)) return undefined;
-  if (info.settings.deadLetterQueue !== "") return undefined;
+  if (info.settings.deadLetterQueue !== "" || routeTargetOf(info.settings) !== undefined) {
+    return undefined;
+  }
   return `queue ${
     JSON.stringify(target)
   } is now a dead-letter queue: it drops rejected messages, and retries ` +

@@ -17,6 +17,7 @@ import { electorateOf, marginOf, type Replica } from "../../health/quorum.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
@@ -136,7 +137,10 @@ function describeParked(
   { count, queue, obstacle }: NonNullable<PartitionInspection["parked"]>,
 ): string {
   const waiting = count === 1 ? "1 dead letter is waiting" : `${count} dead letters are waiting`;
-  const target = `dead-letter queue ${JSON.stringify(queue)}`;
+  const topic = topicNameOf(queue);
+  const target = `dead-letter ${topic === undefined ? "queue" : "topic"} ${
+    JSON.stringify(topic ?? queue)
+  }`;
   return obstacle === undefined
     ? `${waiting} behind earlier transfers to ${target}`
     : `${waiting} because ${target} accepts no messages: ${obstacle}`;

@@ -170,7 +170,10 @@ export function dataLossWarnings(
       } job records will be deleted, with their results.`,
     );
   }
-  if (next.ttlMs > 0 && next.ttlMs !== now.ttlMs && !next.deadLetterExpired) {
+  if (
+    next.ttlMs > 0 && next.ttlMs !== now.ttlMs &&
+    (!next.deadLetterExpired || next.discardDeadLetters)
+  ) {
     losses.push(
       `Messages that exceed the TTL are deleted, not dead-lettered. The queue has ${
         pluralize(waiting, "message")

@@ -63,6 +63,11 @@ function keyOf({ queueId, id }: DeadLetterMatch): string {
 
 export function DeadLetters({ queue }: QueueProps) {
   const deadLetterQueue = deadLetterQueueNameOf(queue);
+  if (queue.deadLetterRoute !== undefined && messagesToSearch(queue, live.value!.queues) === 0) {
+    return (
+      <p class="nothing">This queue keeps no dead letters. They are {queue.deadLetterRoute}.</p>
+    );
+  }
   return hasPermission("consume", deadLetterQueue)
     ? <DeadLetterList queue={queue} />
     : <p class="nothing">Viewing dead letters requires the permission consume={deadLetterQueue}.

@@ -11,8 +11,11 @@ import {
 } from "../../queue/format/queue_name.ts";
 import type { LiveQueueStats } from "../../http/common/shapes.ts";
 
-function isForDeadLetters({ name, forDeadLetters = false }: LiveQueueStats): boolean {
-  return isDeadLetterQueue(name, { forDeadLetters });
+function isForDeadLetters(
+  { name, forDeadLetters = false, deadLetterRoute = "discarded" }: LiveQueueStats,
+): boolean {
+  // A queue that routes its dead letters is an ordinary one, whatever its name.
+  return deadLetterRoute === "discarded" && isDeadLetterQueue(name, { forDeadLetters });
 }
 
 /**

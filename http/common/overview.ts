@@ -14,6 +14,7 @@ import { healthOf } from "../../health/cluster_health.ts";
 import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
 import { conditionOf, consumersOf } from "../../health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
+import { describeRoute } from "../../queue/routing/dead_letter_route.ts";
 
 /** The minimum time for which queue statistics are cached, in milliseconds. */
 const FRESH_MS = 1_000;
@@ -253,6 +254,7 @@ function queueStatsOf(
   const { name, paused, ready, leased, delayed, dead, published, acked, settings } = report;
   const { oldestAtMs } = report;
   const { deadLetterQueue, forDeadLetters } = settings;
+  const deadLetterRoute = describeRoute(settings);
   const rates = { published: rateOf("published"), acked: rateOf("acked") };
   const numbers: LiveQueueStats = {
     name,
@@ -267,6 +269,7 @@ function queueStatsOf(
     acked,
     ...(oldestAtMs === undefined ? {} : { oldestAt: new Date(oldestAtMs).toISOString() }),
     ...(deadLetterQueue === "" ? {} : { deadLetterQueue }),
+    ...(deadLetterRoute === undefined ? {} : { deadLetterRoute }),
     ...(forDeadLetters ? { forDeadLetters } : {}),
     rates,
   };
@@ -285,6 +288,7 @@ function isSame(one: LiveQueueStats, other: LiveQueueStats): boolean {
   return COUNTS.every((name) => one[name] === other[name]) &&
     one.condition === other.condition && one.oldestAt === other.oldestAt &&
     one.deadLetterQueue === other.deadLetterQueue &&
+    one.deadLetterRoute === other.deadLetterRoute &&
     one.forDeadLetters === other.forDeadLetters &&
     one.rates.published === other.rates.published && one.rates.acked === other.rates.acked;
 }

@@ -436,6 +436,10 @@ const liveQueueStats = {
   condition: annotate(openEnum<QueueCondition>(), QUEUE_CONDITIONS.join(", ")),
   "oldestAt?": annotate(timestamp, "When its oldest message was published."),
   "deadLetterQueue?": annotate(text, "Its dead-letter queue, if that is not the default."),
+  "deadLetterRoute?": annotate(
+    text,
+    "For display: what happens to its dead letters, if it has no dead-letter queue.",
+  ),
   "forDeadLetters?": boolean,
   rates: annotate({ published: amount, acked: amount }, "Messages per second."),
 };

@@ -41,7 +41,7 @@ import { DedupWindowsModel } from "./dedup_windows_model.ts";
 import { JobBatchesModel } from "./job_batch_model.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import { JobsModel } from "./jobs_model.ts";
-import { changesDestination } from "../format/dead_letter_route.ts";
+import { changesDestination } from "../routing/dead_letter_route.ts";
 import { isDeadLetterQueue } from "../format/queue_name.ts";
 
 /** The fields of a partition that change with its queue. */

@@ -18,7 +18,7 @@ import {
   changesDestination,
   destinationProblem,
   routeTargetOf,
-} from "../format/dead_letter_route.ts";
+} from "../routing/dead_letter_route.ts";
 
 /** The settings of an automatically created shared dead-letter queue. */
 export const SHARED_DEAD_LETTER_SETTINGS: QueueSettings = queueSettings({ forDeadLetters: true });

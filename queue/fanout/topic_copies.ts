@@ -26,7 +26,7 @@ import {
   type PlaceOf,
   type WaitingCopies,
 } from "./copies.ts";
-import { cycleQueuesOf } from "../format/death_history.ts";
+import { cycleQueuesOf } from "../routing/death_history.ts";
 
 /** The shard state that a topic depends on. */
 export interface TopicShard {

@@ -8,6 +8,7 @@ import { type Feed, feedsProblem } from "./feeds.ts";
 import { queueNameProblem } from "./queue_name.ts";
 import { sortedTags, type Tags, tagsProblem } from "./tags.ts";
 import { FEATURES } from "./feature_level.ts";
+import { routingKeyProblem, topicNameOf, topicNameProblem } from "./topic.ts";
 
 /** A setting's default and validation. */
 export interface Setting<T> {
@@ -73,6 +74,40 @@ export function queueName(): Setting<string> {
     problem(value, name) {
       const problem = value === "" ? undefined : queueNameProblem(value);
       return problem && `Setting ${name} is not a valid queue name: ${problem}`;
+    },
+  };
+}
+
+/**
+ * Stands for the message's own routing key, in `deadLetterRoutingKey` and at the end of
+ * `deadLetterForward`. The empty string cannot, because it is a valid routing key.
+ */
+export const OWN_ROUTING_KEY = "{routingKey}";
+
+export function deadLetterTopicSetting(): Setting<string> {
+  return textSetting("", (value) => value === "" ? undefined : topicNameProblem(value));
+}
+
+export function deadLetterRoutingKeySetting(): Setting<string> {
+  return textSetting(OWN_ROUTING_KEY, routingKeyProblem);
+}
+
+export function deadLetterForwardSetting(): Setting<string> {
+  return textSetting("", (value) => {
+    if (topicNameOf(value) !== undefined) return "It names a topic. Use deadLetterTopic instead";
+    return value === "" ? undefined : queueNameProblem(value);
+  });
+}
+
+function textSetting(
+  defaultValue: string,
+  problemOf: (value: string) => string | undefined,
+): Setting<string> {
+  return {
+    default: defaultValue,
+    problem(value, name) {
+      const problem = typeof value === "string" ? problemOf(value) : "It must be a string";
+      return problem && `Setting ${name} is invalid: ${problem}`;
     },
   };
 }

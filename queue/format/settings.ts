@@ -15,6 +15,9 @@ import type { Feed } from "./feeds.ts";
 import { COMMAND_BOUNDS } from "./limits.ts";
 import {
   booleanSetting,
+  deadLetterForwardSetting,
+  deadLetterRoutingKeySetting,
+  deadLetterTopicSetting,
   feedList,
   integerSetting,
   oneOf,
@@ -25,11 +28,6 @@ import {
 } from "./setting_kinds.ts";
 import { changedTags, type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
 import { type Feature, FEATURES } from "./feature_level.ts";
-import {
-  deadLetterForwardSetting,
-  deadLetterRoutingKeySetting,
-  deadLetterTopicSetting,
-} from "./dead_letter_route.ts";
 
 /** Settings of a queue. Every field has a value: see {@linkcode queueSettings}. */
 export interface QueueSettings {

@@ -30,7 +30,7 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
 import { PARKED_DUE_MS, ParkedMessages } from "./parked_messages.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
-import { deadLetterTargetOf, routeOf } from "../format/dead_letter_route.ts";
+import { deadLetterTargetOf, routeOf } from "../routing/dead_letter_route.ts";
 import type { Retention } from "./retention.ts";
 import type { Tally } from "./tally.ts";
 import type { DeathCause, DeathReason } from "../format/transfer.ts";

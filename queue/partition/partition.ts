@@ -53,7 +53,7 @@ import { JobTable } from "./job_table.ts";
 import type { ArrivingMembers } from "../batches/batch_members.ts";
 import { JobBatches } from "../batches/job_batches.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
-import { changesDestination } from "../format/dead_letter_route.ts";
+import { changesDestination } from "../routing/dead_letter_route.ts";
 
 /** The mutable fields of a partition's identity. */
 export type QueueState = Pick<

@@ -133,6 +133,24 @@ Deno.test("in a restored copy, a replaced job names its replacement in the copy"
   assertEquals((await client.messageHistory("copy/0/0")).happenings.at(-1)!.detail, "copy/0/1");
 });
 
+Deno.test("a restore delivers routed dead letters in transit, and renames their history", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { deadLetterForward: "{routingKey}" });
+  const jobs = client.queue("jobs");
+  await jobs.publishBatch([{ body: "" }, { body: "", headers: { "flowmq-routing-key": "none" } }]);
+  const leases = await jobs.receive({ max: 2 });
+  await jobs.settle(leases.map(({ leaseId }) => ({ leaseId, operation: "reject" })));
+  const backup = backupOf(inside);
+  assertEquals(backup.machines[0]!.outbox.size, 2);
+  await restoreInto(client, backup, { as: "copy" });
+  const messages = await Array.fromAsync(client.queue("copy").peek());
+  assertEquals(messages.length, 1);
+  assertMatch(messages[0]!.headers["flowmq-dead-history"]!, /^\[{"queue":"copy",/);
+  assertEquals((await client.queues()).map(({ name }) => name).sort(), ["copy", "jobs"]);
+});
+
 Deno.test("a backup restores all messages into a cluster with a different shard count", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;

@@ -11,7 +11,7 @@ import type { DeadLetterRecord, DeathReason } from "../../queue/format/transfer.
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { JOB_ID_HEADER, placeOfOrigin } from "../../queue/format/job_record.ts";
-import { DEATH_HISTORY_HEADER, deathHistoryOf } from "../../queue/format/death_history.ts";
+import { DEATH_HISTORY_HEADER, deathHistoryOf } from "../../queue/routing/death_history.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 export { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 export { DEATH_REASONS };

@@ -37,6 +37,7 @@ import { formatMany, formatTable, oneLine, right } from "../../terminal/format.t
 import { bodyPreview } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
+import { describeRoute } from "../../../queue/routing/dead_letter_route.ts";
 
 const sourceArgument = { name: "QUEUE", help: "The source queue of the dead letters." } as const;
 
@@ -292,7 +293,12 @@ export async function checkSourceQueue(
   name: string,
   { queue }: DeadLetterLocation,
 ): Promise<void> {
-  const names = new Set((await client.queues()).map((queue) => queue.name));
+  const queues = await client.queues();
+  const names = new Set(queues.map((queue) => queue.name));
+  const route = describeRoute(queues.find((queue) => queue.name === name)?.settings ?? {});
+  if (route !== undefined && !names.has(queue)) {
+    throw new UsageError(`queue ${name} keeps no dead letters: they are ${route}`);
+  }
   if (isDeadLetterQueue(name) && names.has(name) && queue !== name) {
     throw new UsageError(`queue ${name} is a dead-letter queue: name its source queue instead`);
   }

@@ -9,6 +9,7 @@ import { deadLetterQueueOf, isDeadLetterQueue } from "../../../queue/format/queu
 import { badValue, type SqsError } from "../protocol/errors.ts";
 import { queueNameOfArn } from "../protocol/queue_url.ts";
 import { badAttribute, readObject } from "./attribute_values.ts";
+import { describeRoute } from "../../../queue/routing/dead_letter_route.ts";
 
 /** The queue settings that a policy maps to. */
 export type RedriveSettings = Pick<QueueSettings, "deadLetterQueue" | "maxDeliveries">;
@@ -86,12 +87,13 @@ function writeRedrivePolicy({ arn, maxDeliveries }: RedrivePolicy): string {
   return JSON.stringify({ deadLetterTargetArn: arn, maxReceiveCount: maxDeliveries });
 }
 
-/** The dead-letter settings of a queue; `undefined` if failed messages are never dead-lettered. */
+/** The dead-letter settings of a queue; `undefined` if failed messages never reach a dead-letter queue. */
 export function redriveSettingsOf(
   { name, settings }: Pick<QueueInfo, "name" | "settings">,
 ): RedriveSettings | undefined {
   const { maxDeliveries } = settings;
   if (maxDeliveries === 0 || isDeadLetterQueue(name, settings)) return undefined;
+  if (describeRoute(settings) !== undefined) return undefined;
   return { deadLetterQueue: deadLetterQueueOf(name, settings), maxDeliveries };
 }
 

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { DeathReason } from "./transfer.ts";
+import type { DeathReason } from "../format/transfer.ts";
 
 /** The header that holds the history. Clients remove it from messages that they publish. */
 export const DEATH_HISTORY_HEADER = "flowmq-dead-history";
@@ -88,6 +88,14 @@ export function formatDeathHistory(history: readonly DeathEntry[]): string {
     kept.splice(kept.at(-1)!.first && kept.length > 2 ? -2 : -1, 1);
   }
   return JSON.stringify(kept);
+}
+
+/** Renames the queues in the history, for a restore. Returns the same object if none changes. */
+export function renamedDeathHistory(headers: Headers, nameOf: (queue: string) => string): Headers {
+  const history = deathHistoryOf(headers);
+  if (history.every(({ queue }) => nameOf(queue) === queue)) return headers;
+  const renamed = history.map((entry) => ({ ...entry, queue: nameOf(entry.queue) }));
+  return { ...headers, [DEATH_HISTORY_HEADER]: formatDeathHistory(renamed) };
 }
 
 function fits(history: readonly DeathEntry[]): boolean {

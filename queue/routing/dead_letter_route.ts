@@ -5,45 +5,11 @@
  * @module
  */
 
-import { deadLetterQueueOf, queueNameProblem } from "./queue_name.ts";
-import type { Setting } from "./setting_kinds.ts";
-import type { QueueSettings } from "./settings.ts";
-import { routingKeyProblem, topicNameOf, topicNameProblem, topicTarget } from "./topic.ts";
-import type { DeadLetterRoute } from "./transfer.ts";
-
-/**
- * Stands for the message's own routing key, in `deadLetterRoutingKey` and at the end of
- * `deadLetterForward`. The empty string cannot, because it is a valid routing key.
- */
-export const OWN_ROUTING_KEY = "{routingKey}";
-
-export function deadLetterTopicSetting(): Setting<string> {
-  return textSetting("", (value) => value === "" ? undefined : topicNameProblem(value));
-}
-
-export function deadLetterRoutingKeySetting(): Setting<string> {
-  return textSetting(OWN_ROUTING_KEY, routingKeyProblem);
-}
-
-export function deadLetterForwardSetting(): Setting<string> {
-  return textSetting("", (value) => {
-    if (topicNameOf(value) !== undefined) return "It names a topic. Use deadLetterTopic instead";
-    return value === "" ? undefined : queueNameProblem(value);
-  });
-}
-
-function textSetting(
-  defaultValue: string,
-  problemOf: (value: string) => string | undefined,
-): Setting<string> {
-  return {
-    default: defaultValue,
-    problem(value, name) {
-      const problem = typeof value === "string" ? problemOf(value) : "It must be a string";
-      return problem && `Setting ${name} is invalid: ${problem}`;
-    },
-  };
-}
+import { deadLetterQueueOf } from "../format/queue_name.ts";
+import { OWN_ROUTING_KEY } from "../format/setting_kinds.ts";
+import type { QueueSettings } from "../format/settings.ts";
+import { topicTarget } from "../format/topic.ts";
+import type { DeadLetterRoute } from "../format/transfer.ts";
 
 /** The settings that each choose a destination for dead letters. */
 const DESTINATIONS = [
@@ -91,4 +57,12 @@ export function routeOf(settings: QueueSettings): DeadLetterRoute | undefined {
 /** The text before `{routingKey}` in `deadLetterForward`; `undefined` if it names one queue. */
 export function forwardPrefixOf(forward: string): string | undefined {
   return forward.endsWith(OWN_ROUTING_KEY) ? forward.slice(0, -OWN_ROUTING_KEY.length) : undefined;
+}
+
+/** What happens to dead letters, as in "dead letters are …"; `undefined` for a dead-letter queue. */
+export function describeRoute(settings: Partial<QueueSettings>): string | undefined {
+  const { deadLetterTopic, deadLetterForward, discardDeadLetters } = settings;
+  if (deadLetterTopic) return `published to topic ${JSON.stringify(deadLetterTopic)}`;
+  if (deadLetterForward) return `forwarded to queue ${JSON.stringify(deadLetterForward)}`;
+  return discardDeadLetters ? "discarded" : undefined;
 }

@@ -8,7 +8,7 @@ import {
   isInCycle,
   withDeath,
 } from "./death_history.ts";
-import type { DeathReason } from "./transfer.ts";
+import type { DeathReason } from "../format/transfer.ts";
 
 const death = (queue: string, reason: DeathReason = "expired") => {
   return { queue, reason, atMs: 1, topic: "t", routingKey: "k" };
