@@ -15,6 +15,8 @@ import { ClusterPage } from "./pages/cluster.tsx";
 import { Login } from "./pages/login.tsx";
 import { Overview } from "./pages/overview.tsx";
 import { QueuePage } from "./pages/queue.tsx";
+import { TopicPage } from "./pages/topic.tsx";
+import { Topics } from "./pages/topic_list.tsx";
 import { Layout } from "./components/layout.tsx";
 import { streamLiveUpdates } from "./state/live.ts";
 import { route } from "./state/route.ts";
@@ -26,6 +28,9 @@ const startupError = signal("");
 function Page() {
   const [section, name, tab = "now"] = route.value;
   if (section === "queues" && name !== undefined) return <QueuePage name={name} tab={tab} />;
+  if (section === "topics") {
+    return name === undefined ? <Topics /> : <TopicPage name={name} key={name} />;
+  }
   return section === "cluster" ? <ClusterPage /> : <Overview />;
 }
 

@@ -12,7 +12,6 @@ const PAGES = [
   "../README",
   "BATCHES",
   "DEDUPLICATION",
-  "FAN_OUT",
   "GETTING_STARTED",
   "JOBS",
   "ORDERING",
@@ -23,6 +22,7 @@ const PAGES = [
   "RETRIES",
   "SCHEDULES",
   "SECURITY",
+  "TOPICS",
   "WORKERS",
 ];
 

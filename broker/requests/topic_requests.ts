@@ -24,6 +24,8 @@ const PAGE_CHARACTERS = 128 << 10;
 /** The most entries in a page. */
 const PAGE_ITEMS = 1_000;
 
+const BLOCKED_QUEUES_MAX = 10;
+
 export function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   if (rejectWithoutTopics(call)) return;
   const before = call.shard.machine.catalog!.topics.find(request.topic);
@@ -67,7 +69,35 @@ export function serveUnchangedTopic(
 }
 
 export function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
-  readTopic(call, topic, (info) => respondWithTopic(call, info, false));
+  readTopic(call, topic, (entry) => {
+    const info = call.shard.machine.topicInfo(entry);
+    const blocked = blockedQueues(call, info);
+    const report = blocked.length === 0 ? info : { ...info, blocked };
+    call.respond({ kind: "topicReply", topic: report, created: false });
+  });
+}
+
+/** Finds the queues whose last transfer failed, and for which the topic has copies. */
+function blockedQueues(
+  call: ShardCall,
+  { name, pendingCopies }: TopicInfo,
+): NonNullable<TopicInfo["blocked"]> {
+  const { machine, reconcilers } = call.shard;
+  const obstacles = new Map<string, string>();
+  for (const { target, transfers } of machine.outbox.lanes) {
+    const obstacle = reconcilers.outbox.failureTo(target);
+    if (obstacle === undefined || !call.canSee(target.queue)) continue;
+    // The copies of other topics may fill the lane, so that all of this topic's wait behind them.
+    const sources = pendingCopies === 0
+      ? []
+      : machine.catalog!.topics.subscriptions.ofTarget(target.queue).values();
+    if (
+      ![...sources].some(({ topic }) => topic === name) &&
+      !transfers.values().some(({ topic }) => topic === name)
+    ) continue;
+    if (obstacles.set(target.queue, obstacle).size === BLOCKED_QUEUES_MAX) break;
+  }
+  return Array.from(obstacles, ([queue, obstacle]) => ({ queue, obstacle }));
 }
 
 export function deleteTopic(call: ShardCall, request: RequestOf<"deleteTopic">): void {

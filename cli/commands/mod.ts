@@ -60,6 +60,8 @@ import { serve } from "./serve.ts";
 import { simulate } from "./simulate.ts";
 import { sub } from "./queue/sub.ts";
 import { top } from "./top.ts";
+import { subscriptionCommands } from "./topic/subscription.ts";
+import { topicCommands } from "./topic/topic.ts";
 import { userCommands } from "./user.ts";
 import { verify } from "./verify.ts";
 import { version } from "./version.ts";
@@ -73,6 +75,7 @@ export const commandSections: readonly HelpSection[] = [
     title: "Manage queues",
     commands: [queueAdd, queueLs, queueInfo, queueEdit, ...pauseCommands, queuePurge, queueRm],
   },
+  { title: "Topics (pub/sub)", commands: [...topicCommands, ...subscriptionCommands] },
   {
     title: "Inspect and manage messages",
     commands: [queuePeek, msgGet, msgHistory, ...messageChangeCommands, queueReplay],

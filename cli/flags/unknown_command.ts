@@ -12,7 +12,8 @@ import type { Command } from "./command.ts";
 
 /** The nouns of our commands, with their synonyms in other tools. */
 const nouns: Readonly<Record<string, RegExp>> = {
-  queue: /^(queue|topic|stream)s?$/,
+  queue: /^(queue|stream)s?$/,
+  topic: /^(topic|exchange)s?$/,
   msg: /^(msg|message|job)s?$/,
   schedule: /^(schedule|cron)s?$/,
   dlq: /^(dlq|dead|dead-?letters?)$/,
@@ -49,6 +50,8 @@ const phrases: readonly (readonly [words: RegExp, say: string])[] = [
     /^(ls (consumer|connection|channel)|consumers? (ls|info)|queue consumers)/,
     didYouMean("queue info"),
   ],
+  [/^topic (publish|pub|put|send|produce)\b/, didYouMean("pub topic:NAME")],
+  [/^ls (binding|subscription)/, didYouMean("topic info")],
   [/^ls permissions/, didYouMean("user ls")],
   [/^edit permissions/, didYouMean("user edit")],
   [/^(edit password|user passw)/, didYouMean("token add")],

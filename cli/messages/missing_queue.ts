@@ -10,6 +10,7 @@ import { closestWord } from "../../text/edit_distance.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { describeRoute } from "../../queue/routing/dead_letter_route.ts";
+import { intendedTopic, topicHint } from "./topic_lookup.ts";
 
 /** Timeout for looking up a hint, which is not worth a longer wait. */
 const hintTimeoutMs = 1_000;
@@ -19,8 +20,11 @@ export async function withQueueSuggestion(error: unknown, client: Client): Promi
   if (!(error instanceof QueueNotFoundError)) return error;
   const signal = AbortSignal.timeout(hintTimeoutMs);
   // The user may lack the permission to list queues.
-  const queues = await client.queues({ signal }).catch(() => []);
-  const hint = missingQueueHint(error.queue, queues);
+  const [queues, topic] = await Promise.all([
+    client.queues({ signal }).catch(() => []),
+    intendedTopic(client, error.queue),
+  ]);
+  const hint = topic === undefined ? missingQueueHint(error.queue, queues) : topicHint(topic.name);
   if (hint === undefined) return error;
   const { exitCode } = describeError(error);
   const line = `queue ${JSON.stringify(error.queue)} not found: ${hint}`;

@@ -37,6 +37,8 @@ export type SequencedReceipt = Partial<Receipt> & { readonly sequence?: number }
 interface PublishRunSettings {
   readonly client: Client;
   readonly queue: string;
+  /** Set if `queue` is this topic. */
+  readonly topic?: string | undefined;
   readonly source: MessageSource;
   readonly publish: (message: SourceMessage) => Promise<SequencedReceipt>;
   /** Whether to print a JSON line for each confirmed message. */
@@ -106,7 +108,11 @@ export class PublishRun {
   /** Summarizes the message count, size and throughput. */
   summary(): string {
     const { confirmed, confirmedBytes } = this.#window;
-    const where = confirmed === 1 && this.#lastId !== undefined
+    const { topic } = this.#settings;
+    // The id of a message in a topic identifies none of its copies.
+    const where = topic !== undefined
+      ? `by topic ${topic}`
+      : confirmed === 1 && this.#lastId !== undefined
       ? `as ${this.#lastId}`
       : `by queue ${this.#settings.queue}`;
     const before = this.alreadyStored === 0

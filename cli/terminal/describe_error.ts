@@ -11,6 +11,7 @@ import {
   QueueNotFoundError,
 } from "../../client/common/errors.ts";
 import { isUpgradeDeferred } from "../../client/common/upgrade_error.ts";
+import { TopicNotFoundError } from "../../client/topics/topic_requests.ts";
 import {
   CorruptFileError,
   CorruptRecordError,
@@ -45,6 +46,9 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.requestTimeout]: [ExitCode.unreachable],
   [ErrorCode.connectionLost]: [ExitCode.unreachable],
   [ErrorCode.queueNotFound]: [ExitCode.notFound],
+  [ErrorCode.topicNotFound]: [ExitCode.notFound],
+  [ErrorCode.topicExists]: [ExitCode.refused],
+  [ErrorCode.topicInUse]: [ExitCode.refused, " (see it with: flowmq topic info)"],
   [ErrorCode.partitionNotFound]: [ExitCode.notFound],
   [ErrorCode.scheduleNotFound]: [ExitCode.notFound],
   [ErrorCode.batchNotFound]: [ExitCode.notFound],
@@ -103,6 +107,12 @@ function describeClientError(error: FlowMQError): ErrorDescription {
     const line =
       `queue ${name} not found: list queues with flowmq queue ls, or create it with flowmq queue ` +
       "add";
+    return { line, exitCode };
+  }
+  if (error instanceof TopicNotFoundError) {
+    const line =
+      `topic ${JSON.stringify(error.topic)} not found: list topics with flowmq topic ls, ` +
+      "or create it with flowmq topic add";
     return { line, exitCode };
   }
   if (error instanceof MessageTooLargeError) {

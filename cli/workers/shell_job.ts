@@ -5,6 +5,7 @@
  * @module
  */
 
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import type { Delivery } from "../../mod.ts";
 import { reasonBytesMax } from "../../wire/format/limits.ts";
 import { traceVariables } from "../messages/trace_variables.ts";
@@ -183,6 +184,8 @@ function variablesOf(
     MESSAGE_JOB_ID: job.jobId,
     MESSAGE_BATCH_ID: job.batchId ?? "",
     MESSAGE_KEY: key,
+    MESSAGE_TOPIC: headers[TOPIC_HEADER] ?? "",
+    MESSAGE_ROUTING_KEY: headers[ROUTING_KEY_HEADER] ?? "",
     MESSAGE_HEADERS: JSON.stringify(headers),
     MESSAGE_DELIVERY_COUNT: `${deliveryCount}`,
     MESSAGE_LAST_ATTEMPT: `${job.isLastAttempt}`,

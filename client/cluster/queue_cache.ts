@@ -112,6 +112,15 @@ export class QueueCache {
     return this.#store(queue);
   }
 
+  /** Like `refresh`, for reports. The partition of a topic would look like an empty queue in them. */
+  async refreshQueueOnly(name: string, options: WaitOptions): Promise<QueueInfo> {
+    const queue = await this.refresh(name, options);
+    if (queue.topic === undefined) return queue;
+    throw new QueueNotFoundError(name, {
+      detail: "it is a topic. Inspect it with: flowmq topic info",
+    });
+  }
+
   /** Sends a catalog request. `verb` is for the error: "Cannot {verb} queue …". */
   async request(verb: string, request: QueueRequest, options: WaitOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;

@@ -120,7 +120,7 @@ export async function queueReport(
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
   const untilMs = core.nowMs + timeoutMs;
   for (;;) {
-    const queue = await core.queues.refresh(queueName, options);
+    const queue = await core.queues.refreshQueueOnly(queueName, options);
     const partitions = await reportPartitions(queue, async (shard, partitionIds) => {
       const request = { kind: "queueStats", partitionIds } as const;
       return (await core.shards.request(what, request, options, shard)).partitions;
@@ -199,7 +199,7 @@ export async function queueActivity(
   options: WaitOptions,
 ): Promise<PartitionActivity[]> {
   const what = `inspect queue ${JSON.stringify(name)}`;
-  const queue = await core.queues.refresh(name, options);
+  const queue = await core.queues.refreshQueueOnly(name, options);
   return await reportPartitions(queue, async (shard, partitionIds) => {
     const request = { kind: "inspect", partitionIds } as const;
     const { nowMs, partitions } = await core.shards.request(what, request, options, shard);
@@ -213,7 +213,7 @@ export async function queueStorage(
   options: WaitOptions,
 ): Promise<PartitionStorageReport[]> {
   const what = `get the disk usage of queue ${JSON.stringify(name)}`;
-  const queue = await core.queues.refresh(name, options);
+  const queue = await core.queues.refreshQueueOnly(name, options);
   return await reportPartitions(queue, async (shard, partitionIds) => {
     const request = { kind: "queueStorage", partitionIds } as const;
     const { nodeId: node, partitions } = await core.shards.request(what, request, options, shard);

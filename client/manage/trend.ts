@@ -24,7 +24,7 @@ export async function trend(
     const { shards } = await clusterMetadata(core, options);
     return sum(await Promise.all(shards.map(({ id }) => trendOf(core, id, undefined, options))));
   }
-  const queue = await core.queues.refresh(name, options);
+  const queue = await core.queues.refreshQueueOnly(name, options);
   return sum(
     await requestEachShard(queue, (shard, partitions) => {
       return trendOf(core, shard, partitions.map(({ id }) => id), options);

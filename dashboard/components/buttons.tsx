@@ -81,3 +81,40 @@ export function ConfirmButton(
     </>
   );
 }
+
+interface FormButtonProps {
+  /** The label of the button, and the title of the dialog. */
+  readonly label: string;
+  readonly submitLabel: string;
+  /** Gets the value of each field by name, and returns the success message. */
+  readonly run: (field: (name: string) => string) => Promise<string | void>;
+  /** The fields. */
+  readonly children: ComponentChildren;
+}
+
+/** Opens a form in a dialog, which stays open if the action fails. */
+export function FormButton({ label, submitLabel, run, children }: FormButtonProps) {
+  const [isOpen, setOpen] = useState(false);
+  const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
+    const form = new FormData(event.currentTarget as HTMLFormElement);
+    const done = await run((name) => String(form.get(name) ?? ""));
+    setOpen(false);
+    return done;
+  });
+  return (
+    <>
+      <button type="button" onClick={() => setOpen(true)}>{label}</button>
+      {isOpen && (
+        <Dialog title={label} onClose={() => setOpen(false)}>
+          <form onSubmit={submit}>
+            {children}
+            <p class="choices">
+              <button type="button" onClick={() => setOpen(false)}>Cancel</button>
+              <button type="submit" class="main" disabled={isBusy}>{submitLabel}</button>
+            </p>
+          </form>
+        </Dialog>
+      )}
+    </>
+  );
+}

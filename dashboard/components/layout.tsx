@@ -45,6 +45,9 @@ export function Layout({ children }: { children: ComponentChildren }) {
         </a>
         <nav aria-label="Pages">
           <a href="#/" aria-current={section === "queues" ? "page" : undefined}>Queues</a>
+          <a href={link("topics")} aria-current={section === "topics" ? "page" : undefined}>
+            Topics
+          </a>
           <a href={link("cluster")} aria-current={section === "cluster" ? "page" : undefined}>
             Cluster
           </a>

@@ -7,13 +7,15 @@
 import { useState } from "preact/hooks";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { Dialog } from "../components/dialog.tsx";
+import { pluralize } from "../format/numbers.ts";
 import { notify } from "../state/notices.ts";
 import { goTo, queueLink } from "../state/route.ts";
 import { useRequest } from "../state/use_request.ts";
 
 interface PublishProps {
-  /** The target queue. If omitted, the form has a field for it. */
+  /** The target queue. If it and `topic` are omitted, the form has a field for it. */
   readonly queue?: string;
+  readonly topic?: string;
   readonly kind?: string;
   readonly onPublished?: () => void;
 }
@@ -33,39 +35,64 @@ const OPTIONS = [
   ["debounce-max", "Max debounce", "The longest wait, from the first message of a burst"],
 ] as const;
 
-export function Publish({ queue, kind, onPublished }: PublishProps) {
+/** A topic keeps no messages, so it cannot compare a new one with those that wait. */
+const TOPIC_OPTIONS = OPTIONS.slice(0, 4);
+
+/** The lines of a text area with one header per line. */
+export function headerLines(text: string): string[] {
+  return text.split("\n").filter((line) => line.trim() !== "");
+}
+
+export function Publish({ queue, topic, kind, onPublished }: PublishProps) {
+  const destination = queue ?? topic;
+  const fields = topic === undefined ? OPTIONS : TOPIC_OPTIONS;
   const [isOpen, setOpen] = useState(false);
   const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const formData = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(formData.get(name) ?? "");
     const target = queue ?? text("queue").trim();
-    const header = text("headers").split("\n").filter((line) => line.trim() !== "");
-    const options = Object.fromEntries(OPTIONS.map(([name]) => [name, text(name).trim()]));
+    const header = headerLines(text("headers"));
+    const options = Object.fromEntries(fields.map(([name]) => [name, text(name).trim()]));
+    const routing = { header, "routing-key": text("routing-key").trim() };
+    const routed = topic === undefined
+      ? undefined
+      : await fetchJson(endpoint("GET /v1/topics/{topic}/route", { topic }), { query: routing });
     const { id, duplicate } = await fetchJson(
-      endpoint("POST /v1/queues/{queue}/messages", { queue: target }),
+      topic === undefined
+        ? endpoint("POST /v1/queues/{queue}/messages", { queue: target })
+        : endpoint("POST /v1/topics/{topic}/messages", { topic }),
       {
-        query: { ...options, header },
+        query: { ...options, ...routing },
         // A Blob, because the browser would add `text/plain` to a string body, and that would
         // become a message header.
         body: new Blob([text("body")]),
         headers: isJson(text("body")) ? { "content-type": "application/json" } : {},
       },
     );
-    notify(duplicate ? `Not stored: it is a duplicate of ${id}` : `Published ${id}`);
+    const queues = routed && routed.queues.length + routed.unlisted;
+    if (queues === 0) notify("Published, but no subscription matches", true);
+    else if (queues) notify(`Published to ${pluralize(queues, "queue")}`);
+    else notify(duplicate ? `Not stored: it is a duplicate of ${id}` : `Published ${id}`);
     setOpen(false);
     onPublished?.();
-    if (queue === undefined) goTo(queueLink(target));
+    if (destination === undefined) goTo(queueLink(target));
   });
   return (
     <>
       <button type="button" class={kind} onClick={() => setOpen(true)}>Publish a message</button>
       {isOpen && (
         <Dialog
-          title={queue === undefined ? "Publish a message" : `Publish to ${queue}`}
+          title={destination === undefined ? "Publish a message" : `Publish to ${destination}`}
           onClose={() => setOpen(false)}
         >
           <form onSubmit={submit}>
-            {queue === undefined && (
+            {topic !== undefined && (
+              <label>
+                Routing key
+                <input name="routing-key" autocomplete="off" />
+              </label>
+            )}
+            {destination === undefined && (
               <label>
                 Queue
                 <input name="queue" required autocomplete="off" />
@@ -77,9 +104,9 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
               <small>Stored as entered. For JSON, the content type is set automatically.</small>
             </label>
             <details>
-              <summary>Key, delay, priority, debounce, headers</summary>
+              <summary>Key, delay, priority, {topic === undefined && "debounce, "}headers</summary>
               <div class="fields">
-                {OPTIONS.map(([name, label, help]) => (
+                {fields.map(([name, label, help]) => (
                   <label key={name}>
                     {label}
                     <input name={name} autocomplete="off" />

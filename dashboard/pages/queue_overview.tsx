@@ -26,6 +26,7 @@ import { type WorkerGroup, workerGroupsOf } from "../format/consumers.ts";
 import { age, compactCount, count, pluralize, rate } from "../format/numbers.ts";
 import { ratesOf, series, type Values } from "../format/series.ts";
 import type { QueueProps } from "./queue.tsx";
+import { QueueSubscriptions } from "./subscriptions.tsx";
 
 const HOUR_MS = 3_600_000;
 const SAMPLES_MAX = 3_600;
@@ -49,6 +50,7 @@ export function QueueOverview({ queue }: QueueProps) {
       <LastHour queue={queue} />
       <ErrorMessage error={activity.error} />
       {partitions && <Consumers queue={queue} partitions={partitions} />}
+      <QueueSubscriptions queue={queue.name} />
       {partitions && partitions.length > 1 && <Partitions queue={queue} partitions={partitions} />}
     </>
   );

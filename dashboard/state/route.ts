@@ -33,6 +33,10 @@ export function queueLink(queue: string, tab?: string): string {
   return tab === undefined ? link("queues", queue) : link("queues", queue, tab);
 }
 
+export function topicLink(topic: string): string {
+  return link("topics", topic);
+}
+
 const MESSAGE_ID = /^(.+)\/(\d{1,15})\/(\d{1,15})$/s;
 
 export function isMessageId(text: string): boolean {

@@ -8,6 +8,7 @@
 import { signal } from "@preact/signals";
 import { matches } from "../../queue/routing/glob.ts";
 import type { Verb } from "../../queue/tables/access.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import {
   ApiError,
   endpoint,
@@ -62,4 +63,9 @@ export function hasPermission(verb: Verb, queue?: string): boolean {
     return allowed === "admin" ||
       allowed === verb && (queue === undefined || matches(pattern, queue));
   });
+}
+
+/** Whether the user has a permission on a topic. */
+export function hasTopicPermission(verb: Verb, topic: string): boolean {
+  return hasPermission(verb, topicTarget(topic));
 }

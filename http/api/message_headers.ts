@@ -7,8 +7,9 @@
 
 import type { RequestHeaders } from "../common/host.ts";
 import type { Delivery, MessageHeaders } from "../../client/mod.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { httpLimits } from "../common/limits.ts";
-import { decodeHeader } from "./text_decoding.ts";
+import { decodeHeader } from "../common/text_decoding.ts";
 import type { Warn } from "./warnings.ts";
 
 const SHARED = /^(content-type|content-encoding|traceparent|tracestate|ce-[a-z\d-]+)$/i;
@@ -86,14 +87,23 @@ export function deliveryHeaders(
   warn: Warn,
 ): Record<string, string> {
   const { id, key, headers, deliveryCount, publishedAt } = message;
+  const { [TOPIC_HEADER]: topic, [ROUTING_KEY_HEADER]: routingKey } = headers;
   return {
     ...headersTo(headers, warn),
+    ...routingHeader(TOPIC_HEADER, topic),
+    ...routingHeader(ROUTING_KEY_HEADER, routingKey),
     // Percent-encoded, because queue names and keys can contain non-ASCII characters.
     "flowmq-id": encodeURI(id),
     ...(key === undefined ? {} : { "flowmq-key": encodeURIComponent(key) }),
     "flowmq-delivery-count": String(deliveryCount),
     "flowmq-published-at": publishedAt.toISOString(),
   };
+}
+
+/** A publisher to a queue can set these headers to any text, so the length is checked here. */
+function routingHeader(name: string, value: string | undefined): Record<string, string> {
+  const isSent = value !== undefined && routingKeyProblem(value) === undefined;
+  return isSent ? { [name]: encodeURIComponent(value) } : {};
 }
 
 /** The headers that describe a delivered message as a job. */

@@ -10,7 +10,7 @@
  * @module
  */
 
-import type { PublishMessageOptions } from "../../client/mod.ts";
+import type { Client, PublishMessageOptions, Receipt } from "../../client/mod.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import {
@@ -26,6 +26,11 @@ import { readLines } from "../common/body.ts";
 import { LineResults } from "./line_results.ts";
 import { streamedResponse } from "./operation.ts";
 import type { Warn } from "./warnings.ts";
+
+/** Selects the queue or topic to publish to. */
+export type Destination = (client: Client) => {
+  publish(body: Uint8Array, options: PublishMessageOptions): Promise<Receipt>;
+};
 
 /** A line that was read, and its outcome once it is known. */
 interface Line {
@@ -53,11 +58,11 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
 export function publishLines(
   request: HttpRequest,
   host: HttpHost,
-  queue: string,
+  destination: Destination,
   options: PublishMessageOptions,
   warn: Warn,
 ): Promise<Response> {
-  return new MessageStream(request, host, queue, options, warn).start();
+  return new MessageStream(request, host, destination, options, warn).start();
 }
 
 class MessageStream {
@@ -85,7 +90,7 @@ class MessageStream {
   constructor(
     readonly request: HttpRequest,
     readonly host: HttpHost,
-    readonly queue: string,
+    readonly destination: Destination,
     readonly options: PublishMessageOptions,
     readonly warn: Warn,
   ) {}
@@ -194,7 +199,7 @@ class MessageStream {
   async #store(line: Line, body: Uint8Array, options: PublishMessageOptions): Promise<void> {
     try {
       const client = await this.host.clientFor(this.request);
-      line.receipt = await client.queue(this.queue).publish(body, options);
+      line.receipt = await this.destination(client).publish(body, options);
       this.#settled(line);
     } catch (error) {
       this.#reject(line, error);

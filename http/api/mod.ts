@@ -13,11 +13,13 @@ import { deadLetterOperations } from "./dead_letters.ts";
 import { messageOperations } from "./messages.ts";
 import { describeApi } from "./openapi.ts";
 import { json } from "./operation.ts";
-import { publishMessage } from "./publishing.ts";
+import { publishMessage, publishToTopic } from "./publishing.ts";
 import { queueOperations } from "./queues.ts";
 import { receivingOperations } from "./receiving.ts";
 import { makeRequest } from "./requests.ts";
 import { scheduleOperations } from "./schedules.ts";
+import { subscriptionOperations } from "./subscriptions.ts";
+import { topicOperations } from "./topics.ts";
 import { userOperations } from "./users.ts";
 import { watch } from "./watch.ts";
 import { jobOperations } from "./jobs.ts";
@@ -26,9 +28,12 @@ import { jobOperations } from "./jobs.ts";
 const OPERATIONS = [
   publishMessage,
   ...receivingOperations,
+  publishToTopic,
   makeRequest,
   ...queueOperations,
   ...messageOperations,
+  ...topicOperations,
+  ...subscriptionOperations,
   ...jobOperations,
   ...deadLetterOperations,
   ...batchOperations,

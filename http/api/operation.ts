@@ -8,6 +8,7 @@
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
 import { invalidateQueue } from "../../client/client.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import { isArgumentError } from "../../wire/format/argument_errors.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import {
@@ -29,8 +30,8 @@ import { readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
 import { countValues } from "../../text/lossless_json.ts";
 import { decodePathSegment } from "../../text/path_segment.ts";
-import { decodeText } from "./text_decoding.ts";
-import { describeBodyErrors, useQueryNames } from "./validation_messages.ts";
+import { decodeText } from "../common/text_decoding.ts";
+import { describeBodyErrors, useQueryNames } from "../common/validation_messages.ts";
 import { type Warn, Warnings } from "./warnings.ts";
 
 /** A parsed request. */
@@ -212,6 +213,9 @@ export function operation<
         throw error;
       } finally {
         if (own !== undefined && "queue" in path) invalidateQueue(shared, path["queue"]!);
+        if (own !== undefined && "topic" in path) {
+          invalidateQueue(shared, topicTarget(path["topic"]!));
+        }
       }
       // Responses contain tokens, messages and live counts, none of which may be cached.
       response.headers.set("cache-control", "no-store");

@@ -10,7 +10,7 @@ import { parseTag } from "../../text/tags.ts";
 import { isLocalTime, parseDuration, parsePastTime, parseTime } from "../../text/times.ts";
 import type { JsonSchema } from "../common/json_schema.ts";
 import { RequestError } from "../common/problem.ts";
-import { decodeQueryPart } from "./text_decoding.ts";
+import { decodeQueryPart } from "../common/text_decoding.ts";
 import type { Warn } from "./warnings.ts";
 
 export interface Parameter<T> {

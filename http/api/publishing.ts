@@ -5,16 +5,25 @@
  */
 
 import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
+import { routingKeyProblem } from "../../queue/format/topic.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
 import { checkJoinable } from "../common/batch_ticket.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
+import { withRoutingKey } from "../common/published_message.ts";
 import { batchWithOtherRequests } from "../common/request_batching.ts";
 import { readBytes } from "../common/body.ts";
 import { publishOnce } from "./idempotency.ts";
 import { headersFrom } from "./message_headers.ts";
-import { publishLines } from "./message_stream.ts";
-import { anyContent, json, jsonResponseSpec, operation } from "./operation.ts";
+import { type Destination, publishLines } from "./message_stream.ts";
+import {
+  anyContent,
+  type Call,
+  json,
+  type JsonResponse,
+  jsonResponseSpec,
+  operation,
+} from "./operation.ts";
 import {
   booleanParameter,
   choice,
@@ -38,6 +47,7 @@ const OPTION_HEADERS = [
   "flowmq-delay",
   "flowmq-priority",
   "flowmq-ttl",
+  "flowmq-routing-key",
 ];
 
 /** The publish options, which match the flags of `flowmq pub`. */
@@ -96,9 +106,26 @@ const OPTIONS: Readonly<Record<string, string>> = {
 
 function optionsOf(query: object): PublishMessageOptions {
   const options: Record<string, unknown> = { timeoutMs: httpLimits.timeoutMsDefault };
-  for (const [name, value] of Object.entries(query)) options[OPTIONS[name] ?? name] = value;
+  for (const [name, value] of Object.entries(query)) {
+    if (name !== "lines") options[OPTIONS[name] ?? name] = value;
+  }
   return options;
 }
+
+/** The request and the responses of a publish. */
+const exchange = {
+  headers: {
+    "Idempotency-Key": "Stores the message once, however often the request is retried.",
+  },
+  requestBody: { ...anyContent, "application/jsonl": shapes.outgoing },
+  answers: {
+    200: {
+      description: "One result per line of the request, in the same order",
+      content: { "application/jsonl": shapes.lineResult },
+    },
+    201: jsonResponseSpec("The message is stored", shapes.receipt),
+  },
+} as const;
 
 export const publishMessage = operation({
   id: "publishMessage",
@@ -114,56 +141,87 @@ export const publishMessage = operation({
     "for five minutes, or for the duration of unique-for: the message is stored once, and each " +
     "retry gets the original response.",
   query,
-  headers: {
-    "Idempotency-Key": "Stores the message once, however often the request is retried.",
-  },
-  requestBody: { ...anyContent, "application/jsonl": shapes.outgoing },
-  answers: {
-    200: {
-      description: "One result per line of the request, in the same order",
-      content: { "application/jsonl": shapes.lineResult },
-    },
-    201: jsonResponseSpec("The message is stored", shapes.receipt),
-  },
-  async handle({ request, host, client, path, query: { lines, ...query }, wait, warn }) {
+  ...exchange,
+  handle: (call) =>
+    publishBody(call, optionsOf(call.query), (client) => client.queue(call.path.queue)),
+});
+
+/** A topic keeps no messages, so options that compare a message with waiting ones do not apply. */
+const {
+  create: _create,
+  "unique-until": _until,
+  debounce: _debounce,
+  "debounce-max": _max,
+  ...topicQuery
+} = query;
+
+export const publishToTopic = operation({
+  id: "publishToTopic",
+  method: "POST",
+  path: "/v1/topics/{topic}/messages",
+  tag: "Messages",
+  summary: "Publish a message, or a stream of messages, to a topic",
+  description:
+    "Each queue with a matching subscription gets a copy. A message without a match is " +
+    "confirmed and dropped. The body, JSON Lines and Idempotency-Key work as for a queue, and a " +
+    "line can have its own routingKey.",
+  query: { "routing-key": text("The routing key, which subscriptions match."), ...topicQuery },
+  ...exchange,
+  handle(call) {
+    const { "routing-key": routingKey, ...query } = call.query;
+    const problem = routingKeyProblem(routingKey);
+    if (problem !== undefined) throw new RequestError(problem);
     const options = optionsOf(query);
-    const key = request.headers.get("idempotency-key");
-    if (key !== null && options.batchTicket !== undefined) {
-      // A retry would get the original response, and yet count as another member.
-      throw new RequestError("Cannot use Idempotency-Key and join together: remove one of them");
-    }
-    if (options.batchTicket !== undefined) await checkJoinable(client, options.batchTicket, wait);
-    const ignored = OPTION_HEADERS.find((name) => request.headers.has(name));
-    if (ignored !== undefined) {
-      warn("header-ignored", `${ignored} has no effect: options belong in the query`);
-    }
-    if (lines ?? LINES.test(request.headers.get("content-type") ?? "")) {
-      if (request.headers.has("ce-id")) {
-        warn("header-ignored", "ce-* headers do not apply to JSON Lines: put headers in each line");
-      }
-      if (options.unique !== undefined) {
-        warn(
-          "shared-deduplication-key",
-          "unique in the query applies to every line, so only one is stored: use options.unique in each line",
-        );
-      }
-      if (key === null) return await publishLines(request, host, path.queue, options, warn);
-      throw new RequestError(
-        "Idempotency-Key cannot be used with JSON Lines. In each line, set options.unique and " +
-          "options.uniqueForMs",
-      );
-    }
-    const body = await readBytes(request, host.messageBytesMax);
-    const headers = headersFrom(request.headers, options.headers);
-    await batchWithOtherRequests();
-    const publish = (all: PublishMessageOptions): Promise<Receipt> =>
-      client.queue(path.queue).publish(body, { ...all, headers });
-    const receipt = key === null
-      ? await publish(options)
-      : await publishOnce(host, key, body, options, publish);
-    if (key === null || !receipt.duplicate) return json(receipt, 201);
-    const first = json<Receipt>({ ...receipt, duplicate: false }, 201);
-    first.headers.set("idempotent-replayed", "true");
-    return first;
+    // As a header, the routing key is part of the fingerprint of an Idempotency-Key.
+    const headers = withRoutingKey(options.headers ?? {}, routingKey);
+    return publishBody(call, { ...options, headers }, (client) => client.topic(call.path.topic));
   },
 });
+
+async function publishBody(
+  call: Call<"", { readonly lines?: boolean }, undefined>,
+  options: PublishMessageOptions,
+  destination: Destination,
+): Promise<JsonResponse<Receipt>> {
+  const { request, host, client, query: { lines }, warn } = call;
+  const key = request.headers.get("idempotency-key");
+  if (key !== null && options.batchTicket !== undefined) {
+    // A retry would get the original response, and yet count as another member.
+    throw new RequestError("Cannot use Idempotency-Key and join together: remove one of them");
+  }
+  if (options.batchTicket !== undefined) {
+    await checkJoinable(client, options.batchTicket, call.wait);
+  }
+  const ignored = OPTION_HEADERS.find((name) => request.headers.has(name));
+  if (ignored !== undefined) {
+    warn("header-ignored", `${ignored} has no effect: options belong in the query`);
+  }
+  if (lines ?? LINES.test(request.headers.get("content-type") ?? "")) {
+    if (request.headers.has("ce-id")) {
+      warn("header-ignored", "ce-* headers do not apply to JSON Lines: put headers in each line");
+    }
+    if (options.unique !== undefined) {
+      warn(
+        "shared-deduplication-key",
+        "unique in the query applies to every line, so only one is stored: use options.unique in each line",
+      );
+    }
+    if (key === null) return await publishLines(request, host, destination, options, warn);
+    throw new RequestError(
+      "Idempotency-Key cannot be used with JSON Lines. In each line, set options.unique and " +
+        "options.uniqueForMs",
+    );
+  }
+  const body = await readBytes(request, host.messageBytesMax);
+  const headers = headersFrom(request.headers, options.headers);
+  await batchWithOtherRequests();
+  const publish = (all: PublishMessageOptions): Promise<Receipt> =>
+    destination(client).publish(body, { ...all, headers });
+  const receipt = key === null
+    ? await publish(options)
+    : await publishOnce(host, key, body, options, publish);
+  if (key === null || !receipt.duplicate) return json(receipt, 201);
+  const first = json<Receipt>({ ...receipt, duplicate: false }, 201);
+  first.headers.set("idempotent-replayed", "true");
+  return first;
+}

@@ -13,7 +13,6 @@ import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operat
 import { booleanParameter, pastTime, tags } from "./parameters.ts";
 import {
   annotate,
-  mapOf,
   orNull,
   partial,
   text,
@@ -27,10 +26,7 @@ const tag = "Queues";
 
 const settings = jsonBody({
   ...partial(shapes.settings),
-  "changeTags?": annotate(
-    mapOf(orNull(text)),
-    "Tags to set. A null value removes a tag. Other tags are kept.",
-  ),
+  "changeTags?": shapes.changeTags,
 }, { description: shapes.SETTINGS_NOTE });
 
 const TREND_GAPS_NOTE = "Minutes before a shard's most recent leader change are omitted.";

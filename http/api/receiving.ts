@@ -131,6 +131,8 @@ export const receivingOperations = [
           "FlowMQ-Lease-Ends-At": "When the lease expires, and the message can be redelivered.",
           "FlowMQ-Id": "The message id, such as orders/0/17, percent-encoded.",
           "FlowMQ-Key": "The message key, percent-encoded.",
+          "FlowMQ-Topic": "The topic that the message was published to, percent-encoded.",
+          "FlowMQ-Routing-Key": "The routing key, percent-encoded.",
           "FlowMQ-Delivery-Count": "The number of deliveries, including this one.",
           "FlowMQ-Last-Attempt": "true if a failure dead-letters the message, otherwise false.",
           "FlowMQ-Job-Id":

@@ -12,12 +12,14 @@ import {
   type LeasedMessage,
   type MessageHappening,
   type PeekedMessage,
+  type Route,
   type ScheduleInfo,
   type TokenRecord,
   type UserRecord,
 } from "../../client/mod.ts";
 import type { Serializable } from "./json_schema.ts";
 import type * as shapes from "./shapes.ts";
+import type { Route as RouteJson } from "./topic_shapes.ts";
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -31,11 +33,14 @@ export function deliveryJson(
   bodyBytesMax?: number,
 ): shapes.Delivery {
   const { queue, partition, offset, key, headers, options, deliveryCount, publishedAt } = delivery;
+  const { topic, routingKey } = delivery;
   return {
     queue,
     partition,
     offset,
     key: key ?? null,
+    ...(topic === undefined ? {} : { topic }),
+    ...(routingKey === undefined ? {} : { routingKey }),
     headers: headers ?? {},
     options,
     ...bodyOf(delivery.body, bodyBytesMax),
@@ -155,6 +160,10 @@ export function scheduleJson(queue: string, schedule: ScheduleInfo): shapes.Sche
   const { nextMs, lastMs, timing, ...rest } = schedule;
   const isoOrNull = (ms: number) => ms === 0 ? null : isoOf(ms);
   return { queue, ...rest, ...timing, nextAt: isoOrNull(nextMs), lastAt: isoOrNull(lastMs) };
+}
+
+export function routeJson({ queues, unlisted }: Route): RouteJson {
+  return { queues: queues.map(({ name }) => name), unlisted };
 }
 
 /** Converts a user and its token metadata to JSON. */

@@ -5,7 +5,13 @@
  */
 
 import { isJsonObject } from "../../runtime/realms.ts";
-import type { MessageOptions, MessageProperties, PublishMessageOptions } from "../../client/mod.ts";
+import type {
+  MessageHeaders,
+  MessageOptions,
+  MessageProperties,
+  PublishMessageOptions,
+} from "../../client/mod.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../queue/format/topic.ts";
 import type { Delivery } from "./shapes.ts";
 
 /** A message before it is published. */
@@ -22,6 +28,7 @@ const fields: readonly (keyof Delivery)[] = [
   "body",
   "bodyBase64",
   "key",
+  "routingKey",
   "headers",
   "options",
   "publishedAt",
@@ -30,7 +37,7 @@ const fields: readonly (keyof Delivery)[] = [
 const metadata: ReadonlySet<string> = new Set([
   ...["id", "queue", "partition", "offset", "term", "index", "state", "deliveryCount"],
   ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId", "jobId"],
-  ...["batchId", "isLastAttempt"],
+  ...["batchId", "isLastAttempt", "topic"],
   ...["message", "reason", "deliveries", "died", "published", "detail", "stack"],
 ]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [
@@ -66,7 +73,9 @@ export function publishedMessage(
     const known: readonly string[] = fields;
     for (const name in object) if (!metadata.has(name) && !known.includes(name)) onIgnored(name);
   }
-  const { key, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<Delivery>;
+  const { key, routingKey, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<
+    Delivery
+  >;
   // PHP encodes an empty map as [].
   if (
     headers !== undefined && !isJsonObject(headers) &&
@@ -82,10 +91,24 @@ export function publishedMessage(
     body: bodyOf(object),
     properties: {
       ...(key === undefined || key === null ? {} : { key }),
-      headers: isJsonObject(headers) ? headers : {},
+      headers: withRoutingKey(isJsonObject(headers) ? headers : {}, routingKey),
       ...propertiesOf(withoutNulls(options ?? {}), Date.parse(publishedAt)),
     },
   };
+}
+
+/**
+ * Sets the header that holds the routing key, if there is one.
+ *
+ * @throws {SyntaxError} If the routing key is invalid.
+ */
+export function withRoutingKey(
+  headers: MessageHeaders,
+  routingKey: string | undefined,
+): MessageHeaders {
+  const problem = routingKeyProblem(routingKey);
+  if (problem !== undefined) throw new SyntaxError(problem);
+  return routingKey === undefined ? headers : { ...headers, [ROUTING_KEY_HEADER]: routingKey };
 }
 
 /**

@@ -81,6 +81,7 @@ const options = record<client.MessageOptions>({
 export const outgoing = named("Outgoing", {
   ...body,
   "key?": orNull(text),
+  "routingKey?": annotate(text, "The routing key, for a message to a topic."),
   "headers?": headers,
   "options?": annotate({
     ...fieldsOf(options),
@@ -124,6 +125,8 @@ const delivery = {
   partition: uint,
   offset: uint,
   key: orNull(text),
+  "topic?": annotate(text, "The topic that it was published to."),
+  "routingKey?": text,
   headers,
   options: annotate(options, "Its publish options. atMs is in milliseconds since 1970."),
   ...body,
@@ -263,6 +266,11 @@ function settingShape(name: keyof QueueSettings): Shape {
   if (name === "tags") return mapOf(text);
   return typeof setting.default === "string" ? text : boolean;
 }
+
+export const changeTags = annotate(
+  mapOf(orNull(text)),
+  "Tags to set. A null value removes a tag. Other tags are kept.",
+);
 
 export const SETTINGS_NOTE = "Queue settings. Those whose names end in Ms are in milliseconds.";
 

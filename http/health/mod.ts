@@ -7,18 +7,28 @@
  * @module
  */
 
-import { type Client, FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
+import { type Client, FlowMQError, QueueNotFoundError, type TopicInfo } from "../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import { matches } from "../../queue/routing/glob.ts";
-import { type Handler, type HttpHost, type HttpRequest, pathOf } from "../common/host.ts";
+import {
+  type Handler,
+  hasClusterFeature,
+  type HttpHost,
+  type HttpRequest,
+  pathOf,
+} from "../common/host.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { metricsResponse } from "./exposition.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
 import { portMetrics } from "./port_metrics.ts";
 import { allChecksPass, type Check, liveness, readiness } from "./readiness.ts";
+import { topicMetrics } from "./topic_metrics.ts";
 
 /** The maximum number of partitions with individual metrics in one request. */
 const PARTITIONS_MAX = 1_000;
+
+/** The maximum number of topics with individual metrics in one request. */
+const TOPICS_MAX = 1_000;
 
 /** With more names than this, it is quicker to list all queues. */
 const NAMES_MAX = 20;
@@ -66,21 +76,26 @@ const ENDPOINTS: { readonly [path: string]: Endpoint } = {
   async "/metrics/detailed"(host, request, query) {
     await checkMayMonitor(host, request);
     const patterns = query.getAll("queue");
-    if (patterns.length === 0) {
+    const topicPatterns = query.getAll("topic");
+    if (patterns.length + topicPatterns.length === 0) {
       throw new RequestError(
-        "Missing query parameter queue, as in /metrics/detailed?queue=orders&queue=mail.*",
+        "Missing query parameter queue or topic, as in /metrics/detailed?queue=orders&queue=mail.*",
       );
     }
     // A pattern that matches no queue is not an error: the queue may not exist yet, and a failed
     // scrape makes Prometheus report the node as down.
-    const partitionIds = await partitionsOf(await host.clientFor(request), patterns);
+    const client = await host.clientFor(request);
+    const partitionIds = await partitionsOf(client, patterns);
     if (partitionIds.length > PARTITIONS_MAX) {
       const count = partitionIds.length;
       throw new RequestError(
         `These queues have ${count} partitions, and the limit is ${PARTITIONS_MAX}. Select fewer queues`,
       );
     }
-    return metricsResponse(request, partitionMetrics(await host.node.measure({ partitionIds })));
+    return metricsResponse(request, [
+      ...partitionMetrics(await host.node.measure({ partitionIds })),
+      ...topicMetrics(await topicsOf(host, client, topicPatterns)),
+    ]);
   },
 };
 
@@ -108,6 +123,21 @@ async function partitionsOf(client: Client, patterns: readonly string[]): Promis
     }
   }));
   return [...new Set(found.flat().map(({ partitionId }) => partitionId))];
+}
+
+/** Finds the matching topics that the client's user may see. */
+async function topicsOf(
+  host: HttpHost,
+  client: Client,
+  patterns: readonly string[],
+): Promise<TopicInfo[]> {
+  if (patterns.length === 0 || !hasClusterFeature(host, "topics")) return [];
+  const topics = (await client.listTopics({ timeoutMs: TIMEOUT_MS }))
+    .filter(({ name }) => patterns.some((pattern) => matches(pattern, name)));
+  if (topics.length <= TOPICS_MAX) return topics;
+  throw new RequestError(
+    `${topics.length} topics match, and the limit is ${TOPICS_MAX}. Select fewer topics`,
+  );
 }
 
 /** Creates the request handler. */

@@ -98,6 +98,11 @@ export interface TopicInfo {
   readonly unmatched: number;
   /** The number of copies that wait in the topic, because their queues are full or slow. */
   readonly pendingCopies: number;
+  /**
+   * Up to 10 queues that reject the topic's copies, for example because they are full. Only
+   * `Topic.info()` reports them, and omits the field if there are none.
+   */
+  readonly blocked?: readonly { readonly queue: string; readonly obstacle: string }[];
 }
 
 /** The catalog name of a topic, which is also its name as a target: `topic:NAME`. */

@@ -64,10 +64,12 @@ export class PartitionTable {
     return found instanceof Partition ? found.stats() : statsOf(found, found);
   }
 
-  /** The counters of each partition, except those that never had a message. */
+  /** The counters of each partition, except those of topics and those that never had a message. */
   *flows(): Generator<readonly [id: number, flow: PartitionFlow]> {
     for (const [id, one] of this.#partitions) {
       if (!(one instanceof Partition) && one.nextOffset === 0) continue;
+      // Their messages are counted where the copies arrive.
+      if ((one instanceof Partition ? one.identity : one).isTopic) continue;
       yield [id, flowOf(this.stats(id)!, one.delivered)];
     }
   }

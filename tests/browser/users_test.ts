@@ -2,6 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
+import { seriousFindings } from "./accessibility.ts";
 import { TestBrowser } from "./browser.ts";
 import { startDashboardCluster } from "./dashboard_cluster.ts";
 
@@ -43,6 +44,48 @@ Deno.test("a token signs in to one tab, which offers only the actions that its u
   await page.getByRole("link", { name: "Queues" }).click();
   assertEquals(await page.getByText("secrets").count(), 0);
   assertEquals(await page.getByRole("button", { name: "New queue" }).count(), 0);
+
+  // A topic offers the actions that the user has on it and on each target.
+  await admin.createTopic("events");
+  await admin.topic("events").subscribe("secrets");
+  await Promise.all(
+    Array.from(
+      { length: 60 },
+      (_, i) => admin.topic("events").subscribe("orders", { routingKey: `table-${i}` }),
+    ),
+  );
+  const allow = [
+    "consume=orders",
+    "consume=topic:events",
+    "publish=topic:events",
+    "publish=orders",
+  ];
+  await admin.users.edit("waiter", allow);
+  await page.reload();
+  const button = (name: string) => page.getByRole("button", { name, exact: true });
+  await page.getByRole("link", { name: "Topics" }).click();
+  await page.getByRole("link", { name: "events" }).click();
+  await button("New subscription").click();
+  await page.getByLabel("Target").fill("orders");
+  await page.getByLabel("Or a pattern").fill("<b>.#");
+  await button("Subscribe").click();
+  await page.getByRole("cell", { name: 'pattern "<b>.#"' }).waitFor();
+  await page.getByLabel("Routing key").fill("<b>.paid");
+  await button("Test").click();
+  await page.getByText("Routed to 2 queues: orders, …").waitFor();
+  await button("Next").click();
+  await page.getByRole("cell", { name: "table-9" }).waitFor();
+  assertEquals(await button("Delete").count(), 0);
+  assertEquals(await seriousFindings(page), []);
+  await page.getByRole("link", { name: "orders" }).last().click();
+  await page.getByRole("heading", { name: "orders" }).waitFor();
+  await page.getByLabel("Search subscriptions").fill("<B>");
+  await page.keyboard.press("Enter");
+  await button("Next").waitFor({ state: "detached" });
+  await button("Unsubscribe").click();
+  await button("Remove subscription").click();
+  await page.getByText("No matching subscriptions").waitFor();
+  await page.getByRole("link", { name: "Queues" }).click();
 
   // A reload keeps the token, and no other tab gets it.
   await page.reload();

@@ -32,6 +32,8 @@ function strict(schema: unknown, all: Record<string, Json>): unknown {
 /** Its ticket is set once the batch is created. */
 const seal = { ticket: "", count: 1 };
 
+const subscription = { target: "orders", pattern: "a.*", headers: { x: null }, match: "any" };
+
 /** The request and expected status for each operation, in execution order. */
 const tries: Record<string, readonly [what: string, status: number, asked?: HttpRequestOptions]> = {
   createQueue: ["POST /v1/queues", 201, {
@@ -98,6 +100,18 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   pauseSchedule: ["POST /v1/queues/orders/schedules/daily:pause", 200],
   resumeSchedule: ["POST /v1/queues/orders/schedules/daily:resume", 200],
   removeSchedule: ["DELETE /v1/queues/orders/schedules/daily", 204],
+  createTopic: ["POST /v1/topics", 201, { body: { name: "news", tags: { team: "bar" } } }],
+  ensureTopic: ["PUT /v1/topics/news", 200, { body: { fallback: "orders" } }],
+  editTopic: ["PATCH /v1/topics/news", 200, { body: { changeTags: { cost: "1" } } }],
+  subscribe: ["POST /v1/topics/news/subscriptions", 201, { body: subscription }],
+  listTopicSubscriptions: ["GET /v1/topics/news/subscriptions?max=1", 200],
+  listQueueSubscriptions: ["GET /v1/queues/orders/subscriptions?text=news", 200],
+  routeMessage: ["GET /v1/topics/news/route?routing-key=a.b&header=x:y", 200],
+  publishToTopic: ["POST /v1/topics/news/messages?routing-key=a.b", 201, { body: "one" }],
+  listTopics: ["GET /v1/topics?tag=team=bar", 200],
+  getTopic: ["GET /v1/topics/news", 200],
+  unsubscribe: ["POST /v1/topics/news/subscriptions:remove", 200, { body: subscription }],
+  deleteTopic: ["DELETE /v1/topics/news?if-unused=true", 204],
   getCluster: ["GET /v1/cluster", 200],
   listNodes: ["GET /v1/nodes", 200],
   getNode: ["GET /v1/nodes/1", 200],

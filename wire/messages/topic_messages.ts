@@ -11,6 +11,7 @@ import {
   mapOf,
   orNull,
   type Reader,
+  readerOf,
   record,
   text,
   uint,
@@ -36,7 +37,7 @@ export const topicOptions: Reader<TopicOptions> = record({
 
 export const ifExists: Reader<"reject" | "accept" | "update"> = word("reject", "accept", "update");
 
-const topicInfo: Reader<TopicInfo> = record({
+export const topicInfo: Reader<TopicInfo> = record({
   name: text,
   id: uint,
   revision: uint,
@@ -47,6 +48,7 @@ const topicInfo: Reader<TopicInfo> = record({
   published: uint,
   unmatched: uint,
   pendingCopies: uint,
+  "blocked?": [readerOf({ queue: text, obstacle: text })],
 });
 
 const needs = { needs: "topics" } as const;

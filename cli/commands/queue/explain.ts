@@ -5,14 +5,17 @@
  */
 
 import type { Client } from "../../../mod.ts";
+import { topicNameOf } from "../../../queue/format/topic.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { moveBlocker, moveLine } from "../../messages/queue_report.ts";
+import { incomingLine, moveBlocker, moveLine } from "../../messages/queue_report.ts";
+import { intendedTopic } from "../../messages/topic_lookup.ts";
+import { explainTopic } from "../../messages/topic_report.ts";
 
 /**
- * Timeout for the extra request that checks for a blocked move, so that it does not delay the
+ * Timeout for the extra requests that check for blocked transfers, so that they do not delay the
  * explanation.
  */
-const MOVE_INFO_TIMEOUT_MS = 3_000;
+const EXTRA_TIMEOUT_MS = 3_000;
 
 export const explain = clusterCommand({
   name: "explain",
@@ -21,26 +24,51 @@ export const explain = clusterCommand({
   description: [
     "Prints one sentence for a message. For a queue, prints one for the first waiting " +
     "message of each partition. If a shard is unavailable, the sentence names the " +
-    "unreachable nodes. If a move of the queue to other shards is blocked, another line on " +
-    "stderr reports that.",
+    "unreachable nodes. If a move of the queue to other shards is blocked, or messages in " +
+    "transit to it are, another line on stderr reports that. For a topic, it names the queues " +
+    "whose copies are blocked.",
     "With --json, each line is an object with reason, sentence, and the message id or shard " +
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
     "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, heldBack, noCredit, underWay, " +
-    "queueConcurrency, queueGrowing, jobRecordsFull, jobRecordsNearlyFull, noQuorum and noLeader.",
+    "queueConcurrency, queueGrowing, jobRecordsFull, jobRecordsNearlyFull, noQuorum and noLeader. For a topic, it is empty, underWay, noSubscription or copiesBlocked.",
   ],
-  positionals: [{ name: "TARGET", help: "A queue, or a message: QUEUE/PARTITION/OFFSET." }],
+  positionals: [{
+    name: "TARGET",
+    help: "A queue, topic:NAME, or a message: QUEUE/PARTITION/OFFSET.",
+  }],
   examples: {
     "flowmq explain orders": "Find out why the queue delivers nothing.",
     "flowmq explain orders/0/17": "Explain the state of one message.",
   },
 
   async answer({ positionals: [target] }, withCluster, { interrupted: signal }) {
-    const [explanations, notes] = await withCluster((client) =>
-      Promise.all([client.explain(target!, { signal }), blockedMoveLines(client, target!, signal)])
-    );
-    return { json: explanations, text: explanations.map(({ sentence }) => sentence), notes };
+    return await withCluster(async (client) => {
+      const topic = topicNameOf(target!) === undefined
+        ? undefined
+        : await intendedTopic(client, target!);
+      const [explanations, ...notes] = topic !== undefined
+        ? [explainTopic(topic)]
+        : await Promise.all([
+          client.explain(target!, { signal }),
+          blockedMoveLines(client, target!, signal),
+          blockedIncomingLines(client, target!, signal),
+        ]);
+      const text = explanations.map(({ sentence }) => sentence);
+      return { json: explanations, text, notes: notes.flat() };
+    });
   },
 });
+
+/** Reports messages that cannot enter a queue, such as the copies of a topic while it is full. */
+async function blockedIncomingLines(
+  client: Client,
+  queue: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const options = { limit: 0, signal, timeoutMs: EXTRA_TIMEOUT_MS };
+  const incoming = await client.queue(queue).incoming(options).catch(() => undefined);
+  return incoming?.obstacle === undefined ? [] : [incomingLine(incoming, "message", queue)];
+}
 
 /** Returns the reason why a queue's move to other shards is blocked, if it is. */
 async function blockedMoveLines(
@@ -49,7 +77,7 @@ async function blockedMoveLines(
   signal: AbortSignal,
 ): Promise<string[]> {
   try {
-    const reports = [await client.queue(queue).info({ signal, timeoutMs: MOVE_INFO_TIMEOUT_MS })];
+    const reports = [await client.queue(queue).info({ signal, timeoutMs: EXTRA_TIMEOUT_MS })];
     return moveBlocker(reports) === undefined ? [] : moveLine(reports);
   } catch {
     // The target is not a queue, or the explanation already reports the problem with its shard.

@@ -10,6 +10,7 @@ import {
   type Queue,
   QueueNotFoundError,
 } from "../../../mod.ts";
+import { routingKeyProblem, topicNameOf } from "../../../queue/format/topic.ts";
 import { suspiciousTimeWarning } from "../../../text/times.ts";
 import { messageTimeMsMax, uniqueForMsMax } from "../../../wire/format/limits.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
@@ -33,15 +34,21 @@ import {
 } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
 import { checkJoinable } from "../../../http/common/batch_ticket.ts";
-import { withProperties } from "../../../http/common/published_message.ts";
+import { withProperties, withRoutingKey } from "../../../http/common/published_message.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
+import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";
+import { UnmatchedWarning } from "../../messages/unmatched_warning.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { checkTicket } from "./batch.ts";
 
 const flags = {
   key: textFlag({
     help: "Messages with the same key go to the same partition, so they keep their order.",
+  }),
+  routingKey: textFlag({
+    valueName: "KEY",
+    help: "For a topic: the routing key that its subscriptions match, such as order.paid.eu.",
   }),
   header: headersFlag({ short: "H", help: "A header to set on every message." }),
   delay: durationFlag({
@@ -147,11 +154,14 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
       [`--${name}`]: values[name] !== undefined,
     });
   }
+  const problem = routingKeyProblem(values.routingKey);
+  if (problem !== undefined) throw new UsageError(`cannot use --routing-key: ${problem}`);
+  const headers = withRoutingKey(collectHeaders(header, terminal), values.routingKey);
   return {
     ...omitUndefined({ key, delayMs: delay, at, ttlMs: ttl, priority }),
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
     ...omitUndefined({ debounceMs: debounce, debounceMaxMs: debounceMax }),
-    ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
+    ...(Object.keys(headers).length === 0 ? {} : { headers }),
     ...(values.join === undefined ? {} : { batchTicket: checkTicket(values.join) }),
     ...(values.failWhenFull ? { failWhenFull: true } : {}),
     create: !noCreate,
@@ -218,7 +228,11 @@ export const pub = clusterCommand({
     "If TRACEPARENT is set, messages without a traceparent header continue that trace.",
   ],
   positionals: [
-    { name: "QUEUE", help: "The queue. It is created if it does not exist." },
+    {
+      name: "QUEUE",
+      help:
+        "The queue, which is created if it does not exist, or topic:NAME for an existing topic.",
+    },
     {
       name: "BODY",
       help: "The message body. If omitted or -, messages are read from stdin.",
@@ -247,10 +261,18 @@ export const pub = clusterCommand({
       "Deliver only the last message of a burst, after 5 quiet seconds or at most a minute.",
     "flowmq pub orders --producer import-7 --sequence 0 < orders.txt":
       "Store each line exactly once, even if the command is rerun after a crash.",
+    "flowmq pub topic:orders 'one coffee' --routing-key order.paid":
+      "Publish to a topic. A warning is printed if no subscription matches.",
     "flowmq pub numbers -- -5": "Publish a body that starts with a dash.",
   },
 
-  async answer({ flags: values, positionals: [name, body], hasDash }, withCluster, terminal) {
+  async answer({ flags, positionals: [name, body], hasDash }, withCluster, terminal) {
+    const hasPrefix = topicNameOf(name!) !== undefined;
+    // A new queue with the prefix would block the topic that the user meant.
+    const values = { ...flags, noCreate: flags.noCreate || hasPrefix };
+    if (values.routingKey !== undefined && !hasPrefix) {
+      throw new UsageError(`--routing-key needs a topic: did you mean flowmq pub topic:${name}?`);
+    }
     if (hasDash) {
       // Print a note, because a script may have meant the dash as the message body.
       terminal.stderr.line("reading from stdin; to publish a literal dash, use -- -");
@@ -265,21 +287,36 @@ export const pub = clusterCommand({
         await checkJoinable(client, values.join, { signal: terminal.interrupted });
       }
       const queue = client.queue(name!);
+      const topic = await findTopic(client, name!);
+      const unmatched = topic && new UnmatchedWarning(topic, terminal);
       // The producer needs no cleanup here: closing the client closes it.
       const producer = await openProducer(queue, values);
       const next = sequencedPublisher(producer, values.sequence);
+      let first: Promise<SequencedReceipt> | undefined;
       const publishing = new PublishRun({
         client,
         queue: name!,
+        topic: topic?.name,
         source,
         publish: (message) => {
           const all = withTrace(withProperties(message, options), trace);
-          return next(message.body, all) ?? queue.publish(message.body, all);
+          unmatched?.check(all.headers);
+          const receipt = next(message.body, all) ?? queue.publish(message.body, all);
+          first ??= receipt;
+          return receipt;
         },
         printsReceipts: values.json,
         isUnique: values.unique !== undefined,
       }, terminal);
       const published = await publishing.run();
+      await unmatched?.finish();
+      // Only a queue's first message pays for this lookup.
+      const isNew = !hasPrefix && !terminal.interrupted.aborted && (await first)?.offset === 0;
+      if (isNew && await intendedTopic(client, name!) !== undefined) {
+        terminal.stderr.line(
+          `published to queue ${name}, not to the topic of that name: for the topic, use topic:${name}`,
+        );
+      }
       if (published === 0 && !values.noCreate && !terminal.interrupted.aborted) {
         await createIfMissing(queue, terminal);
       }

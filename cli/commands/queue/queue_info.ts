@@ -27,14 +27,18 @@ import {
 } from "../../messages/queue_report.ts";
 import { settingsWarnings } from "../../messages/settings_warnings.ts";
 import { describeSettings } from "../../messages/queue_settings.ts";
+import { subscriptionsOf } from "../../messages/topic_lookup.ts";
+import { subscriptionTable } from "../../messages/topic_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
 /** The in-transit dead letters of a dead-letter queue: none, because it never dead-letters. */
 const NO_INCOMING: IncomingReport = { count: 0, obstacle: undefined, messages: [] };
 
+const SUBSCRIPTION_ROWS_MAX = 50;
+
 export const queueInfo = clusterCommand({
   name: "queue info",
-  summary: "Show a queue's settings, partitions, consumers and disk usage",
+  summary: "Show a queue's settings, partitions, consumers, subscriptions and disk usage",
   synonyms: ["queue show", "queue stat", "queue stats", "queue describe", "info"],
   description: [
     "For a partition that is moving, the table shows the target shard and the progress.",
@@ -55,24 +59,26 @@ export const queueInfo = clusterCommand({
   },
 
   async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
-    const [report, activity, storage, incoming, dying, deadQueue, notes] = await withCluster(
-      async (client) => {
-        const queue = client.queue(name!);
-        const place = await deadLetterLocationVia(client, name!);
-        const info = queue.info();
-        return Promise.all([
-          info,
-          queue.activity(),
-          queue.storage(),
-          queue.incoming({ limit: 0 }),
-          place.queue === name
-            ? NO_INCOMING
-            : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
-          place.queue,
-          info.then((report) => settingsWarnings(client, report)),
-        ]);
-      },
-    );
+    const [report, activity, storage, incoming, dying, deadQueue, notes, subscriptions] =
+      await withCluster(
+        async (client) => {
+          const queue = client.queue(name!);
+          const place = await deadLetterLocationVia(client, name!);
+          const info = queue.info();
+          return Promise.all([
+            info,
+            queue.activity(),
+            queue.storage(),
+            queue.incoming({ limit: 0 }),
+            place.queue === name
+              ? NO_INCOMING
+              : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
+            place.queue,
+            info.then((report) => settingsWarnings(client, report)),
+            subscriptionsOf(queue),
+          ]);
+        },
+      );
     const inTransitJson = ({ count, obstacle }: IncomingReport) =>
       count === 0 ? undefined : { count, obstacle };
     return {
@@ -82,6 +88,7 @@ export const queueInfo = clusterCommand({
         dying: inTransitJson(dying),
         activity,
         storage,
+        subscriptions: subscriptions.length === 0 ? undefined : subscriptions,
       },
       text: [
         `queue ${paint.bold(report.name)}${report.paused ? " (paused)" : ""}: ` +
@@ -97,6 +104,7 @@ export const queueInfo = clusterCommand({
         "",
         ...partitionTable(report, paint),
         ...consumerTable(activity, paint),
+        ...subscriptionTable(subscriptions, "topic", paint, SUBSCRIPTION_ROWS_MAX),
         "",
         ...diskTable(storage, paint),
       ],

@@ -25,13 +25,15 @@ const pageSizeMax = 1_000;
 const encoder = new TextEncoder();
 
 function longLine(message: PeekedMessage, nowMs: number): string {
-  const { id, deliveryCount, publishedAtMs, key } = message;
+  const { id, deliveryCount, publishedAtMs, key, topic, routingKey } = message;
   const facts = [
     id,
     formatState(message, nowMs),
     `${formatMs(Math.max(0, nowMs - publishedAtMs))} old`,
     ...(deliveryCount === 0 ? [] : [`delivered ${formatCount(deliveryCount)} ×`]),
-    ...(key === undefined ? [] : [`key ${bodyPreview(encoder.encode(key), 40)}`]),
+    ...Object.entries({ key, topic, "routing key": routingKey }).flatMap(([name, value]) =>
+      value === undefined ? [] : [`${name} ${bodyPreview(encoder.encode(value), 40)}`]
+    ),
   ];
   return `${facts.join(", ")}: ${bodyPreview(message.body, 80)}`;
 }

@@ -453,7 +453,7 @@ export const sub = clusterCommand({
     "With --exec, the shell runs a command for each message, with the body as its stdin. The queue is created if it " +
     "does not exist. Exit code 0 acks the message. Any other exit code is a failed attempt, with the end of stderr " +
     "as its reason: the message is retried, and dead-lettered after too many attempts. The command's environment has " +
-    "MESSAGE_ID, MESSAGE_JOB_ID, MESSAGE_BATCH_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_LAST_ATTEMPT (true or " +
+    "MESSAGE_ID, MESSAGE_JOB_ID, MESSAGE_BATCH_ID, MESSAGE_KEY, MESSAGE_TOPIC, MESSAGE_ROUTING_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_LAST_ATTEMPT (true or " +
     "false), MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS (JSON); MESSAGE_HEADER_CONTENT_TYPE is the header " +
     "content-type. If the queue keeps results (--result-ttl), stdout is also the job's result.",
     "A message is acked only after its command's stdout is written. If that fails, for example on a full disk or a " +
@@ -467,7 +467,7 @@ export const sub = clusterCommand({
     "endpoint is unreachable or overloaded. Shutdown works as with --exec.",
     "With --json, each line is an object with queue, partition, offset, key, headers, " +
     "options, body, deliveryCount and publishedAt. A body that is not UTF-8 is in bodyBase64 " +
-    "instead. flowmq pub --from-json reads this format. On a terminal, control characters in " +
+    "instead. A message from a topic also has topic and routingKey. flowmq pub --from-json reads this format. On a terminal, control characters in " +
     "bodies are escaped.",
   ],
   positionals: [queueArgument],

@@ -1,0 +1,210 @@
+/**
+ * `flowmq topic add`, `edit`, `ls`, `info` and `rm`.
+ *
+ * @module
+ */
+
+import {
+  type Client,
+  QueueNotFoundError,
+  type TopicInfo,
+  TopicNotFoundError,
+} from "../../../mod.ts";
+import { topicNameOf } from "../../../queue/format/topic.ts";
+import {
+  omitUndefined,
+  switchFlag,
+  tagsFlag,
+  textFlag,
+  textsFlag,
+  toggleFlag,
+} from "../../flags/flags.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
+import {
+  blockedLines,
+  describeOptions,
+  subscriptionTable,
+  topicCountsLine,
+} from "../../messages/topic_report.ts";
+import { UsageError } from "../../terminal/failures.ts";
+import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { topicArgument, topicName } from "./topic_arguments.ts";
+
+const optionFlags = {
+  fallback: textFlag({
+    valueName: "TARGET",
+    help: "The queue or topic:NAME for messages that match no subscription. Without one, they " +
+      "are dropped.",
+  }),
+  autoDelete: toggleFlag({ help: "Delete the topic when its last subscription is removed." }),
+  tag: tagsFlag({ help: "A tag for labeling the topic. topic ls --tag filters by them." }),
+};
+
+/** Warns of a fallback that does not exist, because its messages are dropped without an error. */
+async function fallbackWarning(
+  client: Client,
+  { fallback }: TopicInfo,
+): Promise<string | undefined> {
+  if (fallback === undefined) return undefined;
+  const topic = topicNameOf(fallback);
+  const found = topic === undefined ? client.queue(fallback).info() : client.topic(topic).info();
+  const isMissing = await found.then(
+    () => false,
+    (error) => error instanceof QueueNotFoundError || error instanceof TopicNotFoundError,
+  );
+  if (!isMissing) return undefined;
+  return `fallback ${JSON.stringify(fallback)} not found: unmatched messages are dropped until ` +
+    `you create it with flowmq ${topic === undefined ? "queue" : "topic"} add`;
+}
+
+const topicAdd = clusterCommand({
+  name: "topic add",
+  summary: "Create a topic",
+  synonyms: ["topic create", "topic new"],
+  description: [
+    "A topic copies each message to the queues whose subscriptions match it. Publish to it with " +
+    "flowmq pub topic:NAME.",
+    "Succeeds if the topic already exists with the same options, and fails if they differ.",
+  ],
+  positionals: [topicArgument],
+  flags: optionFlags,
+  examples: {
+    "flowmq topic add orders": "Create a topic.",
+    "flowmq topic add orders --fallback unrouted": "Keep unmatched messages in queue unrouted.",
+  },
+
+  async answer({ flags: { fallback, autoDelete, tag }, positionals: [name] }, withCluster) {
+    const tags = tag.length === 0 ? undefined : Object.fromEntries(tag);
+    return await withCluster(async (client) => {
+      const options = omitUndefined({ fallback, autoDelete, tags });
+      const topic = await client.createTopic(topicName(name!), options);
+      return {
+        json: topic,
+        text: `topic ${topic.name} is ready: ${describeOptions(topic)}`,
+        notes: [await fallbackWarning(client, topic)],
+      };
+    });
+  },
+});
+
+const topicEdit = clusterCommand({
+  name: "topic edit",
+  summary: "Change a topic's options",
+  synonyms: ["topic set", "topic update"],
+  description: ["Options that are not given stay unchanged."],
+  positionals: [topicArgument],
+  flags: { ...optionFlags, untag: textsFlag({ valueName: "NAME", help: "A tag to remove." }) },
+  examples: {
+    "flowmq topic edit orders --fallback ''": "Remove the fallback.",
+    "flowmq topic edit orders --tag team=shop --untag cost": "Set one tag and remove another.",
+  },
+
+  async answer({ flags: { fallback, autoDelete, tag, untag }, positionals: [text] }, withCluster) {
+    const name = topicName(text!);
+    const changes = [...tag, ...untag.map((name) => [name, null] as const)];
+    const changeTags = changes.length === 0 ? undefined : Object.fromEntries(changes);
+    const given = omitUndefined({ fallback, autoDelete, changeTags });
+    if (Object.keys(given).length === 0) {
+      throw new UsageError("nothing to change: pass an option, such as --fallback QUEUE");
+    }
+    return await withCluster(async (client) => {
+      const topic = await client.editTopic(name, given);
+      return {
+        json: topic,
+        text: `updated topic ${name}: ${describeOptions(topic)}`,
+        notes: [await fallbackWarning(client, topic)],
+      };
+    });
+  },
+});
+
+const topicLs = clusterCommand({
+  name: "topic ls",
+  summary: "List topics and their counts",
+  synonyms: ["topic list", "topics"],
+  description: [
+    "Unmatched messages were dropped because they reached no queue. Pending copies wait in the " +
+    "topic, because their queues are full or slow.",
+  ],
+  positionals: [],
+  flags: { tag: tagsFlag({ help: "List only topics with this tag." }) },
+  examples: { "flowmq topic ls": "List all topics." },
+
+  async answer({ flags: { tag } }, withCluster, { stdout }) {
+    const topics = await withCluster((client) =>
+      client.listTopics({ tags: Object.fromEntries(tag) })
+    );
+    const none = tag.length > 0
+      ? "no topic has these tags"
+      : "no topics yet: create one with flowmq topic add";
+    const rows = topics.map(({ name, subscriptions, published, unmatched, pendingCopies }) => [
+      oneLine(name, 48),
+      ...[subscriptions, published, unmatched, pendingCopies].map(formatCount),
+    ]);
+    const titles = ["topic", ...right("subscriptions", "published", "unmatched", "pending copies")];
+    return {
+      json: topics,
+      text: topics.length === 0 ? [] : formatTable(titles, rows, stdout.paint.dim),
+      textNotes: [topics.length === 0 ? none : undefined],
+    };
+  },
+});
+
+const topicInfo = clusterCommand({
+  name: "topic info",
+  summary: "Show a topic's options, counts and subscriptions",
+  synonyms: ["topic show", "topic describe", "topic subscriptions"],
+  description: [
+    "With --json, subscriptions is the number of subscriptions, and subscriptionList has them all.",
+  ],
+  positionals: [topicArgument],
+  examples: { "flowmq topic info orders": "Show the details of topic orders." },
+
+  async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
+    const [topic, subscriptionList] = await withCluster((client) => {
+      const topic = client.topic(topicName(name!));
+      return Promise.all([topic.info(), topic.subscriptions()]);
+    });
+    return {
+      json: { ...topic, subscriptionList },
+      text: [
+        `topic ${paint.bold(topic.name)}: ${describeOptions(topic)}`,
+        topicCountsLine(topic),
+        ...blockedLines(topic),
+        ...subscriptionTable(subscriptionList, "target", paint),
+      ],
+    };
+  },
+});
+
+const topicRm = clusterCommand({
+  name: "topic rm",
+  summary: "Delete a topic and its subscriptions",
+  synonyms: ["topic remove", "topic delete"],
+  description: [
+    "The subscribed queues and their messages are kept. Deleting a topic that does not exist is " +
+    "not an error.",
+  ],
+  positionals: [topicArgument],
+  flags: {
+    ifUnused: switchFlag({ help: "Fail if the topic has subscriptions." }),
+    force: switchFlag({ help: "Discard copies that wait in the topic, instead of failing." }),
+  },
+  examples: { "flowmq topic rm orders": "Delete topic orders." },
+
+  async answer({ flags: { ifUnused, force }, positionals: [text] }, withCluster) {
+    const name = topicName(text!);
+    const removed = await withCluster((client) =>
+      client.deleteTopic(name, { ifUnused, force }).then(() => true, (error) => {
+        if (error instanceof TopicNotFoundError) return false;
+        throw error;
+      })
+    );
+    return {
+      json: { name, removed },
+      text: removed ? `removed topic ${name}` : `topic ${name} does not exist`,
+    };
+  },
+});
+
+export const topicCommands = [topicAdd, topicLs, topicInfo, topicEdit, topicRm];

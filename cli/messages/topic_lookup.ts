@@ -1,0 +1,71 @@
+/**
+ * Looks up topics for commands that take a queue name, and must also work on clusters without topics.
+ *
+ * @module
+ */
+
+import { hasCode } from "../../client/common/errors.ts";
+import {
+  type Client,
+  ErrorCode,
+  type Queue,
+  QueueNotFoundError,
+  type Subscription,
+  type Topic,
+  type TopicInfo,
+  TopicNotFoundError,
+} from "../../mod.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+
+/** Timeout for looking up a hint, which is not worth a longer wait. */
+const HINT_TIMEOUT_MS = 1_000;
+
+/**
+ * Returns the topic that a name such as `topic:orders` selects, or `undefined` for a queue.
+ *
+ * @throws {TopicNotFoundError} If the name has the prefix, and neither exists.
+ */
+export async function findTopic(client: Client, target: string): Promise<Topic | undefined> {
+  const name = topicNameOf(target);
+  if (name === undefined) return undefined;
+  const topic = client.topic(name);
+  try {
+    await topic.info();
+    return topic;
+  } catch (error) {
+    if (!(error instanceof TopicNotFoundError || lacksTopics(error))) throw error;
+    // A plain queue can have the prefix too.
+    await client.queue(target).info().catch((other) => {
+      throw other instanceof QueueNotFoundError ? error : other;
+    });
+    return undefined;
+  }
+}
+
+/** The topic that a user may have meant by `NAME` or `topic:NAME`. Never fails. */
+export async function intendedTopic(client: Client, name: string): Promise<TopicInfo | undefined> {
+  try {
+    return await client.topic(topicNameOf(name) ?? name).info({ timeoutMs: HINT_TIMEOUT_MS });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Points from a queue command to the commands for a topic. */
+export function topicHint(name: string): string {
+  return `${JSON.stringify(name)} is a topic. Manage it with flowmq topic info, edit or rm, and ` +
+    "consume from a queue that you add with flowmq topic subscribe";
+}
+
+export async function subscriptionsOf(queue: Queue): Promise<readonly Subscription[]> {
+  try {
+    return await queue.subscriptions();
+  } catch (error) {
+    if (lacksTopics(error)) return [];
+    throw error;
+  }
+}
+
+function lacksTopics(error: unknown): boolean {
+  return hasCode(error, ErrorCode.unknownRequest);
+}
