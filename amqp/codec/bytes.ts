@@ -30,7 +30,6 @@ export function utf8Of(
 ): string | undefined {
   const length = end - start;
   if (length === 0) return "";
-  let slot = -1;
   if (length <= RECENT_LENGTH_MAX) {
     let hash = 0;
     let bits = 0;
@@ -39,22 +38,28 @@ export function utf8Of(
       bits |= bytes[i]!;
     }
     if (bits < 0x80) {
-      slot = hash & (recentStrings.length - 1);
+      const slot = hash & (recentStrings.length - 1);
       const recent = recentStrings[slot]!;
       let same = 0;
       if (recent.length === length) {
         while (same < length && recent.charCodeAt(same) === bytes[start + same]) same++;
       }
       if (same === length) return recent;
+      return recentStrings[slot] = asciiOf(bytes, start, end);
     }
   }
   try {
-    const text = strictDecoder.decode(bytes.subarray(start, end));
-    if (slot !== -1) recentStrings[slot] = text;
-    return text;
+    return strictDecoder.decode(bytes.subarray(start, end));
   } catch {
     return undefined;
   }
+}
+
+/** For short strings such as message ids, this is faster than a `TextDecoder`. */
+function asciiOf(bytes: Uint8Array, start: number, end: number): string {
+  const codes = new Array<number>(end - start);
+  for (let i = start; i < end; i++) codes[i - start] = bytes[i]!;
+  return String.fromCharCode.apply(undefined, codes);
 }
 
 /** Decodes UTF-8, with U+FFFD for invalid bytes. */

@@ -9,6 +9,7 @@
 
 import type { MessageHeaders } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
+import { newBytes } from "../../wire/format/new_bytes.ts";
 import { type MessageOptions, utf8Length } from "../../wire/mod.ts";
 import {
   type BasicProperties,
@@ -149,7 +150,8 @@ export class MessageRenderer {
 function originalOf(stored: string | undefined): Original {
   if (stored === undefined) return NATIVE;
   try {
-    const properties = Uint8Array.fromBase64(stored);
+    const buffer = newBytes(Math.floor(stored.length * 3 / 4));
+    const properties = buffer.subarray(0, buffer.setFromBase64(stored).written);
     checkProperties(new ByteReader(properties));
     return { properties, views: viewsOf(properties, propertyOf(properties, "headers")) };
   } catch {

@@ -7,6 +7,8 @@
 import {
   argumentRangeError,
   argumentTypeError,
+  borrowCbor,
+  checkHeaders,
   type DedupWindowOptions,
   encodeHeaders,
   keyBytesMax,
@@ -20,6 +22,7 @@ import {
   withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
+import { newBytes } from "../../wire/format/new_bytes.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
@@ -125,7 +128,15 @@ function headersOf(
   let headers = given && withoutDeathHistory(withoutJobId(withoutBatchHeaders(given)));
   if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
   if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
-  return headers === undefined ? undefined : encodeHeaders(withoutRequestHeaders(headers));
+  return headers === undefined ? undefined : encodeShared(withoutRequestHeaders(headers));
+}
+
+/** Like `encodeHeaders`, without an allocation of its own: the bytes are soon copied to a batch. */
+function encodeShared(headers: MessageHeaders): Uint8Array {
+  const encoded = borrowCbor(checkHeaders(headers));
+  const bytes = newBytes(encoded.length);
+  bytes.set(encoded);
+  return bytes;
 }
 
 function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHeaders {

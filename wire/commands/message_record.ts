@@ -13,7 +13,7 @@
 import { argumentTypeError } from "../format/argument_errors.ts";
 import type { MessageDetails } from "../../queue/format/commands.ts";
 import { decodeUtf8, isUtf8, readU16, readU32, utf8Length } from "../format/bytes.ts";
-import { checkTextMap, decodeCborMap, encodeCbor } from "../format/cbor.ts";
+import { checkTextMap, decodeTextMap, encodeCbor } from "../format/cbor.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import {
   checkMessageOptions,
@@ -70,7 +70,8 @@ export function checkHeaders(headers: MessageHeaders): MessageHeaders {
     );
   }
   let isNormalized = true;
-  for (const [name, value] of Object.entries(headers)) {
+  for (const name of Object.keys(headers)) {
+    const value = headers[name];
     if (typeof value !== "string") {
       isNormalized = false;
       if (value === undefined) continue;
@@ -113,8 +114,7 @@ export function decodeMessage(bytes: Uint8Array, start: number, end: number): Me
   let headers = noHeaders;
   if ((flags & RecordFlag.headers) !== 0) {
     const headersEnd = at + 4 + readU32(bytes, at);
-    checkTextMap(bytes, at + 4, headersEnd);
-    headers = decodeCborMap(bytes.subarray(at + 4, headersEnd)) as MessageHeaders;
+    headers = decodeTextMap(bytes, at + 4, headersEnd);
     at = headersEnd;
   }
   const options = (flags & RecordFlag.options) === 0 ? noOptions : readMessageOptions(bytes, at);

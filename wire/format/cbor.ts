@@ -101,6 +101,24 @@ export function decodeCbor(bytes: Uint8Array, limits?: PayloadLimits): unknown {
   if (end !== bytes.length) {
     throw new MalformedFrameError(`Cannot read CBOR with ${bytes.length - end} trailing bytes`);
   }
+  return decodeChecked(bytes);
+}
+
+/**
+ * Decodes the map of text to text in `bytes[start..end)`.
+ *
+ * @throws {MalformedFrameError} if the bytes are malformed.
+ */
+export function decodeTextMap(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): Record<string, string> {
+  checkTextMap(bytes, start, end);
+  return decodeChecked(bytes.subarray(start, end)) as Record<string, string>;
+}
+
+function decodeChecked(bytes: Uint8Array): unknown {
   try {
     return hasByteOrderMark(bytes) ? decodeItems(bytes) : decoder.decode(bytes);
   } catch (error) {

@@ -1,0 +1,193 @@
+/** End-to-end tests of AMQP exchanges, bindings and publishing. */
+
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import type { Client } from "../../mod.ts";
+import { until } from "../waiting.ts";
+import { AmqpCluster } from "./amqp_cluster.ts";
+
+type Channel = Awaited<ReturnType<AmqpCluster["channel"]>>;
+type Options = NonNullable<Parameters<Channel["publish"]>[3]>;
+
+/** Publishes, and resolves with the confirm. */
+function publish(
+  channel: Channel,
+  exchange: string,
+  key: string,
+  body: string,
+  options: Options = {},
+): Promise<"ack" | "nack"> {
+  return new Promise((resolve) => {
+    channel.publish(exchange, key, Buffer.from(body), options, (error) => {
+      resolve(error ? "nack" : "ack");
+    });
+  });
+}
+
+/** Removes a queue's messages, and returns their bodies in delivery order. */
+async function take(client: Client, name: string): Promise<string> {
+  const queue = client.queue(name);
+  const messages = await queue.receive({ max: 1_000, waitMs: 0 });
+  await queue.settle(messages.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
+  return messages.map((message) => message.text()).join(" ");
+}
+
+/** The text with which the node closes a channel after `act`. */
+async function errorOf(channel: Channel, act: (channel: Channel) => unknown): Promise<string> {
+  const closed = new Promise<Error>((resolve) => channel.on("error", resolve));
+  Promise.resolve(act(channel)).catch(() => {});
+  return (await closed).message;
+}
+
+Deno.test("AMQP publishing", async (t) => {
+  await using amqp = await AmqpCluster.start();
+  await using client = await amqp.cluster.connect();
+  const connection = await amqp.connect();
+  const channel = await connection.createConfirmChannel();
+  const returned: string[] = [];
+  channel.on("return", ({ content }) => returned.push(String(content)));
+  for (const name of ["a", "b"]) await channel.assertQueue(name);
+  const takeBoth = async () => [await take(client, "a"), await take(client, "b")];
+
+  await t.step("routes by type, and keeps the order across exchanges", async () => {
+    await channel.assertExchange("fan", "fanout");
+    await channel.bindQueue("b", "fan", "one");
+    await channel.bindQueue("b", "fan", "two");
+    await channel.unbindQueue("b", "fan", "one");
+    await channel.bindQueue("a", "amq.direct", "*");
+    await channel.bindQueue("a", "amq.topic", "x.*");
+    await channel.bindExchange("fan", "amq.topic", "#.y");
+    const sent = [[""], ["amq.topic", "x.y"], [""], ["amq.direct", "*"], ["amq.direct", "z"]];
+    await Promise.all(sent.map(([to, key = "a"], i) => publish(channel, to!, key, `${i}`)));
+    assertEquals(await takeBoth(), ["0 1 2 3", "1"]);
+    await channel.unbindExchange("fan", "amq.topic", "#.y");
+    await publish(channel, "amq.topic", "x.y", "5");
+    await publish(channel, "", "a", "6", { CC: ["a", "none"], BCC: ["b"] });
+    assertEquals(await takeBoth(), ["5 6", "6"]);
+  });
+
+  await t.step("matches headers, and falls back to the alternate exchange", async () => {
+    await channel.assertExchange("h", "headers", { alternateExchange: "fan" });
+    await channel.bindQueue("a", "h", "", { n: 1, any: null, "x-ignored": 1 });
+    await channel.bindQueue("a", "h", "", { "x-match": "any-with-x", "x-k": "v", m: 2 });
+    const all = [{ n: 1, any: "?" }, { n: 1 }, { "x-k": "v" }, {}];
+    await Promise.all(all.map((headers, i) => publish(channel, "h", "", `${i}`, { headers })));
+    assertEquals(await takeBoth(), ["0 2", "1 3"]);
+  });
+
+  await t.step("returns unroutable messages before the ack, and creates no queue", async () => {
+    await channel.assertQueue("gone");
+    await publish(channel, "", "gone", "stored");
+    await client.deleteQueue("gone");
+    for (const [exchange, key] of [["", "gone"], ["", ""], ["", "topic:fan"], ["amq.match", ""]]) {
+      assertEquals(await publish(channel, exchange!, key!, "back", { mandatory: true }), "ack");
+      assertEquals(returned.splice(0), ["back"], key);
+    }
+    await publish(channel, "", "gone", "dropped");
+    assertEquals(returned, []);
+    await assertRejects(() => client.queue("gone").info(), Error, "not found");
+  });
+
+  await t.step("nacks what exceeds the length limit, while other queues store it", async () => {
+    await channel.assertQueue("two", { maxLength: 2, overflow: "reject-publish" });
+    await channel.bindQueue("two", "fan", "");
+    const confirms = ["1", "2", "3"].map((body) => publish(channel, "fan", "", body));
+    assertEquals(await Promise.all(confirms), ["ack", "ack", "nack"]);
+    assertEquals([await take(client, "two"), await take(client, "b")], ["1 2", "1 2 3"]);
+    assertEquals(await publish(channel, "", "two", "4"), "ack");
+    await channel.deleteQueue("two");
+  });
+
+  await t.step("applies expiration, and priority only with x-max-priority", async () => {
+    await channel.assertQueue("urgent", { maxPriority: 10 });
+    await channel.bindQueue("urgent", "fan", "");
+    await Promise.all([
+      publish(channel, "fan", "", "late", { expiration: 0 }),
+      ...[9, 10, 200].map((priority) => publish(channel, "fan", "", `${priority}`, { priority })),
+    ]);
+    await until("it has expired", async () => (await channel.checkQueue("b")).messageCount === 3);
+    assertEquals([await take(client, "urgent"), await take(client, "b")], ["10 200 9", "9 10 200"]);
+  });
+
+  await t.step("stores unconfirmed publishes before an orderly close", async () => {
+    const other = await amqp.connect();
+    const plain = await other.createChannel();
+    for (const body of ["1", "2"]) plain.publish("amq.direct", "*", Buffer.from(body));
+    await plain.close();
+    assertEquals(await take(client, "a"), "1 2");
+  });
+
+  await t.step("closes the channel with RabbitMQ's errors", async () => {
+    await channel.assertExchange("inner", "direct", { internal: true });
+    await client.createQueue("tiny", { messageBytesMax: 1_024 });
+    const cases: [(channel: Channel) => unknown, RegExp][] = [
+      [(c) => c.checkExchange("none"), /404.*no exchange 'none' in vhost/],
+      [(c) => c.assertExchange("fan", "direct"), /406.*arg 'type'.*'direct' but current is 'fan/],
+      [(c) => c.assertExchange("h", "headers"), /406.*'alternate-exchange'.*received none/],
+      [(c) => c.assertExchange("d", "x-delayed-message"), /406.*unknown exchange type/],
+      [(c) => c.assertExchange("amq.new", "direct"), /403.*reserved prefix/],
+      [(c) => c.deleteExchange("amq.topic"), /403.*system exchange/],
+      [(c) => c.deleteExchange("fan", { ifUnused: true }), /406.*in use/],
+      [(c) => c.bindQueue("a", "", "a"), /403.*default exchange/],
+      [(c) => c.bindQueue("none", "fan", ""), /404.*no queue/],
+      [(c) => c.bindExchange("none", "fan", ""), /404.*no exchange 'none'/],
+      [(c) => c.bindQueue("a", "h", "", { "x-match": "most" }), /406.*x-match/],
+      [(c) => publish(c, "inner", "", ""), /403.*internal exchange/],
+      [(c) => publish(c, "", "a", "", { userId: "eve" }), /406.*user_id/],
+      [(c) => publish(c, "", "tiny", "x".repeat(2_000)), /406.*"tiny"/],
+      [(c) => ["", "none", ""].map((to, i) => publish(c, to, "a", `${i}`)), /404.*no exchange/],
+    ];
+    for (const [act, expected] of cases) {
+      assertMatch(await errorOf(await connection.createConfirmChannel(), act), expected);
+    }
+    assertEquals(await take(client, "a"), "0", "only the publish before the error is stored");
+  });
+
+  await t.step("fits a native topic, and deletes an exchange with its last binding", async () => {
+    await client.createTopic("native");
+    await channel.assertExchange("native", "fanout", { durable: false });
+    await channel.bindQueue("a", "native", "");
+    await client.topic("native").publish("1", { routingKey: "any" });
+    await until("the copy has arrived", async () => await take(client, "a") === "1");
+    for (let i = 0; i < 2; i++) await channel.deleteExchange("native");
+    await channel.unbindQueue("a", "native", "");
+    await channel.assertExchange("brief", "direct", { autoDelete: true });
+    await channel.bindQueue("a", "brief", "k");
+    await channel.unbindQueue("a", "brief", "k");
+    const names = (await client.listTopics()).map(({ name }) => name);
+    assertEquals(names.filter((name) => name === "brief" || name === "native"), []);
+  });
+
+  await t.step(
+    "publishes through the topic for a user who may not publish to its queues",
+    async () => {
+      await client.users.add("admin", ["admin"]);
+      const { token } = await client.users.add("sender", ["publish=topic:amq.direct"]);
+      const sender = await (await amqp.connect(1, { password: token })).createConfirmChannel();
+      assertEquals(await publish(sender, "amq.direct", "*", "1"), "ack");
+      await until("the copy has arrived", async () => await take(client, "a") === "1");
+      assertMatch(await errorOf(sender, (c) => publish(c, "", "a", "2")), /403/);
+    },
+  );
+});
+
+Deno.test("AMQP publishes are confirmed across a failover, and stored once and in order", async () => {
+  await using amqp = await AmqpCluster.start(3, { shards: 1 });
+  const leader = await amqp.cluster.leader();
+  const survivor = leader % 3 + 1;
+  const channel = await amqp.channel(survivor);
+  await channel.assertQueue("a");
+  await channel.bindQueue("a", "amq.fanout", "");
+  const confirms: Promise<string>[] = [];
+  const publishSome = async (): Promise<void> => {
+    for (let i = 0; i < 20; i++) {
+      confirms.push(publish(channel, i % 3 ? "" : "amq.fanout", "a", `${confirms.length}`));
+    }
+    await confirms.at(-15);
+  };
+  await publishSome();
+  await Promise.all([publishSome(), amqp.stopNode(leader).then(publishSome), publishSome()]);
+  assertEquals(new Set(await Promise.all(confirms)), new Set(["ack"]));
+  await using client = await amqp.cluster.connect(survivor);
+  assertEquals(await take(client, "a"), [...confirms.keys()].join(" "));
+});
