@@ -20,6 +20,7 @@ const PARTS = [
   "wire",
   "health",
   "client",
+  "amqp",
   "broker",
   "http",
   "cli",

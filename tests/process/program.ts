@@ -19,6 +19,7 @@ const releaseServerMs = 3_000;
 
 const executable = `${repositoryRoot}dist/flowmq`;
 const folders = [
+  "amqp",
   "broker",
   "cli",
   "client",

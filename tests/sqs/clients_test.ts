@@ -8,7 +8,8 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { program } from "../process/program.ts";
-import { hasConda, SqsPrograms, succeeds } from "./programs.ts";
+import { hasConda, succeeds } from "../process/client_programs.ts";
+import { SqsPrograms } from "./programs.ts";
 
 /** The number of tasks for the Celery worker. */
 const tasks = Number(Deno.env.get("FLOWMQ_CELERY_TASKS") ?? 500);

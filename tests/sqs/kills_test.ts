@@ -11,7 +11,8 @@ import { processTest } from "../process/process_test_case.ts";
 import type { ShellCommand } from "../process/shell.ts";
 import { until } from "../waiting.ts";
 import { Balancer } from "./balancer.ts";
-import { SqsPrograms, succeeds } from "./programs.ts";
+import { succeeds } from "../process/client_programs.ts";
+import { SqsPrograms } from "./programs.ts";
 
 const kills = Number(Deno.env.get("FLOWMQ_SQS_KILLS") ?? 2);
 

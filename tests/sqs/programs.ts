@@ -5,7 +5,7 @@
  * @module
  */
 
-import { repositoryRoot } from "../paths.ts";
+import { hasConda, installClients } from "../process/client_programs.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 
 /** Dependencies of the JavaScript clients. */
@@ -13,15 +13,6 @@ const packages = ["@aws-sdk/client-sqs@3.1193.0", "sqs-consumer@14.2.8", "sqs-pr
 
 /** Dependencies of the Python clients. */
 const pythonPackages = ["python", "boto3", "awscli", "celery", "kombu", "pycurl"];
-
-/** Whether a command line succeeds. Used to detect installed programs. */
-export function succeeds(line: string): boolean {
-  return new Deno.Command("sh", { args: ["-c", line], stdout: "null", stderr: "null" })
-    .outputSync().success;
-}
-
-/** Whether conda-forge packages can be installed. */
-export const hasConda: boolean = succeeds("command -v micromamba");
 
 /** A directory with the programs. */
 export class SqsPrograms implements Disposable {
@@ -33,17 +24,8 @@ export class SqsPrograms implements Disposable {
 
   /** Installs the clients that do not need root, which takes a minute. */
   static async install({ javascript = true, python = hasConda } = {}): Promise<SqsPrograms> {
-    const programs = new SqsPrograms(await Deno.makeTempDir({ prefix: "flowmq-sqs-" }));
-    const shell = Shell.withoutProgram(programs.directory, {});
-    await shell.output(`cp ${repositoryRoot}tests/sqs/clients/* .`);
-    if (javascript) {
-      await shell.output(`npm install --no-audit --no-fund --no-save ${packages.join(" ")}`, 300);
-    }
-    if (python) {
-      const line = `micromamba create -y -q -p ./conda -c conda-forge ${pythonPackages.join(" ")}`;
-      await shell.output(line, 300);
-    }
-    return programs;
+    const wanted = { npm: javascript ? packages : [], conda: python ? pythonPackages : [] };
+    return new SqsPrograms(await installClients("tests/sqs/clients", wanted));
   }
 
   /**

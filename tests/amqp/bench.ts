@@ -1,0 +1,126 @@
+/**
+ * Runs one amqplib program against FlowMQ and against RabbitMQ's quorum queues, three nodes each.
+ * docs/PERFORMANCE.md has the method.
+ *
+ * @module
+ */
+
+import { parseArgs } from "@std/cli/parse-args";
+import { median } from "../../cli/bench/figures.ts";
+import { processUsage } from "../../cli/local_cluster/local_processes.ts";
+import { type Broker, startFlowMq, startRabbitMq } from "./brokers.ts";
+import { AmqpPrograms } from "./programs.ts";
+
+const usage = `Usage: deno task bench:amqp [options]
+
+  --rabbitmq DIR   The directory with rabbitmq-server and Erlang. Default: install from conda-forge.
+  --only NAME      FlowMQ or RabbitMQ.
+  --rounds N       Measurements per throughput figure; the median is shown. Default: 3.
+  --seconds N      The duration of each measurement. Default: 5.`;
+
+const flags = parseArgs(Deno.args, {
+  string: ["rabbitmq", "only", "rounds", "seconds"],
+  boolean: ["help"],
+  default: { rounds: "3", seconds: "5" },
+});
+if (flags.help) {
+  console.log(usage);
+  Deno.exit();
+}
+
+/** How a measurement differs from the plain one. */
+interface Load {
+  readonly exchange?: string;
+  /** A fixed publish rate. The default is as fast as possible. */
+  readonly perSecond?: number;
+  /** Connect the publisher and the consumer to the two followers, instead of the leader. */
+  readonly viaFollowers?: boolean;
+  readonly killsLeader?: boolean;
+}
+
+interface Figures {
+  readonly messages: number;
+  readonly perSecond: number;
+  readonly brokerCpuSeconds: number;
+  readonly clientCpuSeconds: number;
+  readonly medianMs: number;
+  readonly p99Ms: number;
+  readonly pauseMs: number;
+}
+
+const queue = "bench";
+
+async function measure(broker: Broker, leader: number, load: Load): Promise<Figures> {
+  const { urls, pids } = broker;
+  const { exchange = "", perSecond, viaFollowers = false, killsLeader = false } = load;
+  const options = {
+    publishUrl: urls[viaFollowers ? (leader + 1) % 3 : leader],
+    consumeUrl: urls[viaFollowers ? (leader + 2) % 3 : leader],
+    queue,
+    exchange,
+    perSecond,
+    seconds: Number(flags.seconds),
+    warmUpSeconds: 2,
+    window: 1_000,
+    bytes: 256,
+  };
+  await using run = programs.shell(urls).start(`exec node load.mjs '${JSON.stringify(options)}'`);
+  await run.printed(/measuring/);
+  const before = processUsage(pids)!.cpuSeconds;
+  if (killsLeader) Deno.kill(pids[leader]!, "SIGKILL");
+  await run.printed(/measured/, options.seconds + 30);
+  const brokerCpuSeconds = (processUsage(pids)?.cpuSeconds ?? NaN) - before;
+  const { code, stdout, stderr } = await run.result();
+  if (code !== 0) throw new Error(`The load failed: ${stderr}`);
+  return { ...JSON.parse(stdout.trim().split("\n").at(-1)!), brokerCpuSeconds };
+}
+
+/** Measures a broker, and returns its column of the table. */
+async function columnOf(broker: Broker): Promise<Record<string, number>> {
+  await programs.shell(broker.urls).output(`node declare.mjs ${queue}`);
+  const leader = await broker.leaderOf(queue);
+  const memory = () => processUsage(broker.pids)!;
+  const column: Record<string, number> = { "idle memory, MB": memory().memoryBytes / 1e6 };
+  const loads: Record<string, Load> = {
+    "at the leader": {},
+    "via followers": { viaFollowers: true },
+    "topic exchange": { exchange: "amq.topic" },
+  };
+  for (const [name, load] of Object.entries(loads)) {
+    const runs: Figures[] = [];
+    for (let round = 0; round < Number(flags.rounds); round++) {
+      runs.push(await measure(broker, leader, load));
+    }
+    const medianOf = (figure: (run: Figures) => number) => median(runs.map(figure));
+    column[`${name}: messages/s`] = medianOf((run) => run.perSecond);
+    column[`${name}: broker CPU, µs`] = medianOf((run) =>
+      1e6 * run.brokerCpuSeconds / run.messages
+    );
+    column[`${name}: client CPU, µs`] = medianOf((run) =>
+      1e6 * run.clientCpuSeconds / run.messages
+    );
+  }
+  const { medianMs, p99Ms } = await measure(broker, leader, { perSecond: 1_000 });
+  column["latency at 1,000/s: median, ms"] = medianMs;
+  column["latency at 1,000/s: p99, ms"] = p99Ms;
+  column["peak memory, MB"] = memory().memoryPeakBytes / 1e6;
+  const failover = { perSecond: 1_000, viaFollowers: true, killsLeader: true };
+  column["failover pause, ms"] = (await measure(broker, leader, failover)).pauseMs;
+  return column;
+}
+
+const installsRabbitMq = flags.rabbitmq === undefined && flags.only !== "FlowMQ";
+using programs = await AmqpPrograms.install({ conda: installsRabbitMq ? ["rabbitmq-server"] : [] });
+const starters = {
+  FlowMQ: startFlowMq,
+  RabbitMQ: () => startRabbitMq(flags.rabbitmq ?? `${programs.directory}/conda/bin`),
+};
+const table: Record<string, Record<string, number>> = {};
+for (const [name, start] of Object.entries(starters)) {
+  if ((flags.only ?? name) !== name) continue;
+  await using broker = await start();
+  for (const [row, value] of Object.entries(await columnOf(broker))) {
+    (table[row] ??= {})[name] = Number(value.toPrecision(3));
+  }
+}
+console.table(table);

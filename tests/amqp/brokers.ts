@@ -1,0 +1,98 @@
+/**
+ * The three-node clusters that the AMQP benchmark compares.
+ *
+ * @module
+ */
+
+import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
+import { freePort, isPortFree } from "../../cli/local_cluster/ports.ts";
+import { connect } from "../../mod.ts";
+import { allocateAddresses } from "../loopback.ts";
+import { Nemesis } from "../process/nemesis.ts";
+import { program } from "../process/program.ts";
+import { Shell } from "../process/shell.ts";
+import { until } from "../waiting.ts";
+import { amqpUrlOf, withAmqp } from "./programs.ts";
+
+/** A running cluster. Nodes are numbered from 0. Disposal stops it and removes its data. */
+export interface Broker extends AsyncDisposable {
+  readonly urls: readonly string[];
+  readonly pids: readonly number[];
+  /** The node that leads a queue. */
+  leaderOf(queue: string): Promise<number>;
+}
+
+/** Starts FlowMQ with its defaults. */
+export async function startFlowMq(): Promise<Broker> {
+  await using stack = new AsyncDisposableStack();
+  const options = { ...allocateAddresses(3), program, adapt: withAmqp };
+  const cluster = stack.use(await LocalCluster.start(options));
+  const client = stack.use(await connect(cluster.servers));
+  const running = stack.move();
+  return {
+    urls: cluster.servers.map(amqpUrlOf),
+    pids: cluster.nodes.map(({ pid }) => pid!),
+    async leaderOf(queue: string): Promise<number> {
+      const { shard } = (await client.queue(queue).info()).partitions[0]!;
+      return (await new Nemesis(cluster, client).leader(undefined, shard)).nodeId - 1;
+    },
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+/**
+ * Starts RabbitMQ with its defaults, and without plug-ins.
+ *
+ * @param bin The directory with `rabbitmq-server` and Erlang.
+ */
+export async function startRabbitMq(bin: string): Promise<Broker> {
+  await using stack = new AsyncDisposableStack();
+  const directory = await Deno.makeTempDir({ prefix: "flowmq-peer-" });
+  stack.defer(() => Deno.remove(directory, { recursive: true }));
+  await Deno.writeTextFile(`${directory}/plugins`, "[].\n");
+  const epmdPort = freePort();
+  const ports = [freePort(), freePort(), freePort()];
+  const names = ports.map((port) => `rabbit${port}@localhost`);
+  const loopback = "-kernel inet_dist_use_interface {127,0,0,1}";
+  const shells = ports.map((port, node) =>
+    Shell.withoutProgram(directory, {
+      HOME: directory,
+      PATH: `${bin}:${Deno.env.get("PATH")}`,
+      ERL_EPMD_PORT: String(epmdPort),
+      RABBITMQ_NODENAME: names[node]!,
+      RABBITMQ_NODE_IP_ADDRESS: "127.0.0.1",
+      RABBITMQ_NODE_PORT: String(port),
+      RABBITMQ_DIST_PORT: String(freePort()),
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: loopback,
+      RABBITMQ_CTL_ERL_ARGS: loopback,
+      RABBITMQ_ENABLED_PLUGINS_FILE: `${directory}/plugins`,
+      RABBITMQ_MNESIA_BASE: `${directory}/data-${node}`,
+      RABBITMQ_LOG_BASE: `${directory}/log-${node}`,
+      // With these, the script replaces itself with the Erlang VM, whose process is measured.
+      RUNNING_UNDER_SYSTEMD: "true",
+      NOTIFY_SOCKET: "",
+    })
+  );
+  stack.use(shells[0]!.start(`exec epmd -address 127.0.0.1 -port ${epmdPort}`));
+  await until("epmd listens", () => !isPortFree(epmdPort));
+  const pids: number[] = [];
+  for (const [node, shell] of shells.entries()) {
+    const server = stack.use(shell.start("exec rabbitmq-server"));
+    pids.push(server.pid);
+    await server.printed(/completed with/, 120);
+    if (node > 0) await shell.output(`rabbitmqctl join_cluster ${names[0]}`, 120);
+  }
+  const running = stack.move();
+  return {
+    urls: ports.map((port) => `amqp://guest:guest@127.0.0.1:${port}`),
+    pids,
+    async leaderOf(queue: string): Promise<number> {
+      const listing = await shells[0]!.output(
+        "rabbitmqctl -q list_queues --formatter json name leader",
+      );
+      const queues: { name: string; leader: string }[] = JSON.parse(listing);
+      return names.indexOf(queues.find(({ name }) => name === queue)!.leader);
+    },
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
