@@ -56,6 +56,13 @@ export interface ClusterSettings {
   readonly isSecured?: boolean;
   /** Whether a checker reads every replica's log out of order. @default {false} */
   readonly probesLogs?: boolean;
+  /**
+   * Whether the queue model follows the log. It identifies messages by their bodies, so it cannot
+   * follow a front end that publishes one body to several queues. @default {true}
+   */
+  readonly hasQueueModel?: boolean;
+  /** Opens further ports each time a node has started. */
+  readonly onStarted?: (node: RunningNode, runtime: NodeRuntime, log: Logger) => void;
 }
 
 /** The token of the first admin in a secured cluster. */
@@ -238,6 +245,7 @@ export class SimulatedNode {
       if (this.#process !== process) return;
       this.#running = running;
       this.hasRun = true;
+      settings.onStarted?.(running, runtime, config.log!);
       void running.failed.then((error) => this.#failed(process, error));
     }, (error) => {
       const isOutdated = config.cluster.some(({ id, peerAddress }) => {
@@ -506,6 +514,7 @@ export class SimulatedCluster {
   observer(node: number): ShardObserver {
     const { raftChecker, queueChecker, boundsChecker, timeChecker, world, nodes } = this;
     const pagedReadChecker = this.#pagedReadChecker;
+    const { hasQueueModel = true } = this.settings;
     const trace = world.raftTrace && new RaftTrace(() => world.nowMs, world.raftTrace);
     return {
       opened(shard: Shard) {
@@ -541,7 +550,7 @@ export class SimulatedCluster {
         trace?.applied(shard, entry);
         if (raftChecker.applied(node, shard, entry)) {
           boundsChecker.applied(shard, entry);
-          queueChecker.applied(shard, entry, reply);
+          if (hasQueueModel) queueChecker.applied(shard, entry, reply);
         }
         queueChecker.stepped(node, shard, entry.index);
       },

@@ -13,8 +13,9 @@ import { MistakenRecovery } from "./mistaken_recovery.ts";
 import { Operator } from "./operator.ts";
 import { Random } from "./world/random.ts";
 import { World } from "./world/world.ts";
+import { withQueueOptions } from "./applications/queue_options.ts";
 import { Workload } from "./applications/workload.ts";
-import { drawWorkload } from "./applications/workload_settings.ts";
+import { drawWorkload, type WorkloadSettings } from "./applications/workload_settings.ts";
 
 /** The inputs of a run other than its seed. */
 export interface RunOptions {
@@ -30,6 +31,8 @@ export interface RunOptions {
   readonly hasMistakenRecovery?: boolean;
   /** Whether applications use topics. @default {the seed decides} */
   readonly usesTopics?: boolean;
+  /** Whether the run has the features of `queue_options.ts`. @default {the seed decides} */
+  readonly usesQueueOptions?: boolean;
 }
 
 /** The result of a run. */
@@ -73,6 +76,8 @@ const TINY_CACHES = 5;
 const TINY_QUOTA = 6;
 /** Selects the random number stream that decides whether a run uses topics. */
 const TOPICS = 7;
+/** Selects the random number stream for routed dead letters and other queue options. */
+const QUEUE_OPTIONS = 8;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -133,7 +138,8 @@ async function play(world: World, options: RunOptions): Promise<void> {
   const faultsMs = options.faultsMs ??
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
   const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
-  const plan = { ...drawWorkload(random.fork(), faultsMs), ...(usesTopics && { usesTopics }) };
+  const basics = { ...drawWorkload(random.fork(), faultsMs), ...(usesTopics && { usesTopics }) };
+  const plan = drawQueueOptions(world, basics, options);
   const workload = new Workload(cluster, plan, random.fork());
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);
@@ -304,6 +310,16 @@ function drawMistakenRecovery(
   // Drawn in any case, so that the option does not change a seed that has the fault anyway.
   const isDrawn = random.chance(0.05);
   return hasMistakenRecovery ?? isDrawn ? random : undefined;
+}
+
+function drawQueueOptions(
+  { seed }: World,
+  settings: WorkloadSettings,
+  { usesQueueOptions }: RunOptions,
+): WorkloadSettings {
+  const random = new Random(seed, QUEUE_OPTIONS);
+  const isDrawn = random.chance(0.2);
+  return usesQueueOptions ?? isDrawn ? withQueueOptions(settings, random) : settings;
 }
 
 function drawCluster(random: Random): ClusterSettings {

@@ -21,6 +21,7 @@ import { deadLetterQueueOf } from "../../../queue/mod.ts";
 import { nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import { answerOf, runJob } from "./job_handler.ts";
+import { ROUTE_TARGETS } from "./queue_options.ts";
 import { type Application, drawPublishOptions } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
 import { nameInBody } from "../model/message_name.ts";
@@ -33,8 +34,9 @@ export async function consume(application: Application, client: Client): Promise
   for (;;) {
     const names = settings.queues.map(({ name }) => name);
     const fed = settings.queues.flatMap(({ feeds }) => feeds.map(({ queue }) => queue));
+    const routed = settings.usesQueueOptions ? ROUTE_TARGETS : [];
     const all = workload.diligent || settings.deadLettersAreConsumed
-      ? [...names, ...names.map((name) => deadLetterQueueOf(name)), SHARED_DEAD_QUEUE]
+      ? [...names, ...names.map((name) => deadLetterQueueOf(name)), SHARED_DEAD_QUEUE, ...routed]
       : names;
     // During wind-down (`diligent`), every queue gets a consumer, so that all queues drain.
     const queues = workload.diligent
@@ -65,6 +67,9 @@ async function consumeFrom(
     ...(random.chance(0.5) ? { extendForMs: 0 } : {}),
     ...(random.chance(settings.ownLeaseChance)
       ? { leaseMs: Math.round(random.magnitude(500, 10_000)) }
+      : {}),
+    ...(settings.usesQueueOptions && !workload.diligent && random.chance(0.2)
+      ? { exclusive: true }
       : {}),
   });
   const wasDiligent = workload.diligent;

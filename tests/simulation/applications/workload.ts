@@ -30,6 +30,7 @@ import { runWorkers } from "./job_handler.ts";
 import { cancelJobs, watchJobs } from "./job_watcher.ts";
 import { moveQueues } from "./mover.ts";
 import { publishNumbered } from "./named_producers.ts";
+import { createRouteTargets, useTemporaryQueues } from "./queue_options.ts";
 import { type OpenLease, receive } from "./receiving.ts";
 import { redrive } from "./redriver.ts";
 import { manageSchedules } from "./scheduler.ts";
@@ -97,6 +98,7 @@ export class Workload {
       add("topic-manager", manageTopics);
       for (let i = 0; i < 2; i++) add(`topic-publisher-${i}`, publishToTopic);
     }
+    if (settings.usesQueueOptions) add("tenant", useTemporaryQueues);
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);
@@ -325,6 +327,7 @@ export class Application {
 /** Creates the workload's queues, then keeps creating and deleting extra ones. */
 async function createQueues(application: Application, client: Client): Promise<void> {
   const { reads } = application.workload.cluster.queueChecker;
+  if (application.workload.settings.usesQueueOptions) await createRouteTargets(client);
   for (const { name, ...plan } of application.workload.settings.queues) {
     const queue = await client.createQueue(name, plan).catch((error) => {
       // A publisher won the race and auto-created the queue with default settings.

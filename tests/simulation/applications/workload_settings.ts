@@ -36,7 +36,19 @@ export type QueuePlan =
     | "feeds"
     | "feedsOnly"
   >
-  & Partial<Pick<QueueSettings, "resultTtlMs">>;
+  & Partial<
+    Pick<
+      QueueSettings,
+      | "resultTtlMs"
+      | "maxReady"
+      | "singleActiveConsumer"
+      | "deadLetterTopic"
+      | "deadLetterForward"
+      | "deadLetterRoutingKey"
+      | "deadLetterOverflow"
+      | "discardDeadLetters"
+    >
+  >;
 
 /** A dead-letter queue that several queues share. */
 export const SHARED_DEAD_QUEUE = "morgue";
@@ -106,6 +118,8 @@ export interface WorkloadSettings {
   readonly jobs: JobFeatures;
   /** Whether applications publish to topics and change their subscriptions. */
   readonly usesTopics?: boolean;
+  /** Whether the run has the features of `queue_options.ts`. */
+  readonly usesQueueOptions?: boolean;
 }
 
 /** How a run uses job records, cancellation and job batches. */

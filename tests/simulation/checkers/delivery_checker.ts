@@ -6,7 +6,7 @@
  */
 
 import type { ReservedEffect } from "../../../queue/messages/effects.ts";
-import type { CommandOf, Effects, HeldMessage, Reply } from "../../../queue/mod.ts";
+import type { Command, CommandOf, Effects, HeldMessage, Reply } from "../../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { KeyOrderChecker } from "./key_order_checker.ts";
 import {
@@ -86,6 +86,12 @@ export class DeliveryChecker {
       if (!consumer.attached || !this.#sessions.isAttached(consumer.sessionId)) {
         this.#host.violated("only attached consumers are served", entry, what);
       }
+      if (partition.settings.singleActiveConsumer && !consumer.stopped) {
+        if (consumer !== partition.activeConsumers[0]) {
+          this.#host.violated("the single active consumer is the oldest", entry, what);
+        }
+        if (partition.consumers.size > 1) this.#host.count("queue: deliveries past a standby");
+      }
       this.#world.trace(() => `queue: delivery ${deliveryCount} of ${what}`);
       partition.deliver(message, consumer);
       this.#checkAlone(entry, message, consumer, what);
@@ -93,6 +99,30 @@ export class DeliveryChecker {
         const credit = `it holds ${consumer.held} of ${consumer.prefetch}`;
         this.#host.violated("the prefetch limit is respected", entry, `${what}: ${credit}`);
       }
+    }
+  }
+
+  /** Checks that a new consumer conflicts with no other. Returns whether it is exclusive. */
+  admittedConsumer(
+    entry: Entry,
+    command: CommandOf<"attachConsumer" | "controlConsumer">,
+  ): boolean {
+    if (command.kind === "controlConsumer" && command.stopped) return false;
+    const exclusive = command.kind === "controlConsumer" && command.exclusive === true;
+    if (!this.#host.partition(entry, command.partitionId).admits(exclusive)) {
+      this.#host.violated("an exclusive consumer is the only one", entry, nameOfConsumer(command));
+    }
+    if (exclusive) this.#host.count("queue: exclusive consumers");
+    return exclusive;
+  }
+
+  /** Checks that a consumer that was rejected for exclusivity is new, and conflicts with another. */
+  refusedConsumer(entry: Entry, command: Command): void {
+    const attach = command as CommandOf<"controlConsumer">;
+    const partition = this.#host.partition(entry, attach.partitionId);
+    const name = nameOfConsumer(attach);
+    if (partition.consumers.has(name) || partition.admits(attach.exclusive === true)) {
+      this.#host.violated("only a conflict rejects a consumer", entry, name);
     }
   }
 

@@ -11,12 +11,12 @@
 
 import type { Entry } from "../../../raft/mod.ts";
 import {
-  deadLetterQueueOf,
   type QueueInfo,
   type Reply,
   type ShardMachine,
   type Transfer,
 } from "../../../queue/mod.ts";
+import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
 import type { Shard } from "../../../broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { Conservation } from "./conservation.ts";
@@ -108,14 +108,15 @@ export class QueueChecker {
       this.#world.violated("messages in transit are in the outbox", `shard ${id}: ${counts}`);
     }
     for (const { queue, settings, parked } of model.partitions.values()) {
-      if (parked.size > 0 && machine.outbox.admitsDeadLetter(deadLetterQueueOf(queue, settings))) {
+      if (parked.size > 0 && machine.outbox.admitsDeadLetter(deadLetterTargetOf(queue, settings))) {
         const what = `shard ${id}, entry ${entry.index}: ${parked.size} in ${queue}`;
         this.#world.violated("dead letters are parked only while the outbox admits none", what);
       }
     }
     this.#conservation[id]!.record(entry.index, model.partitions);
     this.jobs.applied();
-    const mayChangeCatalog = id === 0 && (reply?.kind === "queue" || reply?.kind === "ok");
+    const mayChangeCatalog = id === 0 &&
+      (reply?.kind === "queue" || reply?.kind === "ok" || machine.effects.sessionsEnded.length > 0);
     const entries = mayChangeCatalog ? machine.catalog?.list() : undefined;
     this.reads.applied(id, entry.index, entries?.filter(({ topic }) => topic === undefined));
   }

@@ -121,6 +121,7 @@ export interface ModelConsumer {
   /** False while its session has no connection. */
   attached: boolean;
   stopped?: boolean;
+  exclusive?: boolean;
   /** Number of messages that it has leased. */
   held: number;
   /** The last poison candidate that it received. */

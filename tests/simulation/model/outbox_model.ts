@@ -17,7 +17,13 @@ import {
 } from "../../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { isEphemeral } from "./fan_out_model.ts";
-import { type DeadLetterInfo, deadLetterOrigin, nameOfDead, nameOfReplay } from "./message_name.ts";
+import {
+  type DeadLetterInfo,
+  deadLetterOrigin,
+  nameOfAlive,
+  nameOfDead,
+  nameOfReplay,
+} from "./message_name.ts";
 import type { ShardHost } from "./shard_host.ts";
 
 /** A message in transit. */
@@ -67,7 +73,8 @@ export class OutboxModel {
   bury(id: string, death: DeadLetterInfo, queue: string): void {
     const target = { queue, partition: 0 };
     this.#leaving.set(deadLetterOrigin(death), {
-      name: nameOfDead(id, death),
+      // A routed dead letter can be dead-lettered again, which replaces its headers.
+      name: nameOfDead(nameOfAlive(id), death),
       target,
       isDead: true,
     });
@@ -223,6 +230,28 @@ export class OutboxModel {
     if (origin === undefined) return;
     this.done(entry, [id]);
     this.#leaving.set(origin, { ...inTransit as Traveller, target: { queue, partition: 0 } });
+  }
+
+  /**
+   * Drops routed dead letters, or sends them to the queues that their routing keys name. The
+   * machine stops at the first that lacks capacity; `transfers` shows how far it got.
+   */
+  divert(
+    entry: Entry,
+    { ids, queues }: CommandOf<"divertDeadLetters">,
+    transfers: readonly Transfer[],
+  ): void {
+    for (const [at, id] of ids.entries()) {
+      const { origin, ...inTransit } = this.#waiting.get(id) ?? {};
+      const queue = queues[at]!;
+      if (origin === undefined) continue;
+      // No workload has a dead-letter cycle, so only a deleted target explains a drop.
+      if (queue === "") this.done(entry, [id]);
+      else if (transfers.some(({ death }) => death && deadLetterOrigin(death) === origin)) {
+        this.#waiting.delete(id);
+        this.#leaving.set(origin, { ...inTransit as Traveller, target: { queue, partition: 0 } });
+      } else return;
+    }
   }
 
   /**

@@ -190,7 +190,25 @@ export class ModelPartition {
   get isAtLimit(): boolean {
     const { messages, bytes } = this.#most;
     return this.settings.overflow === "reject" &&
-      (this.live >= messages || this.#liveBytes >= bytes);
+      (this.live >= messages || this.#liveBytes >= bytes ||
+        this.counts.ready >= Math.max(1, this.#readyMax));
+  }
+
+  /** This partition's share of `maxReady`. */
+  get #readyMax(): number {
+    const { maxReady, partitions } = this.settings;
+    if (maxReady < 0) return Infinity;
+    return maxReady && Math.max(1, Math.floor(maxReady / (this.growingFrom ?? partitions)));
+  }
+
+  /** The consumers that have not stopped, oldest first. */
+  get activeConsumers(): ModelConsumer[] {
+    return [...this.consumers.values()].filter(({ stopped }) => !stopped);
+  }
+
+  /** Whether exclusivity allows another consumer. */
+  admits(exclusive: boolean): boolean {
+    return this.activeConsumers.every((other) => !exclusive && !other.exclusive);
   }
 
   /** Whether a batch needs no capacity, because it only replaces messages. */
@@ -665,15 +683,35 @@ export class ModelPartition {
       const isTooMany = this.live > messages;
       // The last message stays, however large it is.
       const isTooLarge = this.#liveBytes > bytes && this.live > 1;
-      const [oldest] = [this.ready, this.#readyOfKeys, this.#heldBack]
-        .flatMap((lines) => lines.oldest() ?? [])
-        .sort((one, other) => one.offset - other.offset);
+      const oldest = this.#oldestReady;
       if (oldest === undefined || !(isTooMany || isTooLarge)) return;
-      this.#become(oldest, "dropped");
+      this.#overflow(oldest);
       this.#host.count(
         `queue: messages dropped${isTooMany ? "" : " by the byte limit"}`,
       );
     }
+  }
+
+  /** Enforces `maxReady`, after the deliveries of an entry. */
+  dropExcessReady(): void {
+    if (this.settings.overflow !== "dropOldest") return;
+    while (this.counts.ready > this.#readyMax) {
+      this.#overflow(this.#oldestReady!);
+      this.#host.count("queue: messages dropped by maxReady");
+    }
+  }
+
+  get #oldestReady(): ModelMessage | undefined {
+    return [this.ready, this.#readyOfKeys, this.#heldBack]
+      .flatMap((lines) => lines.oldest() ?? [])
+      .sort((one, other) => one.offset - other.offset)[0];
+  }
+
+  /** An overflowing message is never parked: without outbox capacity, it is dropped. */
+  #overflow(message: ModelMessage): void {
+    const { deadLetterOverflow } = this.settings;
+    if (!deadLetterOverflow || this.#host.parks(this, message)) this.#become(message, "dropped");
+    else this.#die(message, "overflow", message.deliveryCount);
   }
 
   #withdraw(message: ModelMessage): void {
@@ -701,6 +739,10 @@ export class ModelPartition {
   }
 
   #die(message: ModelMessage, reason: DeathReason, deliveryCount: number): void {
+    if (this.settings.discardDeadLetters) {
+      this.#host.count("queue: dead letters discarded");
+      return this.#become(message, reason === "expired" ? "expired" : "dropped");
+    }
     this.jobs.annotate(message, { reason });
     if (this.#host.parks(this, message)) {
       this.#become(message, "delayed");

@@ -18,6 +18,7 @@
  * | `job_record_model.ts`            | job records                           |
  * | `job_batch_model.ts`             | job batches                           |
  * | `topic_model.ts`                 | subscriptions and routing             |
+ * | `temporary_queue_model.ts`       | queues that end with a session        |
  * | `schedule_model.ts`              | schedules                             |
  * | `moving_model.ts`                | partitions that move to other shards  |
  * | `../checkers/delivery_checker.ts` | delivery order and credit             |
@@ -27,11 +28,11 @@
 
 import { failsWhenFull } from "../../../wire/commands/publish_batch.ts";
 import { BACKUP_HOME } from "../../../queue/tables/foreign_ids.ts";
+import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
 import { AccessModel } from "./access_model.ts";
 import { type Entry, EntryKind } from "../../../raft/mod.ts";
 import {
   type Command,
-  deadLetterQueueOf,
   type Duplicate,
   type Effects,
   isReplyQueue,
@@ -55,6 +56,7 @@ import { ScheduleModel } from "./schedule_model.ts";
 import { SessionModel } from "./session_model.ts";
 import { DoneAcks, SettleModel } from "./settle_model.ts";
 import type { ShardHost } from "./shard_host.ts";
+import { TemporaryQueueModel } from "./temporary_queue_model.ts";
 import { type CatalogView, TopicModel } from "./topic_model.ts";
 import type { World } from "../world/world.ts";
 import { JobBatchModel } from "./job_batch_model.ts";
@@ -140,6 +142,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly #sessions = new SessionModel(this, this.#producers);
   readonly #access = new AccessModel(this);
   readonly #topics = new TopicModel();
+  readonly #temporaryQueues = new TemporaryQueueModel(this, this.#sessions);
   readonly #settles: SettleModel;
   readonly #deliveries: DeliveryChecker;
   readonly #moves: MovingModel;
@@ -208,6 +211,9 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.#cluster.jobBatches.posted(command, transfers);
     this.#deliveries.withdraw();
     for (const partition of this.partitions.values()) partition.sendParked();
+    this.#deliveries.check(entry, effects);
+    for (const partition of this.partitions.values()) partition.dropExcessReady();
+    this.#temporaryQueues.applied(entry, command, reply, catalog);
     this.outbox.compare(entry, transfers, (target, entryIndex) => {
       for (const { copies } of this.partitions.values()) {
         const message = copies.take(target, entryIndex);
@@ -216,7 +222,6 @@ export class ShardModel implements PartitionHost, ShardHost {
       return undefined;
     });
     this.#schedules.passed(this.#calendarMs, this.#world.nowMs, this.#world.roomSinceMs);
-    this.#deliveries.check(entry, effects);
   }
 
   /** Applies `autoDelete` to partitions that had consumers before this entry. */
@@ -239,6 +244,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   #follow(entry: Entry, command: Command, reply: Reply, transfers: readonly Transfer[]): void {
     if (reply.kind === "refused") {
       if (reply.reason === "queueFull") this.#refusedFull(entry, command);
+      if (reply.reason === "exclusiveConsumer") this.#deliveries.refusedConsumer(entry, command);
       this.count(`queue: rejected ${command.kind}: ${reply.reason}`);
       this.#world.hash.text(reply.reason);
     } else {
@@ -315,7 +321,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     return this.level >= 3 &&
       !this.#transfers.some(({ target, death }) =>
         death?.queue === queue && death.partition === number && death.offset === offset &&
-        target.queue === deadLetterQueueOf(queue, settings)
+        target.queue === deadLetterTargetOf(queue, settings)
       );
   }
 
@@ -325,7 +331,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     >
   ): void {
     const death = { queue, partition, offset, deliveryCount, reason };
-    this.outbox.bury(id, death, deadLetterQueueOf(queue, settings));
+    this.outbox.bury(id, death, deadLetterTargetOf(queue, settings));
   }
 
   revived(
@@ -382,7 +388,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         this.count("queue: transfers rerouted", command.ids.length);
         return this.outbox.reroute(entry, command);
       case "divertDeadLetters":
-        throw new Error("No simulated application routes dead letters");
+        this.count("queue: dead letters diverted", command.ids.length);
+        return this.outbox.divert(entry, command, transfers);
       case "answerRequest":
         return this.outbox.answer(entry, command.id, command.queue);
       case "openSession":
@@ -401,7 +408,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         const name = nameOfConsumer(command);
         const consumer = consumers.get(name);
         if (consumer === undefined) {
-          const state = { attached: true, held: 0 };
+          const exclusive = this.#deliveries.admittedConsumer(entry, command);
+          const state = { attached: true, held: 0, exclusive };
           if (leaseMs > 0) this.count("queue: consumers with leases of their own");
           consumers.set(name, { sessionId, consumerId, prefetch, leaseMs, ...state });
         } else {

@@ -36,6 +36,11 @@ export class SessionModel {
     return this.#sessions.get(id)?.attached === true;
   }
 
+  /** Whether a session has neither closed nor timed out. */
+  isOpen(id: number): boolean {
+    return this.#sessions.get(id)?.ended === false;
+  }
+
   opened(entry: Entry, command: CommandOf<"openSession">, reply: Reply): void {
     const { sessionId: foreignId, timeoutMs, producer } = command;
     const id = foreignId ?? entry.index;
