@@ -91,7 +91,8 @@ export class Dispatcher {
       case "queue.declare":
         return await declareQueue(channel, method);
       case "queue.delete":
-        return await deleteQueue(channel, method);
+        if (this.#consumers === undefined) return await deleteQueue(channel, method);
+        return await this.#consumers.deferCancelsDuring(() => deleteQueue(channel, method));
       case "queue.purge":
         return await purgeQueue(channel, method);
 

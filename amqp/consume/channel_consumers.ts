@@ -48,6 +48,8 @@ export class ChannelConsumers {
   readonly #stopping = new Set<Promise<void>>();
   /** The prefetch limit of consumers that start from now on. */
   #consumerLimit = Infinity;
+  /** Set while the channel deletes a queue. */
+  #deferredCancels: Method[] | undefined;
 
   constructor(channel: ChannelContext) {
     const buffered = channel.connection.part(BufferedBytes);
@@ -159,7 +161,23 @@ export class ChannelConsumers {
     if (hasCode(error, ErrorCode.loginRequired, ErrorCode.loginFailed)) return channel.fail(error);
     void this.#stop(consumerTag, consumer);
     if (!channel.connection.hasCapability("consumer_cancel_notify")) return;
-    channel.send({ kind: "basic.cancel", consumerTag, noWait: true });
+    const cancel = { kind: "basic.cancel", consumerTag, noWait: true } as const;
+    if (this.#deferredCancels === undefined) channel.send(cancel);
+    else this.#deferredCancels.push(cancel);
+  }
+
+  /**
+   * Sends `basic.cancel` only after `queue.delete-ok`, as RabbitMQ does. A client that closes when
+   * its consumer is canceled would otherwise fail its own `queue.delete`.
+   */
+  async deferCancelsDuring(deletion: () => Promise<void>): Promise<void> {
+    const cancels: Method[] = this.#deferredCancels = [];
+    try {
+      await deletion();
+    } finally {
+      this.#deferredCancels = undefined;
+      for (const cancel of cancels) this.#channel.send(cancel);
+    }
   }
 
   async get({ queue: given, noAck }: MethodOf<"basic.get">): Promise<void> {

@@ -97,6 +97,18 @@ Deno.test("AMQP consumers", async (t) => {
     await assertRejects(() => Inbox.of(other, "cancel"), Error, "404");
   });
 
+  await t.step("a channel that deletes its consumer's queue gets delete-ok first", async () => {
+    await fill("deleted", 0);
+    const channel = await amqp.channel();
+    const events: string[] = [];
+    // amqplib reports a cancellation synchronously, but a response through a promise.
+    await channel.consume("deleted", () => setTimeout(() => events.push("basic.cancel")));
+    await channel.deleteQueue("deleted");
+    events.push("queue.delete-ok");
+    await until("basic.cancel arrives", () => events.length === 2);
+    assertEquals(events, ["queue.delete-ok", "basic.cancel"]);
+  });
+
   await t.step("a reused consumer tag closes the connection", async () => {
     await fill("tags", 0);
     const connection = await amqp.connect();
