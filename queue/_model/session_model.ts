@@ -206,6 +206,7 @@ export class SessionListModel {
     let held = 0;
     for (const [partition, consumer] of this.#consumersOf(session)) {
       if (held >= heldMax) break;
+      if (!this.#partitions.includes(partition)) continue;
       held += partition.consumers.held(consumer).length;
       partition.endConsumer(consumer, failure);
     }

@@ -301,6 +301,8 @@ function endConsumers(
   let held = 0;
   for (const consumer of consumers) {
     if (held >= heldMax) break;
+    // `autoDelete` removes the stopped consumers along with their partition.
+    if (tables.retired.has(consumer.partitionId)) continue;
     held += consumer.held;
     endConsumer(tables, session, consumer, failure);
   }
