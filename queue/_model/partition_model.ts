@@ -394,8 +394,10 @@ export class PartitionModel {
     const each = Math.ceil(bytes / count);
     const size = this.#size;
     const isUnlimited = overflow !== "reject" || this.isFull && !this.lacksCapacityFor(batch);
-    const stored =
-      batch.filter((_, at) =>
+    const isFullTopic = this.copies instanceof TopicCopiesModel && this.isFull;
+    const stored = isFullTopic
+      ? 0
+      : batch.filter((_, at) =>
         isUnlimited || size.live + at < this.#shareOf(maxMessages) &&
           size.bytes + (at + 1) * each <= this.#shareOf(maxBytes) && this.#fitsReady(at + 1, each)
       ).length;

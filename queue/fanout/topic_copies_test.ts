@@ -40,6 +40,16 @@ class Shard extends TestShard {
     return outcome;
   }
 
+  /** Publishes with `failsWhenFull`. Returns the number of rejected messages. */
+  tryPublish(count: number): number {
+    const batch = { baseSequence: this.#sequence, count, bytes: count, labels };
+    const sender = { sessionId: this.#sessionId, partitionId: TOPIC, failsWhenFull: true };
+    const reply = this.apply({ kind: "publish", ...sender, ...batch });
+    if (reply.kind !== "published") throw new Error(`Unexpected reply: ${reply.kind}`);
+    this.#sequence += count;
+    return reply.repeats?.length ?? 0;
+  }
+
   /** Completes the transfers to a queue until none is left. Returns their positions. */
   drain(queue: string): number[] {
     const positions: number[] = [];
@@ -71,4 +81,11 @@ Deno.test("a topic rejects large batches, and all while too many copies wait", (
   assertEquals(shard.publish(1), "published");
   assertEquals(shard.drain("q1"), [0, 1, 2, 3, 4, 5, 0]);
   assertEquals(shard.machine.lowestLiveEntryIndex(), undefined);
+});
+
+Deno.test("failWhenFull does not bypass the limit on a topic's pending copies", () => {
+  const shard = new Shard(2, { outboxTransfers: 4, topicCopies: 10 });
+  assertEquals([shard.tryPublish(6), shard.tryPublish(3)], [0, 3]);
+  assertEquals(shard.drain("q1"), [0, 1, 2, 3, 4, 5]);
+  assertEquals(shard.tryPublish(3), 0);
 });

@@ -44,12 +44,12 @@ export function publishRejection(partition: Partition, command: PendingPublish):
  */
 export function admittedCount(partition: Partition, command: PublishCommand): number {
   const { count, bytes, details } = command;
+  if (partition.identity.isTopic) return partition.isFull ? 0 : count;
   if (partition.identity.settings.overflow !== "reject") return count;
   const each = Math.ceil(bytes / count);
   if (partition.fits(count, count * each)) return count;
   if (partition.isFull && partition.onlyReplaces(count, details)) return count;
   let admitted = 0;
-  // Bisect, because a limit on ready bytes makes each check linear in the leases.
   for (let tooMany = count; tooMany - admitted > 1;) {
     const middle = (admitted + tooMany) >>> 1;
     if (partition.fits(middle, middle * each)) admitted = middle;
