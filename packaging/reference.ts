@@ -5,6 +5,9 @@
  * @module
  */
 
+import { TABLE_DEPTH_MAX } from "../amqp/codec/field_table.ts";
+import { amqpLimits, defaultTimeouts as amqpTimeouts } from "../amqp/connection/limits.ts";
+import { CONSUMERS_MAX as AMQP_CONSUMERS_MAX } from "../amqp/consume/channel_consumers.ts";
 import {
   CLIENTS_MAX,
   MESSAGE_BYTES_MAX,
@@ -266,6 +269,18 @@ function limitsPage(): string {
       "Messages per receive, list or settle request": formatCount(httpLimits.messagesMax),
       "Long-poll time (`wait`)": duration(httpLimits.waitMsMax),
       "Request timeout (`timeout`)": duration(httpLimits.timeoutMsMax),
+    },
+    "AMQP": {
+      "Channels per connection": formatCount(amqpLimits.channelMax),
+      "Consumers per channel": formatCount(AMQP_CONSUMERS_MAX),
+      "Frame": size(amqpLimits.frameMax),
+      "Nesting depth of a field table": formatCount(TABLE_DEPTH_MAX),
+      "Time for the handshake": duration(amqpTimeouts.handshakeMs),
+      "Unconfirmed publishes per connection, before backpressure": size(amqpLimits.heldBytesMax),
+      "Incomplete messages per connection": size(amqpLimits.incompleteBytesMax),
+      "Buffers of all connections (`--amqp-buffer-bytes`), by default": size(
+        amqpLimits.bufferBytesDefault,
+      ),
     },
     "Protocol": {
       "Frame, after its length field": size(frameBytesMax),
