@@ -36,6 +36,8 @@ interface Load {
   /** Connect the publisher and the consumer to the two followers, instead of the leader. */
   readonly viaFollowers?: boolean;
   readonly killsLeader?: boolean;
+  /** Give each message its own id and headers, so that a broker cannot reuse its work on them. */
+  readonly hasOwnProperties?: boolean;
 }
 
 interface Figures {
@@ -59,6 +61,7 @@ async function measure(broker: Broker, leader: number, load: Load): Promise<Figu
     queue,
     exchange,
     perSecond,
+    hasOwnProperties: load.hasOwnProperties,
     seconds: Number(flags.seconds),
     warmUpSeconds: 2,
     window: 1_000,
@@ -85,6 +88,7 @@ async function columnOf(broker: Broker): Promise<Record<string, number>> {
     "at the leader": {},
     "via followers": { viaFollowers: true },
     "topic exchange": { exchange: "amq.topic" },
+    "ids and headers": { hasOwnProperties: true },
   };
   for (const [name, load] of Object.entries(loads)) {
     const runs: Figures[] = [];

@@ -3,8 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import amqp from "amqplib";
 
-const { publishUrl, consumeUrl, queue, exchange, seconds, warmUpSeconds, perSecond, window, bytes } =
-  JSON.parse(process.argv[2]);
+const options = JSON.parse(process.argv[2]);
+const { publishUrl, consumeUrl, queue, exchange, seconds, warmUpSeconds } = options;
+const { perSecond, window, bytes, hasOwnProperties } = options;
 
 const connections = await Promise.all(
   [publishUrl, consumeUrl].map((url) => amqp.connect(url, { noDelay: true })),
@@ -27,7 +28,10 @@ function publish() {
     // A rate's latency counts from the planned time, so that a stall cannot hide itself.
     body.writeDoubleLE(perSecond ? start + sent * 1_000 / perSecond : performance.now());
     sent++;
-    output.publish(exchange, queue, body, { persistent: true }, (error) => {
+    const properties = hasOwnProperties
+      ? { persistent: true, messageId: `order-${sent}`, headers: { tenant: "shop", number: sent } }
+      : { persistent: true };
+    output.publish(exchange, queue, body, properties, (error) => {
       if (error) throw error;
       confirmed++;
       publish();
