@@ -21,6 +21,7 @@ export function amqpErrorOf(error: unknown): AmqpError {
   const { code, message } = error;
   switch (code) {
     case ErrorCode.queueNotFound:
+    case ErrorCode.topicNotFound:
       return new AmqpError("NOT_FOUND", message);
     case ErrorCode.permissionDenied:
       return new AmqpError("ACCESS_REFUSED", message);

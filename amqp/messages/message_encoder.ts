@@ -6,6 +6,7 @@
 
 import type { MessageHeaders } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
+import { utf8Length } from "../../wire/mod.ts";
 import {
   AmqpError,
   editProperties,
@@ -13,9 +14,10 @@ import {
   type FieldTable,
   NO_BYTES,
   propertyOf,
+  SHORT_STRING_BYTES_MAX,
   splitTable,
 } from "../codec/mod.ts";
-import { PROPERTIES_HEADER, viewsOf } from "./views.ts";
+import { CACHED_BYTES_MAX, PROPERTIES_HEADER, viewsOf } from "./views.ts";
 
 /** The values that publishing needs. */
 export interface EncodedMessage {
@@ -32,6 +34,9 @@ export interface EncodedMessage {
 
 /** RabbitMQ's limit: ten years of 365 days. */
 const EXPIRATION_MAX = 315_360_000_000;
+
+/** Each key costs a lookup, which for a headers exchange includes all headers. */
+const EXTRA_KEYS_MAX = 1_000;
 
 const NO_KEYS: readonly string[] = [];
 
@@ -62,6 +67,7 @@ export class MessageEncoder {
     ) {
       const edited = replyTo === undefined ? properties : editProperties(properties, { replyTo });
       message = encode(topic, routingKey, edited);
+      if (properties.length > CACHED_BYTES_MAX) return message;
       this.#properties = properties;
       this.#replyTo = replyTo;
       this.#topic = topic;
@@ -110,8 +116,13 @@ function encode(
 function routingKeysIn(table: FieldTable, name: "CC" | "BCC"): readonly string[] {
   const keys = table.get(name);
   if (keys === undefined) return NO_KEYS;
-  if (Array.isArray(keys)) return keys.filter((key) => typeof key === "string");
-  throw new AmqpError("PRECONDITION_FAILED", `invalid message: header ${name} must be an array`);
+  if (!Array.isArray(keys) || keys.length > EXTRA_KEYS_MAX) {
+    throw new AmqpError(
+      "PRECONDITION_FAILED",
+      `invalid message: header ${name} must be an array of at most ${EXTRA_KEYS_MAX} routing keys`,
+    );
+  }
+  return keys.filter((key) => typeof key === "string" && utf8Length(key) <= SHORT_STRING_BYTES_MAX);
 }
 
 function ttlOf(expiration: string | undefined): number | undefined {

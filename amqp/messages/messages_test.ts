@@ -66,6 +66,20 @@ Deno.test("expiration, CC and BCC are validated, and BCC is hidden", () => {
   assertThrows(() => encode({ headers: table({ CC: "a" }) }), AmqpError, "must be an array");
 });
 
+Deno.test("CC has a limit, and its keys that no binding can have are ignored", () => {
+  const keysOf = (CC: string[]) => encode({ headers: table({ CC }) }).extraRoutingKeys;
+  assertEquals(keysOf(["x".repeat(256), "a"]), ["a"]);
+  assertThrows(() => keysOf(new Array(1_001).fill("")), AmqpError, "at most 1000");
+});
+
+Deno.test("an encoder does not keep large properties", () => {
+  const encoder = new MessageEncoder();
+  const large = encodeProperties({ headers: table({ a: "x".repeat(5_000) }) });
+  const small = encoder.encode("t", "k", encodeProperties({}));
+  assert(encoder.encode("t", "other", large) !== encoder.encode("t", "other", large));
+  assertStrictEquals(encoder.encode("t", "k", encodeProperties({})), small);
+});
+
 Deno.test("the caches return the same object only for equal messages", () => {
   const [encoder, properties] = [new MessageEncoder(), encodeProperties({ replyTo: "a" })];
   const first = encoder.encode("t", "k", properties);

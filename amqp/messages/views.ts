@@ -18,6 +18,9 @@ import {
 /** The header that holds the encoded properties, in Base64. */
 export const PROPERTIES_HEADER = "flowmq-amqp";
 
+/** Larger headers are not cached: an idle channel would keep them, outside the port's memory limit. */
+export const CACHED_BYTES_MAX = 4_096;
+
 /** The properties that have a view, by header name. HTTP uses the same names for the first two. */
 export const VIEWED_PROPERTIES = new Map(
   [

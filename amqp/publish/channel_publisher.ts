@@ -29,11 +29,16 @@ const OVERHEAD_BYTES = 400;
 const LOOKUP_COUNT_MAX = 2_048;
 const LOOKUP_BYTES_MAX = 512 * 1024;
 
-/** Above this size of unconfirmed copies, routed messages wait. It bounds the memory of fan-out. */
+/** Above this size of a connection's unconfirmed copies, routed ones wait. It bounds fan-out. */
 const COPY_BYTES_MAX = 16 * 1024 * 1024;
 
-/** How long a channel that has failed or lost its socket waits for its publishes. */
+/** How long a channel that has failed waits for its publishes. */
 const CLOSE_TIMEOUT_MS = 30_000;
+
+/** The size of the unconfirmed copies of all channels of a connection. */
+class ConnectionCopies {
+  bytes = 0;
+}
 
 function sizeOf({ properties, body }: Publication): number {
   return OVERHEAD_BYTES + properties.length + body.length;
@@ -53,14 +58,16 @@ export class ChannelPublisher {
   /** The messages without an outcome. */
   #pending = 0;
   #copyBytes = 0;
+  readonly #connectionCopies: ConnectionCopies;
   /** The size of the messages that ended since the last flush. */
   #endedBytes = 0;
-  #onRoom: (() => void) | undefined;
+  #nextCopyEnded: PromiseWithResolvers<void> | undefined;
   #drained: PromiseWithResolvers<void> | undefined;
 
   constructor(channel: ChannelContext) {
     this.#channel = channel;
-    this.#routing = new Routing(channel);
+    this.#routing = new Routing(channel, () => this.#whileCopiesPending(() => true));
+    this.#connectionCopies = channel.connection.part(ConnectionCopies);
     this.#sender = new CopySender(channel.client, (one, error) => this.#copyEnded(one, error));
   }
 
@@ -77,15 +84,16 @@ export class ChannelPublisher {
       body,
       message: this.#encode(method, properties),
       tag: this.#confirms?.add() ?? 0,
-      pendingCopies: 0,
+      pendingCopies: 1,
       isRouted: false,
+      isViaTopic: false,
       isRejected: false,
       isAborted: false,
     };
     this.#pending++;
     this.#channel.hold(sizeOf(publication));
     const target = this.#isRouting ? undefined : this.#routing.knownTarget(publication);
-    if (target !== undefined) return this.#send(publication, [target]);
+    if (target !== undefined) return this.#send(publication, target);
     this.#waiting.push(publication);
     if (this.#isRouting) return;
     this.#isRouting = true;
@@ -135,15 +143,31 @@ export class ChannelPublisher {
       const batch = this.#takeBatch();
       const routes = this.#hasFailed ? [] : await this.#routing.route(batch);
       for (const [at, publication] of batch.entries()) {
-        if (this.#copyBytes > COPY_BYTES_MAX) await new Promise<void>((go) => this.#onRoom = go);
         const targets = routes[at] ?? [];
         if (this.#hasFailed || targets instanceof Error) {
           this.#abort(publication, targets);
-          this.#end(publication);
-        } else this.#send(publication, targets);
+        } else {
+          for (const target of targets) {
+            if (this.#lacksRoom()) await this.#whileCopiesPending(this.#lacksRoom);
+            publication.isAborted ||= this.#hasFailed;
+            if (publication.isAborted) break;
+            publication.pendingCopies++;
+            this.#send(publication, target);
+          }
+        }
+        if (--publication.pendingCopies === 0) this.#end(publication);
       }
     }
     this.#isRouting = false;
+  }
+
+  readonly #lacksRoom = (): boolean => this.#connectionCopies.bytes > COPY_BYTES_MAX;
+
+  /** A channel without copies of its own never waits, so a stalled queue blocks no other channel. */
+  async #whileCopiesPending(mustWait: () => boolean): Promise<void> {
+    while (this.#copyBytes > 0 && mustWait()) {
+      await (this.#nextCopyEnded ??= Promise.withResolvers()).promise;
+    }
   }
 
   #takeBatch(): Publication[] {
@@ -155,23 +179,27 @@ export class ChannelPublisher {
     return this.#waiting.splice(0, count);
   }
 
-  #send(publication: Publication, targets: readonly Target[]): void {
-    if (targets.length === 0) return this.#end(publication);
-    publication.pendingCopies = targets.length;
-    this.#copyBytes += targets.length * sizeOf(publication);
-    for (const target of targets) {
-      try {
-        this.#sender.send(publication, target);
-      } catch (error) {
-        this.#copyEnded(publication, error);
-      }
+  #send(publication: Publication, target: Target): void {
+    if (target.isTopic) publication.isViaTopic = true;
+    this.#countCopy(sizeOf(publication));
+    try {
+      this.#sender.send(publication, target);
+    } catch (error) {
+      this.#copyEnded(publication, error);
     }
+  }
+
+  #countCopy(bytes: number): void {
+    this.#copyBytes += bytes;
+    this.#connectionCopies.bytes += bytes;
   }
 
   #copyEnded(publication: Publication, error: unknown): void {
     if (error === undefined) publication.isRouted = true;
     else this.#copyFailed(publication, error);
-    this.#copyBytes -= sizeOf(publication);
+    this.#countCopy(-sizeOf(publication));
+    this.#nextCopyEnded?.resolve();
+    this.#nextCopyEnded = undefined;
     if (--publication.pendingCopies === 0) this.#end(publication);
   }
 
@@ -184,9 +212,12 @@ export class ChannelPublisher {
       return;
     }
     publication.isRouted = publication.isRejected = true;
-    // Without confirms, only a full queue may drop a message silently.
-    const isNacked = publication.tag > 0 && (maybeApplied || isRetryable(code));
-    if (code !== ErrorCode.queueFull && !isNacked) this.#abort(publication, error);
+    const isFull = code === ErrorCode.queueFull;
+    // Without confirms, only a full queue may drop its copy silently. A full topic would drop all.
+    const isTolerated = publication.tag > 0
+      ? isFull || maybeApplied || isRetryable(code)
+      : isFull && !publication.isViaTopic;
+    if (!isTolerated) this.#abort(publication, error);
   }
 
   #end(publication: Publication): void {
@@ -225,10 +256,6 @@ export class ChannelPublisher {
     this.#confirms?.flush();
     const bytes = this.#endedBytes;
     this.#endedBytes = 0;
-    if (this.#onRoom !== undefined && this.#copyBytes <= COPY_BYTES_MAX) {
-      this.#onRoom();
-      this.#onRoom = undefined;
-    }
     if (this.#pending === 0) {
       this.#drained?.resolve();
       this.#drained = undefined;

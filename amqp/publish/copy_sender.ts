@@ -9,7 +9,7 @@ import { MessageTooLargeError } from "../../client/mod.ts";
 import { type CheckedMessage, checkMessage } from "../../client/publish/checked_message.ts";
 import type { Completion } from "../../client/publish/completions.ts";
 import { measureMessage, messageTimeMsMax } from "../../wire/mod.ts";
-import type { EncodedMessage } from "../messages/mod.ts";
+import { CACHED_BYTES_MAX, type EncodedMessage } from "../messages/mod.ts";
 import { nativePriority } from "./priority.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
@@ -77,7 +77,8 @@ export class CopySender {
         ? undefined
         : Math.max(1, Math.min(message.ttlMs, messageTimeMsMax)),
     });
-    this.#last = { message, priority, checked };
+    const isSmall = checked.headers!.length <= CACHED_BYTES_MAX;
+    this.#last = isSmall ? { message, priority, checked } : undefined;
     return checked;
   }
 }

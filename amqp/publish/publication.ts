@@ -17,11 +17,13 @@ export interface Publication {
   readonly message: EncodedMessage;
   /** The delivery tag; 0 without confirms. */
   readonly tag: number;
-  /** The copies without an outcome. */
+  /** The copies without an outcome, plus one while more copies may follow. */
   pendingCopies: number;
   /** Whether any queue took the message or rejected it. */
   isRouted: boolean;
   isRejected: boolean;
+  /** Whether its only copy goes to the topic. */
+  isViaTopic: boolean;
   /** Set if it closed the channel, or came after a message that did. It gets no confirm. */
   isAborted: boolean;
 }

@@ -3,6 +3,9 @@
  *
  * Routes are never cached, so a binding applies to every publisher from its `bind-ok` on.
  *
+ * A message goes to the exchange's topic if the user may not publish to all of its queues. Those
+ * copies arrive later than direct ones, so the channel then keeps using that topic, for the order.
+ *
  * @module
  */
 
@@ -13,6 +16,7 @@ import { topicNameProblem, topicTarget } from "../../queue/format/topic.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
+import { PROPERTIES_HEADER } from "../messages/mod.ts";
 import { isBuiltIn, isInternal, noExchange } from "../topology/exchange_declaration.ts";
 import { maxPriorityOf } from "../topology/queue_declaration.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
@@ -25,7 +29,7 @@ type KeyRoute = readonly Target[] | undefined;
 
 const WAIT = { timeoutMs: PUBLISH_TIMEOUT_MS };
 
-/** How many exchanges a channel remembers as routing by headers. */
+/** How many exchanges a channel remembers as routing by headers, and as using their topics. */
 const HINTS_MAX = 256;
 
 function keysOf({ method, message }: Publication): readonly string[] {
@@ -46,9 +50,14 @@ export class Routing {
   readonly #channel: ChannelContext;
   /** The exchanges that needed headers the last time. It saves a request, and may be wrong. */
   readonly #usingHeaders = new Set<string>();
+  /** The exchanges whose messages go to their topics. Once it is full, all do. */
+  readonly #usingTopic = new Set<string>();
+  readonly #copiesStored: () => Promise<void>;
 
-  constructor(channel: ChannelContext) {
+  /** @param copiesStored Resolves when the copies of all earlier batches have an outcome. */
+  constructor(channel: ChannelContext, copiesStored: () => Promise<void>) {
     this.#channel = channel;
+    this.#copiesStored = copiesStored;
   }
 
   /**
@@ -147,8 +156,16 @@ export class Routing {
     const direct = reply.routes.map(({ queues, canPublish }) => canPublish ? queues : undefined);
     const routes = group.some(hasPriority) ? await this.#withPriorities(direct) : direct;
     const viaTopic = [{ name: topicTarget(topic), isTopic: true }];
+    let usesTopic = this.#usingTopic.has(exchange) || this.#usingTopic.size >= HINTS_MAX;
+    if (!usesTopic && direct.includes(undefined)) {
+      usesTopic = true;
+      this.#usingTopic.add(exchange);
+      await this.#copiesStored();
+    }
     return answersOf.map((answers) => {
-      if (typeof answers === "number") return routes[answers] ?? viaTopic;
+      if (typeof answers === "number") {
+        return usesTopic && routes[answers]?.length !== 0 ? viaTopic : routes[answers]!;
+      }
       const own = answers.map((at) => routes[at]);
       if (own.every((route) => route !== undefined)) return union(own);
       // A topic routes by one key.
@@ -183,12 +200,17 @@ function questionsOf(
 ): { questions: Question[]; answersOf: (number | number[])[] } {
   const questions: Question[] = [];
   const latest = new Map<string, number>();
+  const asked: Question["headers"][] = [];
   const ask = (routingKey: string, { message: { headers } }: Publication): number => {
     const at = latest.get(routingKey);
     // Consecutive messages with equal properties share one headers object.
-    if (at !== undefined && (!withHeaders || questions[at]!.headers === headers)) return at;
+    if (at !== undefined && (!withHeaders || asked[at] === headers)) return at;
     latest.set(routingKey, questions.length);
-    return questions.push(withHeaders ? { routingKey, headers } : { routingKey }) - 1;
+    if (!withHeaders) return questions.push({ routingKey }) - 1;
+    asked.push(headers);
+    // The encoded properties would more than double the request, and could exceed its limit.
+    const { [PROPERTIES_HEADER]: _, ...views } = headers;
+    return questions.push({ routingKey, headers: views }) - 1;
   };
   const answersOf = group.map((one) =>
     one.message.extraRoutingKeys.length === 0

@@ -1,9 +1,10 @@
 /** End-to-end tests of AMQP exchanges, bindings and publishing. */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { CopySender } from "../../amqp/publish/copy_sender.ts";
 import type { Client } from "../../mod.ts";
-import { until } from "../waiting.ts";
+import { until, within } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 
 type Channel = Awaited<ReturnType<AmqpCluster["channel"]>>;
@@ -40,7 +41,9 @@ async function errorOf(channel: Channel, act: (channel: Channel) => unknown): Pr
 }
 
 Deno.test("AMQP publishing", async (t) => {
-  await using amqp = await AmqpCluster.start();
+  await using amqp = await AmqpCluster.start(1, {
+    limits: { machine: { topicCopies: 50, outboxTransfers: 50 } },
+  });
   await using client = await amqp.cluster.connect();
   const connection = await amqp.connect();
   const channel = await connection.createConfirmChannel();
@@ -73,6 +76,29 @@ Deno.test("AMQP publishing", async (t) => {
     const all = [{ n: 1, any: "?" }, { n: 1 }, { "x-k": "v" }, {}];
     await Promise.all(all.map((headers, i) => publish(channel, "h", "", `${i}`, { headers })));
     assertEquals(await takeBoth(), ["0 2", "1 3"]);
+  });
+
+  await t.step("routes by headers that fill a frame", async () => {
+    const headers = { m: 2, fill: new Array(50_000).fill(null) };
+    assertEquals(await publish(channel, "h", "", "1", { headers }), "ack");
+    assertEquals(await takeBoth(), ["1", ""]);
+  });
+
+  await t.step("bounds the copies of a large message that are in memory at once", async () => {
+    await Promise.all(Array.from({ length: 24 }, async (_, at) => {
+      await client.createQueue(`wide${at}`);
+      await channel.bindQueue(`wide${at}`, "amq.fanout", "");
+    }));
+    const { send } = CopySender.prototype;
+    const pending: number[] = [];
+    CopySender.prototype.send = function (publication, target) {
+      pending.push(publication.pendingCopies);
+      send.call(this, publication, target);
+    };
+    const confirm = await publish(channel, "amq.fanout", "", "x".repeat(1_000_000));
+    CopySender.prototype.send = send;
+    assertEquals([confirm, pending.length], ["ack", 24]);
+    assert(Math.max(...pending) < 20, pending.join());
   });
 
   await t.step("returns unroutable messages before the ack, and creates no queue", async () => {
@@ -169,6 +195,37 @@ Deno.test("AMQP publishing", async (t) => {
       assertMatch(await errorOf(sender, (c) => publish(c, "", "a", "2")), /403/);
     },
   );
+
+  await t.step("keeps the order of an exchange that needs its topic for some keys", async () => {
+    await client.createQueue("ours");
+    await client.createTopic("mixed");
+    await client.topic("mixed").subscribe("ours");
+    await client.topic("mixed").subscribe("b", { routingKey: "both" });
+    const { token } = await client.users.add("partial", ["publish=topic:mixed", "publish=ours"]);
+    const sender = await (await amqp.connect(1, { password: token })).createConfirmChannel();
+    const keys = ["one", "both", "one", "one", "both", "one"];
+    await Promise.all(keys.map((key, i) => publish(sender, "mixed", key, `${i}`)));
+    for (const [i, key] of keys.entries()) await publish(sender, "mixed", key, `${6 + i}`);
+    await until("all have arrived", async () => (await client.queue("ours").info()).ready === 12);
+    assertEquals(await take(client, "ours"), "0 1 2 3 4 5 6 7 8 9 10 11");
+  });
+
+  await t.step("reports a full topic, also to a publisher without confirms", async () => {
+    await client.createQueue("stuck", { maxMessages: 1 });
+    await client.createTopic("jam");
+    const jam = client.topic("jam");
+    await jam.subscribe("stuck");
+    const { token } = await client.users.add("jammer", ["publish=topic:jam"]);
+    const sender = await amqp.connect(1, { password: token });
+    const confirmed = await sender.createConfirmChannel();
+    await until("the topic is full", async () => {
+      const all = Array.from({ length: 200 }, () => publish(confirmed, "jam", "", ""));
+      return (await Promise.all(all)).includes("nack");
+    });
+    const closed = new Promise((resolve) => sender.on("close", resolve));
+    (await sender.createChannel()).publish("jam", "", Buffer.from("lost"));
+    assertMatch(String(await within("it is closed", closed)), /320.*jam.* full/);
+  });
 });
 
 Deno.test("AMQP publishes are confirmed across a failover, and stored once and in order", async () => {
