@@ -103,6 +103,8 @@ class Server implements AmqpServer, ConnectionHost {
     const port = node.listen("amqp", listen, (socket) => this.#serve(socket), {
       tls,
       unsentBytesMax: UNSENT_BYTES_MAX,
+      // Without heartbeats, a client whose host has died would keep its unacked messages forever.
+      keepAliveSeconds: amqpLimits.heartbeatSeconds,
     });
     this.address = port.address;
     this.#closePort = () => port.close();

@@ -120,6 +120,11 @@ export interface ListenOptions {
   /** Limits the unsent bytes that the kernel buffers for each connection, where the system can do that. */
   readonly unsentBytesMax?: number;
   /**
+   * Enables TCP keepalive, where the system can do that. Probes start after this idle time, and a
+   * dead peer is dropped after three times as long.
+   */
+  readonly keepAliveSeconds?: number;
+  /**
    * The most sockets that the listener may hold outside the caller's connection count: those in a
    * mutual TLS handshake, or being closed.
    */

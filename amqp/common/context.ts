@@ -91,12 +91,17 @@ export interface ChannelContext {
   fail(error: unknown, cause?: MethodKind): void;
   /** Whether the socket has too many unsent bytes. Deliveries must wait for `whenWritable()`. */
   readonly isCongested: boolean;
-  /** Calls back once, when the congestion ends. A callback that is already waiting is not added again. */
+  /** `false` once the socket has closed, which is a congestion that never ends. */
+  readonly isConnected: boolean;
+  /**
+   * Calls back once, when the congestion ends or the socket closes. A callback that is already
+   * waiting is not added again.
+   */
   whenWritable(callback: () => void): void;
   /**
    * Accounts for received bytes that a handler keeps, such as unconfirmed publishes. A negative
-   * number releases them, and closing the channel releases the rest. Over the limit, the connection
-   * stops reading.
+   * number releases them, also after the channel has closed. Over the limit, the connection stops
+   * reading.
    */
   hold(bytes: number): void;
   /**

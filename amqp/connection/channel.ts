@@ -73,7 +73,6 @@ export class Channel implements ChannelContext {
   #last: Command | undefined;
   /** Set while a handler's promise is pending. Resolves when no method waits any more. */
   #running: Promise<void> | undefined;
-  #heldBytes = 0;
   /** Set once only `channel.close` and `channel.close-ok` matter. */
   #isDiscarding = false;
   #hasReceivedClose = false;
@@ -96,6 +95,10 @@ export class Channel implements ChannelContext {
     return this.#transport.isCongested;
   }
 
+  get isConnected(): boolean {
+    return !this.#transport.isClosed;
+  }
+
   whenWritable(callback: () => void): void {
     this.#transport.whenWritable(callback);
   }
@@ -112,8 +115,6 @@ export class Channel implements ChannelContext {
   }
 
   hold(bytes: number): void {
-    if (this.#isClosed) return;
-    this.#heldBytes += bytes;
     this.#transport.hold(bytes);
   }
 
@@ -293,7 +294,6 @@ export class Channel implements ChannelContext {
     await this.#closeParts();
     if (this.#isClosed) return;
     if (this.#failure !== undefined) this.send(this.#failure);
-    this.hold(-this.#heldBytes);
     this.#isClosed = true;
     if (this.#hasReceivedClose) this.#acknowledgeClose();
   }

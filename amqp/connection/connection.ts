@@ -163,7 +163,8 @@ export class Connection implements ChannelOwner {
   /** Enforces the timeouts and the validity of the token. Call every `checkMs`. */
   check(nowMs: number): void {
     const { handshakeMs } = this.port.timeouts;
-    if (this.#state === "open") {
+    // Also while ending: `close-ok` waits for publishes, which may never be stored.
+    if (this.#client !== undefined) {
       const error = this.port.unavailable ?? this.#login.check();
       if (error !== undefined) this.fail(error);
     } else if (this.#state !== "ending" && nowMs - this.#acceptedAtMs > handshakeMs) {

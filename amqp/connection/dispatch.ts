@@ -68,7 +68,8 @@ export class Dispatcher {
   async #dispatchWhenDrained(method: Method): Promise<void> {
     const channel = this.#channel;
     await this.drained();
-    if (method.kind === "basic.get" && channel.isCongested) {
+    while (method.kind === "basic.get" && channel.isCongested) {
+      if (!channel.isConnected) return;
       await new Promise<void>((resolve) => channel.whenWritable(resolve));
     }
     if (!channel.isOpen) return;

@@ -6,6 +6,7 @@
  */
 
 import type { PortConnection } from "../../broker/mod.ts";
+import { soon } from "../../runtime/soon.ts";
 import { AmqpError, FrameParser, FrameType, PROTOCOL_HEADER } from "../codec/mod.ts";
 import type { ConnectionHost } from "./host.ts";
 import { amqpLimits } from "./limits.ts";
@@ -14,6 +15,9 @@ import type { MemoryHolder } from "./port_memory.ts";
 
 /** Like RabbitMQ, close a connection after this many heartbeat intervals of silence. */
 const SILENT_INTERVALS_MAX = 3;
+
+/** While reading is paused, only a write reveals a closed socket, so idle ones get a heartbeat. */
+const PAUSED_HEARTBEAT_MS = amqpLimits.heartbeatSeconds * 1_000;
 
 /** The memory charged for an open channel, which bounds the channels of the whole port. */
 const CHANNEL_BYTES = 2 * 1024;
@@ -157,8 +161,9 @@ export class Transport implements MemoryHolder {
       return this.abort(`the client has read nothing for ${unreadMs} ms`);
     }
     if (idleMs > checkMs) output.trim();
+    const sendMs = heartbeatMs || (this.#resume === undefined ? Infinity : PAUSED_HEARTBEAT_MS);
     // The next check would be too late for half the interval.
-    if (heartbeatMs > 0 && output.unsentBytes === 0 && idleMs + checkMs > heartbeatMs / 2) {
+    if (output.unsentBytes === 0 && idleMs + checkMs > sendMs / 2) {
       output.frames().heartbeat();
     }
     this.#update();
@@ -188,6 +193,7 @@ export class Transport implements MemoryHolder {
     this.output.close();
     this.#socket.stream.close();
     this.#host.memory.delete(this);
+    for (const callback of this.#writableCallbacks) soon(callback);
     this.#writableCallbacks.clear();
     this.#resumeReading();
   }

@@ -37,6 +37,7 @@ async function start(bytesPerFrame: number, bufferBytes = 2 ** 30) {
   await settle();
   return {
     transport,
+    client,
     seen,
     async sendFrame() {
       void client.write(EMPTY_BODY_FRAME);
@@ -64,6 +65,17 @@ Deno.test("reading pauses for the cluster, and that time does not count as misse
   assertEquals([seen.frames, transport.isClosed], [2, false]);
   await advance(500);
   assertEquals(seen.warnings, ["missed heartbeats: the interval is 1 s"]);
+});
+
+Deno.test("a closed socket is noticed while reading is paused, also without heartbeats", async () => {
+  const { transport, client, sendFrame, advance } = await start(amqpLimits.heldBytesMax + 1);
+  await advance(60_000);
+  assertEquals(transport.output.unsentBytes, 0);
+  await sendFrame();
+  client.close();
+  await advance(30_000);
+  await settle();
+  assert(transport.isClosed);
 });
 
 Deno.test("reading pauses early while the port is short of memory", async () => {

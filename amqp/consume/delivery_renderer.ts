@@ -8,14 +8,15 @@
 import type { Delivery } from "../../client/consume/delivery.ts";
 import { NO_BYTES } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
-import { MessageRenderer, type RenderedMessage } from "../messages/mod.ts";
+import { CACHED_BYTES_MAX, MessageRenderer, type RenderedMessage } from "../messages/mod.ts";
 import type { QueueReader } from "./queue_reader.ts";
 
 /** Longer heads rarely repeat, and would be kept for as long as the channel is open. */
 const HEAD_BYTES_MAX = 1_024;
 
 export class DeliveryRenderer {
-  readonly #renderer: MessageRenderer;
+  readonly #channel: ChannelContext;
+  #renderer: MessageRenderer | undefined;
   /** The last message: its stored bytes before the body, and its other inputs to rendering. */
   #head = NO_BYTES;
   #headLength = 0;
@@ -23,8 +24,8 @@ export class DeliveryRenderer {
   #deliveryCount: number | undefined;
   #rendered: RenderedMessage | undefined;
 
-  constructor({ virtualHost, connection }: ChannelContext) {
-    this.#renderer = new MessageRenderer(virtualHost, connection.frameMax);
+  constructor(channel: ChannelContext) {
+    this.#channel = channel;
   }
 
   render(queue: QueueReader, delivery: Delivery): RenderedMessage {
@@ -33,7 +34,10 @@ export class DeliveryRenderer {
     const isSame = queue.name === this.#queue && deliveryCount === this.#deliveryCount &&
       this.#isLastHead(head);
     if (isSame) return this.#rendered!;
+    const { virtualHost, connection } = this.#channel;
+    this.#renderer ??= new MessageRenderer(virtualHost, connection.frameMax);
     const rendered = this.#renderer.render(delivery, deliveryCount);
+    if (head.length > CACHED_BYTES_MAX) this.#renderer = undefined;
     if (head.length > HEAD_BYTES_MAX) return rendered;
     if (this.#head === NO_BYTES) this.#head = new Uint8Array(HEAD_BYTES_MAX);
     this.#head.set(head);

@@ -152,6 +152,15 @@ export class DeliveryScheduler {
 
   readonly #run = (): void => {
     this.#isScheduled = false;
+    try {
+      this.#deliver();
+    } catch (error) {
+      // Nothing awaits this callback, so an exception would end the node's process.
+      this.#channel.fail(error, "basic.deliver");
+    }
+  };
+
+  #deliver(): void {
     const channel = this.#channel;
     if (!channel.isOpen) return;
     if (this.#parked.size > 0) this.#resumeNext();
@@ -171,7 +180,7 @@ export class DeliveryScheduler {
     }
     if (channel.isCongested) channel.whenWritable(this.#schedule);
     if (this.#waiting.size > 0) this.#watchExcess();
-  };
+  }
 
   /** Returns whether a message was sent. */
   #send(route: Route, countMax: number): boolean {

@@ -20,9 +20,18 @@ const sockets = {
 } as const;
 const errors = { noEntry: 2, wouldBlock: 11, isDirectory: 21 } as const;
 
-const tcpLevel = 6;
-/** `TCP_NODELAY` and `TCP_NOTSENT_LOWAT` of tcp(7). */
-const tcpOptions = { noDelay: 1, unsentBytesMax: 25 } as const;
+const levels = { socket: 1, tcp: 6 } as const;
+/** The level and number of each option, from socket(7) and tcp(7). */
+const tcpOptions = {
+  noDelay: [levels.tcp, 1],
+  /** `TCP_NOTSENT_LOWAT`. */
+  unsentBytesMax: [levels.tcp, 25],
+  keepAlive: [levels.socket, 9],
+  keepIdle: [levels.tcp, 4],
+  keepInterval: [levels.tcp, 5],
+  keepCount: [levels.tcp, 6],
+} as const;
+const KEEP_ALIVE_PROBES = 8;
 /** `AF_INET` and `AF_INET6`. Both store the port at the same offset. */
 const internetFamilies = [2, 10];
 
@@ -148,8 +157,9 @@ export function sendDatagram(socketName: string, text: string): void {
  * the listening socket. Deno offers only `noDelay`, and only without TLS.
  */
 export function setTcpOption(port: number, option: keyof typeof tcpOptions, value: number): void {
+  const [level, name] = tcpOptions[option];
   for (const descriptor of descriptorsOf(port)) {
-    libc().setsockopt(descriptor, tcpLevel, tcpOptions[option], new Int32Array([value]), 4);
+    libc().setsockopt(descriptor, level, name, new Int32Array([value]), 4);
   }
 }
 
@@ -159,10 +169,16 @@ export function canCallLibc(): boolean {
     Deno.permissions.querySync({ name: "ffi" }).state === "granted";
 }
 
-/** Applies `ListenOptions.unsentBytesMax` on a best-effort basis. */
-export function limitUnsentBytes(port: number, { unsentBytesMax }: ListenOptions): void {
-  if (unsentBytesMax === undefined || !canCallLibc()) return;
-  setTcpOption(port, "unsentBytesMax", unsentBytesMax);
+/** Applies the TCP options of a listener on a best-effort basis. */
+export function tuneListener(port: number, options: ListenOptions): void {
+  const { unsentBytesMax, keepAliveSeconds } = options;
+  if ((unsentBytesMax ?? keepAliveSeconds) === undefined || !canCallLibc()) return;
+  if (unsentBytesMax !== undefined) setTcpOption(port, "unsentBytesMax", unsentBytesMax);
+  if (keepAliveSeconds === undefined) return;
+  setTcpOption(port, "keepIdle", keepAliveSeconds);
+  setTcpOption(port, "keepInterval", Math.ceil(2 * keepAliveSeconds / KEEP_ALIVE_PROBES));
+  setTcpOption(port, "keepCount", KEEP_ALIVE_PROBES);
+  setTcpOption(port, "keepAlive", 1);
 }
 
 /** This process's connections on a local port. */

@@ -5,7 +5,7 @@
  */
 
 import { formatAddress } from "../address.ts";
-import { limitUnsentBytes, setTcpOption } from "./deno_libc.ts";
+import { setTcpOption, tuneListener } from "./deno_libc.ts";
 import { ClosedSockets } from "./deno_closed_sockets.ts";
 import { denoByteStream } from "./deno_stream.ts";
 import { tlsByteStream } from "./deno_tls.ts";
@@ -50,7 +50,7 @@ export function denoListen(
     const listener = tls === undefined
       ? Deno.listen({ hostname, port })
       : listenTls({ hostname, port }, tls, options);
-    limitUnsentBytes((listener.addr as Deno.NetAddr).port, options);
+    tuneListener((listener.addr as Deno.NetAddr).port, options);
     return listener;
   };
   let listener: Deno.Listener<Deno.TcpConn | Deno.TlsConn> | undefined = open(address.port);

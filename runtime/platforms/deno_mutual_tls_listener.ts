@@ -7,7 +7,7 @@
 
 import type { Socket } from "node:net";
 import { formatAddress } from "../address.ts";
-import { limitUnsentBytes } from "./deno_libc.ts";
+import { tuneListener } from "./deno_libc.ts";
 import { isDenoBefore } from "./deno_version.ts";
 import { nodeByteStream } from "./node_stream.ts";
 import type { Renewable } from "../renewable.ts";
@@ -93,7 +93,7 @@ async function* acceptMutualTls(
     oldest.destroy();
   });
   try {
-    server.listen(port, hostname, () => limitUnsentBytes(port, options));
+    server.listen(port, hostname, () => tuneListener(port, options));
     for await (const [socket] of EventEmitter.on(server, "secureConnection", { signal })) {
       // Node exits on an unhandled `error` event. Reads and writes also reject with the error.
       socket.on("error", () => {});

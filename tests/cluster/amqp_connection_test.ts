@@ -3,12 +3,15 @@ import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import * as amqplib from "npm:amqplib@2.4.4";
 import { encodeTable, NO_PROPERTIES, PROTOCOL_HEADER } from "../../amqp/codec/mod.ts";
+import { defaultTimeouts } from "../../amqp/connection/limits.ts";
+import { MessageRenderer } from "../../amqp/messages/mod.ts";
 import { serveAmqp } from "../../amqp/mod.ts";
 import { silentLogger } from "../../broker/mod.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { canCallLibc } from "../../runtime/platforms/deno_libc.ts";
 import { Renewable } from "../../runtime/renewable.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { until } from "../waiting.ts";
@@ -156,6 +159,44 @@ Deno.test("the AMQP connection layer", async (t) => {
     assertEquals(server.measure().delivered - before, count);
   });
 
+  await t.step("requeues at once if a socket breaks while basic.get waits for it", async () => {
+    const queue = client.queue("large");
+    await queue.publishBatch(new Array(20).fill({ body: new Uint8Array(500_000) }));
+    const raw = await RawAmqp.open(address);
+    await raw.send(1, ...new Array(20).fill({ kind: "basic.get", queue: "large", noAck: false }));
+    await until("the socket is congested", () => server.measure().bufferedBytes > 600_000);
+    raw[Symbol.dispose]();
+    const startMs = performance.now();
+    await until("all are ready", async () => (await queue.info()).ready === 20);
+    assert(performance.now() - startMs < defaultTimeouts.drainMs - 500);
+  });
+
+  await t.step("closes only the connection if a delivery throws", async () => {
+    const { render } = MessageRenderer.prototype;
+    MessageRenderer.prototype.render = () => assert(false, "injected") as never;
+    const connection = await amqp.connect();
+    const closed = closeOf(connection);
+    await (await connection.createChannel()).consume("large", () => {});
+    const error = await closed;
+    MessageRenderer.prototype.render = render;
+    assertMatch(error, /541/);
+    assertMatch(Deno.inspect(amqp.errors.splice(0)), /injected/);
+    assertEquals(await depthOf("large"), 20);
+  });
+
+  await t.step({
+    name: "enables TCP keepalive, for clients without heartbeats",
+    ignore: !canCallLibc(),
+    async fn() {
+      using raw = await RawAmqp.open(address);
+      const [ours, theirs] = [address, raw.socket.localAddr as Deno.NetAddr]
+        .map(({ port }) => port.toString(16).padStart(4, "0"));
+      // Timer 2 is the keepalive, in hundredths of a second: see proc_net(5).
+      const timer = new RegExp(`:${ours} \\w+:${theirs} 01 \\S+ 02:00001[0-7]`, "i");
+      await until("the timer runs", () => timer.test(Deno.readTextFileSync("/proc/net/tcp")));
+    },
+  });
+
   await t.step("evicts a client that fills the port with incomplete messages", async () => {
     using raw = await RawAmqp.open(address);
     const others: RawAmqp[] = [];
@@ -230,6 +271,28 @@ Deno.test("the AMQP connection layer", async (t) => {
     assertEquals(await depthOf("shop/last"), 100);
   });
 
+  await t.step("with mutual TLS, requires a client certificate", async () => {
+    const authority = await createAuthority();
+    const identity = await createCertificate(authority, ["localhost"]);
+    const tls = new Renewable({ ...identity, clientCa: authority.cert, endsAtMs: Infinity });
+    const secure = serveAmqp(node, denoNodeRuntime(), { listen, tls, log: silentLogger });
+    const url = `amqps://${formatAddress(secure.address)}`;
+    const options = { ca: [authority.cert], noDelay: true };
+    let connection: AmqpConnection | undefined;
+    await until("it listens", async () => {
+      connection = await amqplib.connect(url, { ...options, ...identity }).catch(() => undefined);
+      return connection !== undefined;
+    });
+    assertEquals((await (await connection!.createChannel()).checkQueue("mixed")).queue, "mixed");
+    await connection!.close();
+    await assertRejects(
+      () => amqplib.connect(url, options),
+      Error,
+      "requires a client certificate",
+    );
+    await secure.close();
+  });
+
   await t.step("takes a token as the password, for as long as it is valid", async () => {
     const anonymous = closeOf(await amqp.connect());
     const admin = await client.users.add("ann", ["admin"]);
@@ -273,8 +336,41 @@ Deno.test("a node that reaches no leader closes and refuses AMQP connections", a
   const leader = await amqp.cluster.leader();
   const [follower, other] = [1, 2, 3].filter((id) => id !== leader);
   const closed = closeOf(await amqp.connect(follower));
+  using closing = await RawAmqp.open(amqp.servers.get(follower!)!.address);
   await amqp.stopNode(other!);
   await amqp.stopNode(leader);
+  await closing.publish("never-stored", 1);
+  await closing.send(1, { kind: "channel.close", ...CLOSE });
+  await closing.send(0, { kind: "connection.close", ...CLOSE });
+  assertEquals((await closing.expect("connection.close")).replyCode, 320);
   assertMatch(await closed, /320.*reached no leader/);
   await assertRejects(() => amqp.connect(follower));
+});
+
+Deno.test("full disks block AMQP publishers until there is space, and confirm nothing", async () => {
+  const full = { shards: 1, diskReserveBytes: 2 ** 52 };
+  const options = { timeouts: { ...timeouts, drainMs: 50, lingerMs: 50 } };
+  await using amqp = await AmqpCluster.start(3, { shards: 1 }, options);
+  const restart = async (id: number, settings: typeof full) => {
+    await amqp.stopNode(id);
+    await (await amqp.cluster.startNode(id, settings)).whenServing();
+  };
+  const connection = await amqp.connect();
+  const channel = await connection.createConfirmChannel();
+  await channel.assertQueue("q");
+  for (const id of [2, 3]) await restart(id, full);
+  const events: string[] = [];
+  const blocked = once(connection, "blocked");
+  const unblocked = once(connection, "unblocked");
+  await until("a publish is blocked", async () => {
+    channel.sendToQueue("q", Buffer.from("x"));
+    const [reason] = await Promise.race([blocked, channel.waitForConfirms().then(() => [])]);
+    return reason !== undefined;
+  });
+  assertMatch((await blocked)[0], /disk/);
+  const confirmed = channel.waitForConfirms().then(() => events.push("confirmed"));
+  await (await amqp.channel()).checkQueue("q");
+  assertEquals(events, []);
+  await restart(2, { ...full, diskReserveBytes: 1 << 20 });
+  await Promise.all([confirmed, unblocked]);
 });
