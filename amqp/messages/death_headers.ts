@@ -10,7 +10,7 @@ import {
   DEATH_HISTORY_HEADER,
   type DeathEntry,
   deathHistoryOf,
-} from "../../queue/routing/death_history.ts";
+} from "../../queue/format/transfer.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { parseDeadLetterHeaders } from "../../wire/mod.ts";
 import { type FieldTable, type FieldValue, propertyOf, Timestamp } from "../codec/mod.ts";

@@ -10,10 +10,8 @@ import {
   DEATH_HISTORY_HEADER,
   type DeathEntry,
   deathHistoryOf,
-  formatDeathHistory,
-  isInCycle,
-  withDeath,
-} from "../../queue/routing/death_history.ts";
+} from "../../queue/format/transfer.ts";
+import { formatDeathHistory, isInCycle, withDeath } from "../../queue/routing/death_history.ts";
 import {
   FILTER_BOUNDS,
   ROUTING_KEY_HEADER,

@@ -18,7 +18,8 @@ import {
   settings,
   tags,
 } from "./random_settings.ts";
-import { feedPartitionsOf, publishDetails, REPLY_QUEUE, type Step } from "./step_commands.ts";
+import { publishDetails } from "./publish_details.ts";
+import { feedPartitionsOf, REPLY_QUEUE, type Step } from "./step_commands.ts";
 
 const passMs = fc.oneof(
   { weight: 6, arbitrary: fc.integer({ min: 0, max: 20 }) },

@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { Command, MessageDetails, PublishDetails } from "../format/commands.ts";
-import type { MessageLabels } from "../format/feeds.ts";
+import type { Command, MessageDetails } from "../format/commands.ts";
 import { isWaiting, type ModelMessage } from "./message_model.ts";
 import type { Model } from "./model.ts";
+import { labelsOf, publishDetails } from "./publish_details.ts";
 import { redriveCommand, type RedriveStep } from "./redrive_steps.ts";
 import { replyQueueOf } from "../format/reply_queue.ts";
 import type { QueueSettings } from "../format/settings.ts";
@@ -376,36 +376,6 @@ function pickDeliveries(
   return {
     offsets: named.map(({ offset }) => offset),
     deliveryCounts: named.map(({ deliveryCount }) => deliveryCount),
-  };
-}
-
-/** Builds the per-message fields of a command. */
-export function publishDetails(
-  details: readonly MessageDetails[] | undefined,
-): { details?: PublishDetails; labels: MessageLabels; keys?: MessageLabels } {
-  const labels = labelsOf(details ?? []);
-  if (details === undefined) return { labels };
-  const hasOptions = details.some(({ key: _, ...options }) => Object.keys(options).length > 0);
-  return {
-    details: { hasOptions, at: (position) => details[position] ?? {} },
-    labels,
-    keys: labels,
-  };
-}
-
-/**
- * Builds the keys and headers for fan-out. Messages with a priority get a header, for the header
- * filters to match.
- */
-function labelsOf(details: readonly MessageDetails[]): MessageLabels {
-  const keyOf = (position: number) => details[position]?.key;
-  return {
-    keyOf,
-    headersOf: (position) => details[position]?.priority === undefined ? {} : { kind: "urgent" },
-    partitionOf(position, partitions) {
-      const key = keyOf(position);
-      return key === undefined ? undefined : key.charCodeAt(0) % partitions;
-    },
   };
 }
 

@@ -11,7 +11,8 @@ import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { queueSettings } from "../format/settings.ts";
 import { ROUTING_KEY_HEADER, type Subscription, topicTarget } from "../format/topic.ts";
 import type { Model } from "./model.ts";
-import { publishDetails, type Step } from "./step_commands.ts";
+import { publishDetails } from "./publish_details.ts";
+import type { Step } from "./step_commands.ts";
 
 /** A step that picks from the topics, subscriptions and transfers that exist when it runs. */
 export type TopicStep =

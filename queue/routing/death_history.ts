@@ -8,64 +8,15 @@
  * @module
  */
 
-import type { DeathReason } from "../format/transfer.ts";
-
-/** The header that holds the history. Clients remove it from messages that they publish. */
-export const DEATH_HISTORY_HEADER = "flowmq-dead-history";
-
-export const DEATH_HISTORY_BOUNDS = {
-  entriesMax: 64,
-  /** The length of the header's value, in UTF-16 code units. */
-  lengthMax: 16_384,
-  /** How often an automatic run may pass through one topic with one routing key. */
-  topicPassesMax: 3,
-} as const;
-
-/** How often a message was dead-lettered in one queue for one reason. */
-export interface DeathEntry {
-  readonly queue: string;
-  readonly reason: DeathReason;
-  readonly count: number;
-  /** When it first happened, in milliseconds since 1970. The fields below are from that time too. */
-  readonly atMs: number;
-  /** The topic that the message came from. */
-  readonly topic?: string;
-  readonly routingKey?: string;
-  /** The message's own TTL, which it lost. */
-  readonly ttlMs?: number;
-  /** Marks the message's first entry, which is never evicted. */
-  readonly first?: true;
-}
+import {
+  DEATH_HISTORY_BOUNDS,
+  DEATH_HISTORY_HEADER,
+  type DeathEntry,
+  deathHistoryOf,
+  IS_AUTOMATIC,
+} from "../format/transfer.ts";
 
 type Headers = { readonly [name: string]: string };
-
-const IS_AUTOMATIC: { readonly [Reason in DeathReason]: boolean } = {
-  maxDeliveries: false,
-  rejected: false,
-  expired: true,
-  overflow: true,
-};
-
-/** Parses the history. A malformed one is empty, because a publisher may have set the header. */
-export function deathHistoryOf(headers: Headers): readonly DeathEntry[] {
-  const text = headers[DEATH_HISTORY_HEADER];
-  if (text === undefined || text.length > DEATH_HISTORY_BOUNDS.lengthMax) return [];
-  try {
-    const entries: unknown = JSON.parse(text);
-    const isValid = Array.isArray(entries) && entries.length <= DEATH_HISTORY_BOUNDS.entriesMax &&
-      entries.every(isEntry);
-    return isValid ? entries : [];
-  } catch {
-    return [];
-  }
-}
-
-function isEntry(value: unknown): value is DeathEntry {
-  const { queue, reason, count, atMs, topic = "", routingKey = "", ttlMs = 0 } = Object(value);
-  return [queue, reason, topic, routingKey].every((text) => typeof text === "string") &&
-    [count, atMs, ttlMs].every((number) => Number.isSafeInteger(number) && number >= 0) &&
-    Object.hasOwn(IS_AUTOMATIC, reason);
-}
 
 /** Adds a death to a history, regardless of its bounds. */
 export function withDeath(

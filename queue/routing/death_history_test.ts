@@ -1,14 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
 import {
-  cycleQueuesOf,
   DEATH_HISTORY_HEADER,
   type DeathEntry,
   deathHistoryOf,
-  formatDeathHistory,
-  isInCycle,
-  withDeath,
-} from "./death_history.ts";
-import type { DeathReason } from "../format/transfer.ts";
+  type DeathReason,
+} from "../format/transfer.ts";
+import { cycleQueuesOf, formatDeathHistory, isInCycle, withDeath } from "./death_history.ts";
 
 const death = (queue: string, reason: DeathReason = "expired") => {
   return { queue, reason, atMs: 1, topic: "t", routingKey: "k" };

@@ -7,11 +7,15 @@
 import { messageTimeMsMax } from "../format/limits.ts";
 import type { MessageHeaders } from "./message_record.ts";
 import { DEATH_REASONS } from "../messages/redrive_messages.ts";
-import type { DeadLetterRecord, DeathReason } from "../../queue/format/transfer.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { JOB_ID_HEADER, placeOfOrigin } from "../../queue/format/job_record.ts";
-import { DEATH_HISTORY_HEADER, deathHistoryOf } from "../../queue/routing/death_history.ts";
+import {
+  type DeadLetterRecord,
+  DEATH_HISTORY_HEADER,
+  deathHistoryOf,
+  type DeathReason,
+} from "../../queue/format/transfer.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 export { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 export { DEATH_REASONS };

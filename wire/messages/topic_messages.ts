@@ -51,6 +51,8 @@ export const topicInfo: Reader<TopicInfo> = record({
   "blocked?": [readerOf({ queue: text, obstacle: text })],
 });
 
+const texts: Reader<{ readonly [name: string]: string }> = mapOf(text);
+
 const needs = { needs: "topics" } as const;
 
 export const topicRequests = {
@@ -97,7 +99,7 @@ export const topicRequests = {
   /** Finds the queues that would get each message. It publishes nothing. */
   route: [
     58,
-    { topic: text, messages: [{ "routingKey?": text, "headers?": mapOf(text) }] },
+    { topic: text, messages: [{ "routingKey?": text, "headers?": texts }] },
     "routeReply",
     "reads",
     needs,
@@ -116,7 +118,7 @@ export const topicReplies = {
   /** If there are more subscriptions, `next` is the `after` of the next page. */
   subscriptionList: [144, { subscriptions: [subscription], "next?": text }],
   routeReply: [145, {
-    topic: { id: uint, revision: uint, tags: mapOf(text) },
+    topic: { id: uint, revision: uint, tags: texts },
     /** Whether a topic on any of the routes has a subscription with a header filter. */
     usesHeaders: boolean,
     /** The queues of all routes, each once. */

@@ -6,7 +6,7 @@
  * - one publisher's messages with the same key are stored in order, also if the queue grows;
  * - each copy names its topic.
  *
- * `model/topic_model.ts` checks the subscriptions that come and go.
+ * `tests/simulation/model/topic_model.ts` checks the subscriptions that come and go.
  *
  * @module
  */
