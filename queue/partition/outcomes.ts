@@ -177,12 +177,7 @@ export class Outcomes {
     attempts: number | undefined = deliveryCount,
   ): void {
     this.#retention.history?.record(HistoryEventKind[state], offset, by, deliveryCount, detail);
-    this.jobs?.end(
-      offset,
-      endingOf(state, by, detail),
-      attempts ?? this.#messages.deliveryCountOf(offset),
-      result,
-    );
+    this.jobs?.end(offset, endingOf(state, by, detail), this.#attemptsOf(offset, attempts), result);
     if (state === "acked") this.#partition.tally.acked++;
     else if (state === "removed" || state === "canceled") this.purged++;
     else if (state === "replaced") this.repeated++;
@@ -198,6 +193,12 @@ export class Outcomes {
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
     if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
     this.jobBatches?.ended(offset, state);
+  }
+
+  /** Only the caller knows whether a delivery in progress counts. The table has all other counts. */
+  #attemptsOf(offset: number, ifLeased: number | undefined): number {
+    const isLeased = this.#messages.leaseOf(offset) !== NO_SLOT;
+    return isLeased && ifLeased !== undefined ? ifLeased : this.#messages.deliveryCountOf(offset);
   }
 
   /**
@@ -577,7 +578,8 @@ export class Outcomes {
   #send(offset: number, deliveryCount: number, cause: DeathCause, atMs: number): boolean {
     const { queueName: queue, number: partition, settings } = this.#partition.identity;
     if (settings.discardDeadLetters) {
-      this.end(offset, cause.reason === "expired" ? "expired" : "dropped");
+      const state = cause.reason === "expired" ? "expired" : "dropped";
+      this.end(offset, state, undefined, undefined, undefined, undefined, deliveryCount);
       return true;
     }
     const target = deadLetterTargetOf(queue, settings);
