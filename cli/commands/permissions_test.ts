@@ -18,7 +18,7 @@ const ALL = [...VERBS];
 
 /**
  * The permissions, besides admin, that allow each command. Q stands for a queue set up by
- * `tests/cluster/used_queue.ts`, or for a user name.
+ * `tests/cluster/used_queue.ts`, for a topic to which it is subscribed, or for a user name.
  */
 const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "pub Q hello": ["publish"],
@@ -51,6 +51,16 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "queue schedule pause Q daily": ["publish", "manage"],
   "queue schedule resume Q daily": ["publish", "manage"],
   "queue schedule rm Q daily": ["publish", "manage"],
+  "topic add Q-new": ["manage"],
+  "topic add Q": ALL,
+  "topic edit Q --auto-delete": ["manage"],
+  "topic info Q": ALL,
+  "topic rm Q": ["manage"],
+  // Subscribing needs two permissions, on the topic and on the target.
+  "topic subscribe Q Q --routing-key new": [],
+  "topic unsubscribe Q Q": ["manage"],
+  "topic route Q": ["publish"],
+  "pub topic:Q hello": ["publish"],
   "msg get Q/0/2": ["consume"],
   "msg history Q/0/0": ["consume"],
   "msg promote Q/0/2": ["manage"],
@@ -99,11 +109,17 @@ function withUsers(
     await addFormerNode(admin);
     const tokens = new Map([["admin", token]]);
     for (const verb of VERBS.filter((verb) => verb !== "admin")) {
-      tokens.set(verb, (await admin.users.add(verb, [`${verb}=q*`])).token);
+      tokens.set(verb, (await admin.users.add(verb, [`${verb}=q*`, `${verb}=topic:q*`])).token);
     }
     tokens.set("nobody", (await admin.users.add("nobody", ["publish=other"])).token);
     await test(admin, (user, command) => call(`${command} --token ${tokens.get(user)}`));
   });
+}
+
+/** Creates a topic, and subscribes the queue of the same name to it. */
+async function makeTopic(admin: Client, name: string): Promise<void> {
+  await admin.createTopic(name);
+  await admin.topic(name).subscribe(name);
 }
 
 Deno.test("each command is allowed with its permission, and denied without it", () =>
@@ -114,6 +130,7 @@ Deno.test("each command is allowed with its permission, and denied without it", 
       const allowedVerbs = await Promise.all(VERBS.map(async (verb) => {
         const name = `q${++queues}`;
         if (command.includes("Q")) await makeUsedQueue(admin, name);
+        if (command.includes("topic")) await makeTopic(admin, name);
         const { user } = await admin.users.add(name, ["publish"]);
         const words = command.replaceAll("Q", name).replace("ID", user.tokens[0]!.hash);
         const { code, stderr } = await as(verb, words);
@@ -130,18 +147,20 @@ Deno.test("each command is allowed with its permission, and denied without it", 
     const isTried = (name: string) =>
       OTHERS.test(name) ||
       Object.keys(ALLOWED_VERBS).some((command) => `${command} `.startsWith(`${name} `));
-    assertEquals(names.filter((name) => !isTried(name)), ["queue ls", "top"]);
+    assertEquals(names.filter((name) => !isTried(name)), ["queue ls", "topic ls", "top"]);
   }));
 
 Deno.test("no command reveals whether a queue exists to a user without permissions on it", () =>
   withUsers(async (admin, as) => {
     await makeUsedQueue(admin, "there");
-    for (const command of [...Object.keys(ALLOWED_VERBS), "queue ls"]) {
+    await makeTopic(admin, "there");
+    const lists = ["queue ls", "topic ls"];
+    for (const command of [...Object.keys(ALLOWED_VERBS), ...lists]) {
       const [there, missing] = await Promise.all(["there", "missing"].map(async (queue) => {
         const { code, stdout, stderr } = await as("nobody", command.replaceAll("Q", queue));
         return { code, stdout, stderr: stderr.join("\n").replaceAll(queue, "Q") };
       }));
       assertEquals(there, missing, command);
-      assertEquals([there!.code === ExitCode.ok, there!.stdout], [command === "queue ls", ""]);
+      assertEquals([there!.code === ExitCode.ok, there!.stdout], [lists.includes(command), ""]);
     }
   }));

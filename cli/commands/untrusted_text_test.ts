@@ -110,6 +110,21 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tellBoth("batch ls", jobs);
       for (const name of ["get", "cancel", "wait"]) await tellBoth(`batch ${name}`, ticket);
 
+      const topic = `events ${queue}`;
+      const filter = ["--routing-key", nasty, "--header", `${nasty}: ${nasty}`];
+      await tellBoth("topic add", topic, "--tag", `${nasty}=${nasty}`);
+      await tellBoth("topic edit", topic, "--fallback", `missing ${queue}`);
+      await tellBoth("topic subscribe", topic, queue, ...filter, "--name", nasty);
+      await tellBoth("topic subscribe", topic, jobs, "--pattern", nasty);
+      await tellBoth("topic route", topic, ...filter);
+      assertEquals((await client.topic(topic).subscriptions()).length, 2);
+      await tellBoth("topic ls");
+      await tellBoth("topic info", topic);
+      await tell("queue info", jobs);
+      await tellBoth("topic unsubscribe", topic, jobs, "--pattern", nasty);
+      await tellBoth("topic rm", topic);
+      for (const name of ["add", "info", "route", "rm"]) await tell(`topic ${name}`, nasty);
+
       // Keep one message leased.
       const deliveries = client.queue(queue).consume({ prefetch: 1 })[Symbol.asyncIterator]();
       const { offset } = (await deliveries.next()).value!;

@@ -43,6 +43,7 @@ for (const shell of ["bash", "fish"] as const) {
       ]);
       assertEquals(await offered(shell, ["flowmq", "queue", "edit", "--no-dead"]), [
         "--no-dead-letter-expired",
+        "--no-dead-letter-overflow",
       ]);
       assertEquals(await offered(shell, ["flowmq", "serve", "--log-format", "j"]), ["json"]);
     },
@@ -88,7 +89,7 @@ Deno.test({
     const completed = {
       "flowmq ser": "flowmq serve",
       "flowmq queue dl": "flowmq queue dlq",
-      "flowmq queue edit --no-dead": "flowmq queue edit --no-dead-letter-expired",
+      "flowmq queue edit --no-dead-letter-e": "flowmq queue edit --no-dead-letter-expired",
       "flowmq serve --log-format j": "flowmq serve --log-format json",
       "flowmq serve --log-format=j": "flowmq serve --log-format=json",
       "flowmq serve --data=scr": "flowmq serve --data=script",
