@@ -1,5 +1,6 @@
 /**
- * Deletes queues that have been neither consumed from nor declared for `removeUnusedMs`.
+ * Deletes queues that have not been consumed from for `removeUnusedMs`. A `findQueue` with `use`
+ * counts too, for AMQP's `queue.declare`.
  *
  * Shards track the last use of their partitions (`broker/clients/last_uses.ts`). The reconciler
  * polls them, and tracks how long a queue's result has been unchanged. None of this is in the log,

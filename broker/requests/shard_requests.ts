@@ -184,7 +184,6 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     // lack of the `manage` permission.
     const isFirstUse = acceptExisting && Object.keys(request.settings).length === 0 ||
       !call.canManage(name);
-    if (!recordUse(call, name)) return;
     if (isFirstUse && !autoCreate) return findQueue(call, name);
     if (rejectInvalidSettings(call, request.settings)) return;
     const settings = queueSettings(request.settings);
@@ -199,7 +198,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     if (!hasFeature(call.shard.machine.level, "queueLifetimes")) {
       return rejectUnsupported(call.link, call.frame, call.shard, "queueLifetimes");
     }
-    if (rejectInvalidSettings(call, given) || !recordUse(call, name)) return;
+    if (rejectInvalidSettings(call, given)) return;
     const queue = { name, settings: queueSettings(given), owner, acceptExisting: false };
     const shardCount = call.host.shardCount();
     call.propose({ kind: "createQueue", ...queue, shardCount }, ({ reply }) => {

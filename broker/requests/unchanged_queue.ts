@@ -23,7 +23,7 @@ export function isForQueue(request: ClientRequest): request is QueueRequest {
 }
 
 /**
- * Restarts the idle timer of a queue that a client declares. Rejects the request and returns `false`
+ * Restarts the idle timer for a `findQueue` with `use`. Rejects the request and returns `false`
  * if the queue has just expired: the client must retry, and find it deleted.
  */
 export function recordUse(call: ShardCall, name: string): boolean {
@@ -52,7 +52,6 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
   if (reconciler === undefined) return deny();
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
-  if (isCreation && !recordUse(call, name)) return;
   call.read(() => {
     reconciler.whenUpToDate(name, (isUpToDate) => {
       if (!isUpToDate) return rejectCatalogMoved(call.link, call.frame);

@@ -50,7 +50,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers.",
   feedsOnly: "Do not keep messages in this queue that were fanned out to another one.",
   removeUnusedMs:
-    "Delete the queue and its messages after this long without consumer activity, and without being declared again. 0 means never.",
+    "Delete the queue and its messages after this long without consumer activity. 0 means never.",
   tags: "Name-value pairs for labeling and finding queues. They do not affect delivery.",
   messageBytesMax:
     "Maximum size of a published message (key, headers and body) in bytes. Messages from other queues are exempt. 0 means the node's limit.",

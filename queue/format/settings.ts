@@ -109,10 +109,7 @@ export interface QueueSettings {
   readonly feeds: readonly Feed[];
   /** Do not keep messages in this queue that were fanned out to another one. @default {false} */
   readonly feedsOnly: boolean;
-  /**
-   * Delete the queue and its messages after this long without consumer activity, and without being declared again. 0
-   * means never. @default {0}
-   */
+  /** Delete the queue and its messages after this long without consumer activity. 0 means never. @default {0} */
   readonly removeUnusedMs: number;
   /** Name-value pairs for labeling and finding queues. They do not affect delivery. @default {{}} */
   readonly tags: Tags;

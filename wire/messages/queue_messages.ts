@@ -191,7 +191,7 @@ export const queueRequests = {
     "purged",
     { needs: "queueLifetimes" },
   ],
-  /** With `use`, the lookup restarts the idle timer of `removeUnusedMs`, as `createQueue` does. */
+  /** With `use`, the lookup restarts the idle timer of `removeUnusedMs`. */
   findQueue: [32, { name: text, "use?": boolean }, "queueReply", "reads"],
   /**
    * With `after`, returns the page after that name, or the first page if it is empty. With

@@ -5,6 +5,7 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { coreOf } from "../../../client/client.ts";
 import { ErrorCode, FlowMQError } from "../../../client/mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
@@ -92,15 +93,21 @@ Deno.test("ifEmpty never deletes a confirmed message, and a crash leaves no half
   await stage.end();
 });
 
-Deno.test("declaring a queue restarts its idle timer", async () => {
+Deno.test("a lookup with use restarts the idle timer, and createQueue does not", async () => {
   const stage = await start(3);
   const { client } = await stage.connect(stage.cluster.nodes, {});
   const declare = () => stage.wait(client.createQueue("delay", { removeUnusedMs: 3_000 }));
   const { id } = await declare();
   for (let round = 0; round < 5; round++) {
     await stage.pass(2_500);
-    assertEquals((await declare()).id, id);
+    const lookup = { kind: "findQueue", name: "delay", use: true } as const;
+    assertEquals((await stage.wait(coreOf(client).queues.request("find", lookup, {}))).id, id);
   }
+  for (let round = 0; round < 7; round++) {
+    await stage.pass(1_000);
+    await declare();
+  }
+  assert((await declare()).id > id);
   await stage.until(() => names(stage).length === 0);
   await stage.wait(client.close());
   await stage.end();
