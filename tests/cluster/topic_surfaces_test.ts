@@ -76,6 +76,27 @@ Deno.test("topics on the command line", async (t) => {
     assertEquals((await json("topic rm orders --force")).removed, true);
     assertEquals((await json("topic rm orders")).removed, false);
   });
+
+  await t.step("queue rm and DELETE check their conditions", async () => {
+    await using client = await node.cluster.connect();
+    const statusOf = async (path: string) => {
+      const response = await node.ask(`DELETE /v1/queues/${path}`);
+      await response.body?.cancel();
+      return response.status;
+    };
+    for (const name of ["full", "used"]) await client.createQueue(name);
+    await client.queue("full").publish("x");
+    const waiting = client.queue("used").consume().next().catch(() => {});
+    await until("it consumes", async () => (await client.queue("used").info()).consumers === 1);
+    assertEquals((await call("queue rm full --if-empty")).code, ExitCode.refused);
+    assertEquals((await call("queue rm used --if-unused")).code, ExitCode.refused);
+    assertEquals(await statusOf("full?if-empty=true"), 409);
+    assertEquals(await statusOf("used?if-unused=true"), 409);
+    assertEquals((await json("queue rm full --if-unused")).removed, true);
+    assertEquals(await statusOf("used?if-empty=true"), 204);
+    await waiting;
+    assertEquals((await json("queue rm used --if-empty")).removed, false);
+  });
 });
 
 Deno.test("topics over HTTP", async (t) => {

@@ -112,3 +112,19 @@ Deno.test("a lookup with use restarts the idle timer, and createQueue does not",
   await stage.wait(client.close());
   await stage.end();
 });
+
+Deno.test("ifEmpty keeps a queue while a topic's confirmed copy is in transit to it", async () => {
+  const stage = await start(4);
+  const { client } = await stage.connect(stage.cluster.nodes, {});
+  const topic = client.topic("news");
+  await stage.wait(client.createTopic("news"));
+  for (const name of ["a", "b", "c", "d"]) {
+    await stage.wait(client.createQueue(name));
+    await stage.wait(topic.subscribe(name));
+    const deletion = topic.publish("x").then(() => client.deleteQueue(name, { ifEmpty: true }));
+    const { code } = await stage.wait(assertRejects(() => deletion, FlowMQError));
+    assertEquals(code, ErrorCode.queueNotEmpty);
+  }
+  await stage.wait(client.close());
+  await stage.end();
+});
