@@ -21,6 +21,10 @@ export interface MachineLimits {
   readonly queues: number;
   /** Subscriptions of one topic. @default {10_000} */
   readonly subscriptionsPerTopic: number;
+  /** Subscriptions to one queue or topic, which its deletion removes at once. @default {10_000} */
+  readonly subscriptionsPerTarget: number;
+  /** The cost of one topic's patterns: see `pattern_cost.ts`. @default {65_536} */
+  readonly patternCost: number;
   /** Subscriptions of all topics. @default {100_000} */
   readonly subscriptions: number;
   /** The total length of the names and filters of all subscriptions. @default {33_554_432} */
@@ -86,6 +90,8 @@ export const DEFAULT_LIMITS: MachineLimits = {
   partitionsPerShard: 100_000,
   queues: 100_000,
   subscriptionsPerTopic: 10_000,
+  subscriptionsPerTarget: 10_000,
+  patternCost: 65_536,
   subscriptions: 100_000,
   subscriptionCharacters: 32 * 1024 * 1024,
   producersPerSession: 16_384,

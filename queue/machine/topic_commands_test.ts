@@ -167,3 +167,27 @@ Deno.test("a restore does not replace a topic that has taken the name of a stage
   cluster.reconcile();
   assertEquals([cluster.createTopic("t"), cluster.commit()], ["queue", "invalidArgument"]);
 });
+
+Deno.test("the subscriptions to one queue are limited across topics", () => {
+  const cluster = new Cluster({ subscriptionsPerTarget: 2 });
+  cluster.createQueue("q");
+  const outcomes = ["a", "b", "c"].map((topic) => {
+    cluster.createTopic(topic);
+    return cluster.subscribe(topic, "q");
+  });
+  assertEquals(outcomes, ["subscription", "subscription", "limitReached"]);
+});
+
+Deno.test("costly patterns are limited, and patterns with the same layout count once", () => {
+  const cluster = new Cluster({ patternCost: 500 });
+  cluster.createQueue("q");
+  cluster.createTopic("t");
+  const subscribe = (pattern: string) => cluster.subscribe("t", "q", { pattern });
+  for (const pattern of ["a", "b", "c", "d"].flatMap((word) => [`#.${word}.#`, `${word}.*.#`])) {
+    assertEquals(subscribe(pattern), "subscription");
+  }
+  assertEquals([subscribe("#.a.#.a"), subscribe("#.b.#.b")], ["subscription", "limitReached"]);
+  const subscription = { topic: "t", target: "q", pattern: "#.a.#.a" };
+  cluster.apply({ kind: "unsubscribe", subscription });
+  assertEquals(subscribe("#.b.#.b"), "subscription");
+});

@@ -59,30 +59,31 @@ export class PatternTrie<T> {
   match(routingKey: string): readonly T[] {
     if (this.#root.children === undefined && this.#root.value === undefined) return NO_VALUES;
     let active: TrieNode<T>[] = [];
-    this.#step++;
-    this.#reach(this.#root, active);
+    const values: T[] = [];
+    const firstStep = ++this.#step;
+    // Adds a node, and the nodes behind it that `#` reaches without consuming a word.
+    const reach = (node: TrieNode<T> | undefined, reached: TrieNode<T>[]): void => {
+      for (; node !== undefined && node.step !== this.#step; node = node.children?.get("#")) {
+        // A trailing `#` matches whatever follows, so it takes no further steps.
+        if (!node.repeats || node.children !== undefined) reached.push(node);
+        else if (node.step < firstStep) values.push(node.value!);
+        node.step = this.#step;
+      }
+    };
+    reach(this.#root, active);
     for (const word of wordsOf(routingKey)) {
       const next: TrieNode<T>[] = [];
       this.#step++;
       for (const node of active) {
-        if (node.repeats) this.#reach(node, next);
-        this.#reach(node.children?.get(word), next);
-        this.#reach(node.children?.get("*"), next);
+        if (node.repeats) reach(node, next);
+        reach(node.children?.get(word), next);
+        reach(node.children?.get("*"), next);
       }
-      if (next.length === 0) return NO_VALUES;
+      if (next.length === 0) return values;
       active = next;
     }
-    const values: T[] = [];
     for (const { value } of active) if (value !== undefined) values.push(value);
     return values;
-  }
-
-  /** Adds a node, and the nodes behind it that `#` reaches without consuming a word. */
-  #reach(node: TrieNode<T> | undefined, reached: TrieNode<T>[]): void {
-    for (; node !== undefined && node.step !== this.#step; node = node.children?.get("#")) {
-      node.step = this.#step;
-      reached.push(node);
-    }
   }
 }
 

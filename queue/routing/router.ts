@@ -11,6 +11,7 @@
 
 import { FILTER_BOUNDS } from "../format/topic.ts";
 import { type Filter, FilterIndex, type RoutingLabels } from "./filter_index.ts";
+import { PatternCost } from "./pattern_cost.ts";
 import { PatternTrie } from "./pattern_trie.ts";
 import { type TargetSet, union } from "./target_set.ts";
 
@@ -43,6 +44,7 @@ export class Router {
   readonly #anyKey = new FilterIndex();
   readonly #byKey = new Map<string, FilterIndex>();
   readonly #byPattern = new PatternTrie<FilterIndex>();
+  #patternCost: PatternCost | undefined;
   #size = 0;
   #headerFilters = 0;
   #keyFilters = 0;
@@ -61,12 +63,21 @@ export class Router {
     return this.#keyFilters > 0;
   }
 
+  /** The cost of all patterns, if this one were added: see `pattern_cost.ts`. */
+  costWith(pattern: string): number {
+    const cost = this.#patternCost ?? new PatternCost();
+    return cost.total + cost.of(pattern);
+  }
+
   add(route: Route): void {
     let index = this.#indexOf(route);
     if (index === undefined) {
       index = new FilterIndex();
       if (route.routingKey !== undefined) this.#byKey.set(route.routingKey, index);
-      else this.#byPattern.set(route.pattern!, index);
+      else {
+        this.#byPattern.set(route.pattern!, index);
+        (this.#patternCost ??= new PatternCost()).add(route.pattern!);
+      }
     }
     index.add(route, route.target);
     this.#count(route, 1);
@@ -79,7 +90,10 @@ export class Router {
     this.#count(route, -1);
     if (!index.isEmpty) return true;
     if (route.routingKey !== undefined) this.#byKey.delete(route.routingKey);
-    else if (route.pattern !== undefined) this.#byPattern.delete(route.pattern);
+    else if (route.pattern !== undefined) {
+      this.#byPattern.delete(route.pattern);
+      this.#patternCost!.delete(route.pattern);
+    }
     return true;
   }
 

@@ -165,7 +165,8 @@ export class Topics implements TopicGraph {
     if (all.has(key)) return { kind: "subscription", changed: false };
     const rejection = restoreRejection(source) ?? restoreRejection(this.#host.find(target)!) ??
       this.#topicLimitRejection(topic, this.#table.ofTopic(topic).size + 1) ??
-      this.#totalLimitRejection(all.size + 1, characters + key.length);
+      this.#totalLimitRejection(all.size + 1, characters + key.length) ??
+      this.#costRejection(subscription);
     if (rejection !== undefined) return rejection;
     this.#add(subscription, key);
     return { kind: "subscription", changed: true };
@@ -358,6 +359,21 @@ export class Topics implements TopicGraph {
     const { subscriptionsPerTopic } = this.#limits;
     if (count <= subscriptionsPerTopic) return undefined;
     return limitReached(`subscriptions of topic "${topic}"`, subscriptionsPerTopic);
+  }
+
+  /** Limits the time that deleting the target and routing a message can take. Restores are exempt. */
+  #costRejection({ topic, target, pattern }: Subscription): Reply | undefined {
+    const { subscriptionsPerTarget, patternCost } = this.#limits;
+    if (this.#table.ofTarget(target).size >= subscriptionsPerTarget) {
+      return limitReached(`subscriptions to "${target}"`, subscriptionsPerTarget);
+    }
+    const { router } = this.#nodes.get(topicTarget(topic))!;
+    if (pattern === undefined || router.costWith(pattern) <= patternCost) return undefined;
+    return refused(
+      "limitReached",
+      `Cannot add the pattern ${JSON.stringify(pattern)}: the patterns of topic "${topic}" would ` +
+        "be too slow to match. Use fewer words after #, or split the topic",
+    );
   }
 
   #totalLimitRejection(count: number, characters: number): Reply | undefined {
