@@ -22,6 +22,10 @@ export interface HeldMessages {
   readonly bytesPublished: number;
 }
 
+interface UnreadyMessages {
+  unreadyOffsets(): Iterable<number>;
+}
+
 // Shared, because most of the many partitions have no byte limit.
 const NO_SIZES = new RangeIndex();
 
@@ -29,6 +33,8 @@ export class HeldBytes {
   #sizes = NO_SIZES;
   #isCounting = false;
   #bytes = 0;
+  /** The bytes of leased and delayed messages. Derived, and only counted from its first use on. */
+  #unready: number | undefined;
 
   /** The number of ranges of equally sized messages. */
   get size(): number {
@@ -56,6 +62,7 @@ export class HeldBytes {
     this.#isCounting = false;
     this.#sizes = NO_SIZES;
     this.#bytes = 0;
+    this.#unready = undefined;
   }
 
   /** Counts new messages. */
@@ -66,9 +73,15 @@ export class HeldBytes {
     this.#bytes += count * each;
   }
 
-  /** The size of a live message; 0 while not tracking. */
-  sizeOf(offset: number): number {
-    return this.#sizes.at(offset) ?? 0;
+  /** The bytes of the ready messages. Only the first call lists the others. */
+  readyBytes(owner: UnreadyMessages): number {
+    if (!this.#isCounting) return 0;
+    return this.#bytes - (this.#unready ??= this.#sumOf(owner.unreadyOffsets()));
+  }
+
+  /** Records that a message starts (1) or stops (-1) being leased or delayed. */
+  countUnready(offset: number, change: 1 | -1): void {
+    if (this.#unready !== undefined) this.#unready += change * this.#sizes.at(offset)!;
   }
 
   /** Subtracts the size of a message that is gone. */
@@ -79,8 +92,8 @@ export class HeldBytes {
   /** Recomputes the total from only these messages. */
   recompute(offsets: Iterable<number>): void {
     if (!this.#isCounting) return;
-    this.#bytes = 0;
-    for (const offset of offsets) this.#bytes += this.#sizes.at(offset)!;
+    this.#bytes = this.#sumOf(offsets);
+    this.#unready = undefined;
   }
 
   /** Drops the sizes of messages below an offset. */
@@ -120,6 +133,19 @@ export class HeldBytes {
     let bytes = 0;
     for (const offset of live()) bytes += this.#sizes.at(offset) ?? NaN;
     invariant(bytes === this.#bytes, "The byte total matches the live messages");
+  }
+
+  checkUnready(owner: UnreadyMessages): void {
+    invariant(
+      this.#unready === undefined || this.#unready === this.#sumOf(owner.unreadyOffsets()),
+      "The total of the unready bytes matches the leased and delayed messages",
+    );
+  }
+
+  #sumOf(offsets: Iterable<number>): number {
+    let bytes = 0;
+    for (const offset of offsets) bytes += this.#sizes.at(offset)!;
+    return bytes;
   }
 
   #allocate(): void {

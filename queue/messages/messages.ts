@@ -316,6 +316,12 @@ export class Messages {
     for (; fresh < Infinity; fresh = this.#fresh.next(fresh + 1, end)) yield fresh;
   }
 
+  /** Yields the offsets of the leased and delayed messages, in no defined order. */
+  *unreadyOffsets(): Generator<number> {
+    yield* this.leases.offsets();
+    yield* this.#table.offsets(0, Infinity, MessageState.delayed);
+  }
+
   /** Adds a batch of messages. */
   publish(count: number, bytes: number, entryIndex: number): number {
     const firstOffset = this.nextOffset;
@@ -401,6 +407,7 @@ export class Messages {
   lease(offset: number, consumer: Consumer, nowMs: number, sessionlessMs = 0): number {
     const endsAtMs = nowMs + (consumer.lane?.leaseMs ?? sessionlessMs);
     const table = this.#table;
+    this.#ranges.held.countUnready(offset, 1);
     if (offset === this.#fresh.firstOffset) {
       this.#fresh.pass(offset);
       table.addLeased(offset, this.leases.lease(offset, consumer, endsAtMs, sessionlessMs));
@@ -444,6 +451,7 @@ export class Messages {
     this.#leave(offset);
     this.#table.set(offset, MessageState.delayed, deliveryCount, priority);
     this.#ownDelayed.add(offset, dueMs);
+    this.#ranges.held.countUnready(offset, 1);
     if (this.#table.hashOf(offset) !== NO_KEY) this.#keyed!.enter(offset);
   }
 
@@ -634,6 +642,7 @@ export class Messages {
     this.#delayed.checkInvariants();
     this.#keyed?.checkInvariants();
     this.#ranges.checkInvariants(() => this.offsets());
+    this.#ranges.held.checkUnready(this);
     table.checkInvariants();
     this.leases.checkInvariants(consumers);
     this.#lines.checkInvariants((offset, priority) =>
@@ -685,6 +694,7 @@ export class Messages {
     const state = table.stateOf(offset);
     if (state === MessageState.none) return this.#fresh.pass(offset);
     const isKeyed = this.#keyed !== undefined && table.hashOf(offset) !== NO_KEY;
+    if (state !== MessageState.ready) this.#ranges.held.countUnready(offset, -1);
     if (state === MessageState.leased) this.leases.release(table.leaseOf(offset));
     else if (state === MessageState.delayed) this.#delayed.delete(offset);
     else if (!isKeyed) this.#lines.delete(offset, table.priorityOf(offset));

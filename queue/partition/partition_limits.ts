@@ -6,7 +6,6 @@
 
 import { hasFeature } from "../format/feature_level.ts";
 import type { HeldBytes } from "../messages/held_bytes.ts";
-import { MessageState } from "../messages/message_table.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
 import type { Outcomes } from "./outcomes.ts";
@@ -99,11 +98,10 @@ export class PartitionLimits {
     const messages = this.#messages;
     const { ready: before } = messages;
     if (max === undefined || !max.drops || before === 0) return false;
-    let bytes = this.#held.bytes > max.bytes ? this.#readyBytes : 0;
-    while (messages.ready > max.count || bytes > max.bytes) {
-      const offset = messages.oldestReady;
-      bytes -= this.#held.sizeOf(offset);
-      outcomes.overflow(offset, nowMs);
+    while (
+      messages.ready > max.count || this.#held.bytes > max.bytes && this.#readyBytes > max.bytes
+    ) {
+      outcomes.overflow(messages.oldestReady, nowMs);
     }
     return messages.ready < before;
   }
@@ -115,17 +113,8 @@ export class PartitionLimits {
     return ready >= count || this.#held.bytes >= bytes && this.#readyBytes >= bytes;
   }
 
-  /** Computed on demand, so that deliveries need not count bytes. Linear in the unready messages. */
   get #readyBytes(): number {
-    const { ready, delayed, leases, table, lowOffset } = this.#messages;
-    if (ready === 0) return 0;
-    let { bytes } = this.#held;
-    for (const offset of leases.offsets()) bytes -= this.#held.sizeOf(offset);
-    if (delayed === 0) return bytes;
-    for (const offset of table.offsets(lowOffset, Infinity, MessageState.delayed)) {
-      bytes -= this.#held.sizeOf(offset);
-    }
-    return bytes;
+    return this.#held.readyBytes(this.#messages);
   }
 
   /** Whether a batch can be added without exceeding a limit on all unacked messages. */
