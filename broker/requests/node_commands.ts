@@ -142,7 +142,9 @@ function serveCapture(
   shard.backups.requestCapture(mark, link, isChosen, (captured) => {
     if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);
     const { level, catalog, shardNumbers } = shard.machine;
-    const queues = catalog?.list().filter(({ name }) => isChosen?.(name) ?? true);
+    const queues = catalog?.list().filter(({ name, topic }) =>
+      !topic && (isChosen?.(name) ?? true)
+    );
     const unsettled = findQueueInCutover(shard.machine, isChosen);
     respond(link, frame, {
       kind: "stateCaptured",

@@ -5,6 +5,7 @@
  */
 
 import { BackupFileError, BackupReader } from "../../broker/backup/backup_reader.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 import type { QueueInfo } from "../../queue/mod.ts";
 import { CommandError } from "../terminal/failures.ts";
 
@@ -24,6 +25,8 @@ export interface BackupContents {
   readonly shards: number;
   /** Sorted by name. */
   readonly queues: readonly QueueContents[];
+  /** The names of the topics, sorted. Absent if there are none. */
+  readonly topics?: readonly string[];
   /** Messages in transfer between two queues. */
   readonly onTheirWay: number;
   readonly users: number;
@@ -54,12 +57,15 @@ export async function readContents(
 function contentsOf(backup: BackupReader): BackupContents {
   const { head: { program, takenMs, clusterId, shards }, machines } = backup;
   const [first] = machines;
+  const entries = first!.catalog!.list();
+  const topics = entries.filter(({ topic }) => topic).map(({ name }) => topicNameOf(name)!);
   return {
     program,
     takenAt: new Date(takenMs).toISOString(),
     clusterId,
     shards,
-    queues: first!.catalog!.list().map((queue) => queueOf(backup, queue)),
+    queues: entries.filter(({ topic }) => !topic).map((queue) => queueOf(backup, queue)),
+    ...(topics.length > 0 && { topics }),
     onTheirWay: [...backup.transfers()].length,
     users: first!.access.list().length,
   };

@@ -115,6 +115,17 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         await run("backup", all);
         await run("backup", some, "--queue", "eu");
 
+        const json = async (...args: string[]) =>
+          JSON.parse((await flowmq([...args, "--json"])).stdout);
+        const server = ["--server", cluster.server()];
+        const one = `${directory}/one`;
+        assertEquals((await json("backup", one, "--queue", orders.target, ...server)).queues, 0);
+        const checked = await json("backup", "check", one);
+        const planned = await json("restore", one, "--replace", "--dry-run", ...server);
+        for (const { queues, topics } of [checked, planned]) {
+          assertEquals([queues, topics], [[], ["orders"]]);
+        }
+
         await client.deleteQueue("eu");
         await run("restore", some);
         assertEquals(await orders.subscriptions(), saved);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Client, Delivery, PeekedMessage, QueueReport } from "../../mod.ts";
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
@@ -226,6 +226,14 @@ for (const release of releases.slice(2)) {
       const again = await target.queue("plain")
         .publish("another body", { key: "a key", unique: "only once" });
       assert(again.duplicate, "the deduplication key was restored");
+
+      // The released version refuses a backup with topics, instead of restoring them as queues.
+      await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq topic add news`);
+      await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq backup new.backup`);
+      assertMatch(
+        await test.shell.output(`! ${released} backup check new.backup 2>&1`),
+        /use that version, or a later one/i,
+      );
     },
   );
 }

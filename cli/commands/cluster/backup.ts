@@ -57,7 +57,8 @@ export const backup = clusterCommand({
   flags: {
     queue: textsFlag({
       valueName: "QUEUE",
-      help: "Back up only this queue and its dead letters. * matches any characters.",
+      help:
+        "Back up only this queue and its dead letters, or topic:NAME. * matches any characters.",
     }),
   },
   examples: {
@@ -137,7 +138,8 @@ async function selectQueues(
   const { queueSelector, unmatchedPatterns } = await import(
     "../../../broker/backup/queue_selection.ts"
   );
-  const all = (await client.queues()).filter(({ state }) => state !== "deleting");
+  const entries = await coreOf(client).queues.list({}, { withTopics: true });
+  const all = entries.filter(({ state }) => state !== "deleting");
   const [unmatched] = unmatchedPatterns(patterns, all);
   if (unmatched !== undefined) {
     throw new CommandError(

@@ -44,7 +44,7 @@ export const backupCheck = defineCommand({
 });
 
 function linesOf(contents: BackupContents, name: string, paint: Paint): string[] {
-  const { program, takenAt, clusterId, shards, queues, onTheirWay, users } = contents;
+  const { program, takenAt, clusterId, shards, queues, topics = [], onTheirWay, users } = contents;
   return [
     `${name} is ${paint.green("intact")}: taken at ${takenAt} by flowmq ${program}`,
     `cluster ${clusterId}, ${formatMany(shards, "shard")}, ${formatMany(users, "user")}` +
@@ -58,5 +58,8 @@ function linesOf(contents: BackupContents, name: string, paint: Paint): string[]
       ]),
       paint.dim,
     ).slice(queues.length === 0 ? Infinity : 0),
+    ...(topics.length === 0
+      ? []
+      : ["", paint.dim("topic"), ...topics.map((topic) => oneLine(topic, 48))]),
   ];
 }

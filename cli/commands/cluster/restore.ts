@@ -23,6 +23,7 @@ import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { hasFeature } from "../../../queue/format/feature_level.ts";
+import { topicNameOf } from "../../../queue/format/topic.ts";
 
 type Users = Restorer["users"];
 
@@ -157,7 +158,8 @@ export const restore = clusterCommand({
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - startMs);
-    const topics = plan.queues.filter(({ saved }) => saved.topic !== undefined).length;
+    const isTopic = new Set(plan.queues.filter(({ saved }) => saved.topic).map(({ name }) => name));
+    const topics = isTopic.size;
     const what = usersOnly
       ? formatMany(users, "user")
       : `${formatMany(messages, "message")} in ${formatMany(names.length - topics, "queue")}` +
@@ -166,7 +168,8 @@ export const restore = clusterCommand({
     const isReplaced = new Set(replacedNames);
     return {
       json: {
-        queues: names,
+        queues: names.filter((name) => !isTopic.has(name)),
+        ...(topics > 0 && { topics: [...isTopic].sort().map(topicNameOf) }),
         messages,
         users,
         ms,
