@@ -293,12 +293,15 @@ export class Client implements AsyncDisposable {
       return await createTemporaryQueue(this.#core, name, settingsOf(options), waitOf(options));
     }
     const { acceptExisting = false } = options;
-    return await this.#core.queues.create(
-      name,
-      settingsOf(options),
-      acceptExisting,
-      waitOf(options),
-    );
+    const create = (accepts: boolean) =>
+      this.#core.queues.create(name, settingsOf(options), accepts, waitOf(options));
+    try {
+      return await create(acceptExisting);
+    } catch (error) {
+      // Without settings, the request looks like a publisher's first use, which a node may disallow.
+      if (!acceptExisting || !hasCode(error, ErrorCode.queueNotFound)) throw error;
+      return await create(false);
+    }
   }
 
   /**

@@ -172,6 +172,9 @@ Deno.test("without automatic queue creation, a user who may only use queues crea
   await assertRejects(() => app.ensureQueue("jobs"), QueueNotFoundError);
   await admin.createQueue("jobs");
   await app.ensureQueue("jobs");
+  const accepting = { acceptExisting: true };
+  await assertRejects(() => app.createQueue("mail", accepting), QueueNotFoundError);
+  assertEquals((await admin.createQueue("mail", accepting)).name, "mail");
 });
 
 /** The node that leads shard 0. */
