@@ -173,6 +173,7 @@ export function listSubscriptions(call: ShardCall, request: RequestOf<"listSubsc
 /** Requests about a partition that make no sense for a topic, because it keeps no messages. */
 const QUEUE_ONLY_KINDS: ReadonlySet<ClientRequest["kind"]> = new Set([
   "attachConsumer",
+  "controlConsumer",
   "receive",
   "purgePartition",
   "emptyPartition",

@@ -49,6 +49,11 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     assertEquals(queue.settings.tags, {});
   });
 
+  await t.step("an exclusive consumer cannot attach to a topic", async () => {
+    const consumer = client.queue(orders.target).consume({ exclusive: true });
+    await assertFails(consumer.next(), ErrorCode.invalidArgument, "is a topic");
+  });
+
   await t.step("subscriptions change one at a time, and route at once", async () => {
     const filter = { pattern: "*.eu" };
     const changes = [orders.subscribe("eu", filter), orders.subscribe(client.queue("eu"), filter)];

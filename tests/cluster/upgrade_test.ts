@@ -57,6 +57,27 @@ Deno.test("one node defers finalization, and commands report that, until an admi
     client.editQueue("jobs", { maxConcurrency: 5, timeoutMs: 200 })
   ) as Error;
   assertMatch(limited.message, /0\.4\.0/);
+  const wait = { timeoutMs: 200 };
+  const settings = [
+    { autoDelete: true },
+    { maxReady: 0 },
+    { maxReadyBytes: 0 },
+    { singleActiveConsumer: true },
+    { deadLetterTopic: "dead" },
+    { deadLetterForward: "other" },
+    { deadLetterRoutingKey: "" },
+    { discardDeadLetters: true },
+    { deadLetterOverflow: true },
+  ];
+  await Promise.all([
+    () => client.createTopic("news", wait),
+    () => client.topic("news").subscribe("jobs", wait),
+    () => client.createQueue("mine", { temporary: true, timeoutMs: 2_000 }),
+    () => client.deleteQueue("jobs", { ifUnused: true, ...wait }),
+    () => client.queue("jobs").consume({ exclusive: true }).next(),
+    ...settings.map((one) => () => client.editQueue("jobs", { ...one, ...wait })),
+    ...settings.map((one) => () => client.createQueue("new", { ...one, ...wait })),
+  ].map((call: () => Promise<unknown>) => assertRejects(call, Error, "0.4.0")));
   const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
   const promotion = await call(`msg promote ${id}`);
   assertMatch(promotion.stderr.join(), /cannot promote \S+: this needs FlowMQ 0\.4\.0, but/);
