@@ -114,13 +114,15 @@ export const queueOperations = [
     tag,
     summary: "Delete a queue and all messages in it",
     query: {
-      ifEmpty: booleanParameter(
+      "if-empty": booleanParameter(
         "Whether to fail with 409 if the queue has messages. Default: false.",
       ),
-      ifUnused: booleanParameter("Whether to fail with 409 if it has consumers. Default: false."),
+      "if-unused": booleanParameter(
+        "Whether to fail with 409 if it has consumers. Default: false.",
+      ),
     },
     answers: { 204: { description: "The queue was deleted" } },
-    async handle({ client, path, query: { ifEmpty, ifUnused }, wait }) {
+    async handle({ client, path, query: { "if-empty": ifEmpty, "if-unused": ifUnused }, wait }) {
       const conditions = ifEmpty || ifUnused ? { ifEmpty, ifUnused } : {};
       await client.deleteQueue(path.queue, { ...conditions, ...wait });
       return noContent();

@@ -122,8 +122,8 @@ Deno.test("ifEmpty keeps a queue while a topic's confirmed copy is in transit to
     await stage.wait(client.createQueue(name));
     await stage.wait(topic.subscribe(name));
     const deletion = topic.publish("x").then(() => client.deleteQueue(name, { ifEmpty: true }));
-    const { code } = await stage.wait(assertRejects(() => deletion, FlowMQError));
-    assertEquals(code, ErrorCode.queueNotEmpty);
+    const error = await assertRejects(() => stage.wait(deletion), FlowMQError);
+    assertEquals(error.code, ErrorCode.queueNotEmpty);
   }
   await stage.wait(client.close());
   await stage.end();
