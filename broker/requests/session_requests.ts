@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { CommandOf } from "../../queue/mod.ts";
+import { type CommandOf, hasFeature } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { type Applied, rejectConflict } from "../clients/responses.ts";
-import type { ShardCall } from "./shard_call.ts";
+import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
 
 export function openSession(call: ShardCall, request: RequestOf<"openSession">): void {
   const { link, shard: { clients, authorizer: permits } } = call;
@@ -100,6 +100,9 @@ function proposeAttach(
 
 export function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">): void {
   const { shard } = call;
+  if (!hasFeature(shard.machine.level, "consumerControl")) {
+    return rejectUnsupported(call.link, call.frame, shard, "consumerControl");
+  }
   const { partitionId } = request;
   const { uses, longPolls } = shard.clients;
   const isPlainPull = request.pull === true && request.held === undefined &&
