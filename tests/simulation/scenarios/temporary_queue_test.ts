@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { coreOf } from "../../../client/client.ts";
 import { ErrorCode, FlowMQError } from "../../../client/mod.ts";
 import { ScenarioHarness } from "./harness.ts";
@@ -121,8 +121,9 @@ Deno.test("ifEmpty keeps a queue while a topic's confirmed copy is in transit to
   for (const name of ["a", "b", "c", "d"]) {
     await stage.wait(client.createQueue(name));
     await stage.wait(topic.subscribe(name));
-    const deletion = topic.publish("x").then(() => client.deleteQueue(name, { ifEmpty: true }));
-    const error = await assertRejects(() => stage.wait(deletion), FlowMQError);
+    const deletion = topic.publish(name).then(() => client.deleteQueue(name, { ifEmpty: true }));
+    const error = await stage.wait(deletion.catch((error) => error));
+    assertInstanceOf(error, FlowMQError);
     assertEquals(error.code, ErrorCode.queueNotEmpty);
   }
   await stage.wait(client.close());
