@@ -11,8 +11,7 @@
 
 import { coreOf } from "../../client/client.ts";
 import { QueueNotFoundError, TopicNotFoundError } from "../../client/mod.ts";
-import { queueNameProblem } from "../../queue/format/queue_name.ts";
-import { topicNameProblem, topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
@@ -114,7 +113,6 @@ export class Routing {
   /** Returns the queue, or nothing if there is none. With its `id`, a cached answer suffices. */
   async #lookUp(target: Target, id?: number): Promise<readonly Target[]> {
     const { name } = target;
-    if (queueNameProblem(name) !== undefined) return [];
     const { queues } = coreOf(this.#channel.client);
     let queue = queues.cached(name);
     try {
@@ -131,7 +129,6 @@ export class Routing {
   async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {
     const { client, virtualHost } = this.#channel;
     const topic = virtualHost.toNative(exchange);
-    if (topicNameProblem(topic) !== undefined) throw noExchange(virtualHost, exchange);
     const sendsHeaders = this.#usingHeaders.has(exchange);
     const { questions, answersOf } = questionsOf(group, sendsHeaders);
     let reply;

@@ -7,7 +7,7 @@
 import { hasCode } from "../../client/common/errors.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../client/mod.ts";
 import { sleep } from "../../runtime/waiting.ts";
-import { topicNameProblem, topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
@@ -215,7 +215,6 @@ async function findTopic(
   exchange: string,
 ): Promise<TopicInfo | undefined> {
   const name = virtualHost.toNative(exchange);
-  if (topicNameProblem(name) !== undefined) return undefined;
   try {
     return await client.topic(name).info();
   } catch (error) {

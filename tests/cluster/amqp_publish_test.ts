@@ -114,6 +114,23 @@ Deno.test("AMQP publishing", async (t) => {
     await assertRejects(() => client.queue("gone").info(), Error, "not found");
   });
 
+  await t.step("treats an invalid name like one that does not exist", async () => {
+    const before = returned.length;
+    for (const key of ["", "a\nb"]) {
+      assertEquals(await publish(channel, "", key, "lost", { mandatory: true }), "ack");
+    }
+    assertEquals(returned.splice(before), ["lost", "lost"]);
+    for (const name of ["a\tb", "x".repeat(255)]) {
+      const acts = [
+        (one: Channel) => one.checkExchange(name),
+        (one: Channel) => one.publish(name, "", Buffer.from("lost")),
+      ];
+      for (const act of acts) {
+        assertMatch(await errorOf(await connection.createConfirmChannel(), act), /NOT_FOUND/);
+      }
+    }
+  });
+
   await t.step("nacks what exceeds the length limit, while other queues store it", async () => {
     await channel.assertQueue("two", { maxLength: 2, overflow: "reject-publish" });
     await channel.bindQueue("two", "fan", "");
