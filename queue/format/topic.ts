@@ -55,7 +55,9 @@ export interface Subscription extends SubscriptionFilter {
 
 /** The options of a topic that its catalog entry stores, apart from tags. Defaults are omitted. */
 export interface TopicSettings {
+  /** The target for messages that match no subscription. */
   readonly fallback?: string;
+  /** Set if the topic is deleted when its last subscription is removed. */
   readonly autoDelete?: true;
   /** It has lost its last subscription, and is deleted once no copies wait in it. */
   readonly isUnused?: true;

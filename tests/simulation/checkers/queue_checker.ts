@@ -10,12 +10,7 @@
  */
 
 import type { Entry } from "../../../raft/mod.ts";
-import {
-  type QueueInfo,
-  type Reply,
-  type ShardMachine,
-  type Transfer,
-} from "../../../queue/mod.ts";
+import type { QueueInfo, Reply, ShardMachine, Transfer } from "../../../queue/mod.ts";
 import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
 import type { Shard } from "../../../broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
