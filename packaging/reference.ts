@@ -239,6 +239,11 @@ function limitsPage(): string {
       "Redrive rate, in messages per second": formatCount(bounds.redriveRateMax),
       "Messages being replayed per partition": formatCount(machine.replaying),
     },
+    "Topics": {
+      "Subscriptions per topic": formatCount(machine.subscriptionsPerTopic),
+      "Subscriptions to one queue or topic": formatCount(machine.subscriptionsPerTarget),
+      "Subscriptions in the cluster": formatCount(machine.subscriptions),
+    },
     "Shards": {
       "Partitions": formatCount(machine.partitionsPerShard),
       "Sessions": formatCount(machine.sessions),
