@@ -118,14 +118,16 @@ Deno.test("ifEmpty keeps a queue while a topic's confirmed copy is in transit to
   const { client } = await stage.connect(stage.cluster.nodes, {});
   const topic = client.topic("news");
   await stage.wait(client.createTopic("news"));
-  for (const name of ["a", "b", "c", "d"]) {
-    await stage.wait(client.createQueue(name));
-    await stage.wait(topic.subscribe(name));
-    const deletion = topic.publish(name).then(() => client.deleteQueue(name, { ifEmpty: true }));
-    const error = await stage.wait(deletion.catch((error) => error));
-    assertInstanceOf(error, FlowMQError);
-    assertEquals(error.code, ErrorCode.queueNotEmpty);
-  }
+  await stage.wait(client.createQueue("slow", { maxMessages: 1 }));
+  await stage.wait(topic.subscribe("slow"));
+  await stage.wait(client.queue("slow").publish("first"));
+  await stage.wait(topic.publish("second"));
+  // The full queue rejects the copy, whose retries back off.
+  await stage.pass(4_000);
+  assertEquals(await stage.wait(client.queue("slow").purge()), 1);
+  const error = await stage.wait(client.deleteQueue("slow", { ifEmpty: true }).catch((e) => e));
+  assertInstanceOf(error, FlowMQError);
+  assertEquals(error.code, ErrorCode.queueNotEmpty);
   await stage.wait(client.close());
   await stage.end();
 });
