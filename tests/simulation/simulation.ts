@@ -31,8 +31,6 @@ export interface RunOptions {
   readonly hasMistakenRecovery?: boolean;
   /** Whether applications use topics. @default {the seed decides} */
   readonly usesTopics?: boolean;
-  /** Whether the run has the features of `queue_options.ts`. @default {the seed decides} */
-  readonly usesQueueOptions?: boolean;
 }
 
 /** The result of a run. */
@@ -139,7 +137,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
   const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
   const basics = { ...drawWorkload(random.fork(), faultsMs), ...(usesTopics && { usesTopics }) };
-  const plan = drawQueueOptions(world, basics, options);
+  const plan = drawQueueOptions(world, basics);
   const workload = new Workload(cluster, plan, random.fork());
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);
@@ -315,11 +313,9 @@ function drawMistakenRecovery(
 function drawQueueOptions(
   { seed }: World,
   settings: WorkloadSettings,
-  { usesQueueOptions }: RunOptions,
 ): WorkloadSettings {
   const random = new Random(seed, QUEUE_OPTIONS);
-  const isDrawn = random.chance(0.2);
-  return usesQueueOptions ?? isDrawn ? withQueueOptions(settings, random) : settings;
+  return random.chance(0.2) ? withQueueOptions(settings, random) : settings;
 }
 
 function drawCluster(random: Random): ClusterSettings {
