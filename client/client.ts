@@ -375,18 +375,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Deletes a queue and all messages in it.
-   *
-   * @param name The queue name.
-   * @param options Timeout and abort signal.
-   * @throws {QueueNotFoundError} when the queue does not exist.
-   * @throws {RequestTimeoutError} when the request times out.
-   */
-  deleteQueue(
-    name: string,
-    options?: WaitOptions & { ifEmpty?: never; ifUnused?: never },
-  ): Promise<void>;
-  /**
    * Deletes a queue if it is empty, or has no consumers, or both. The check and the deletion are
    * atomic.
    *
@@ -396,7 +384,19 @@ export class Client implements AsyncDisposable {
    * @throws {FlowMQError} with code `queueNotEmpty` or `queueInUse` when a condition is not met.
    * @throws {QueueNotFoundError} when the queue does not exist.
    */
-  deleteQueue(name: string, options: DeleteQueueOptions): Promise<number>;
+  deleteQueue(
+    name: string,
+    options: DeleteQueueOptions & ({ ifEmpty: boolean } | { ifUnused: boolean }),
+  ): Promise<number>;
+  /**
+   * Deletes a queue and all messages in it.
+   *
+   * @param name The queue name.
+   * @param options Timeout and abort signal.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
+   */
+  deleteQueue(name: string, options?: DeleteQueueOptions): Promise<void>;
   async deleteQueue(name: string, options: DeleteQueueOptions = {}): Promise<number | void> {
     const { ifEmpty, ifUnused, ...wait } = options;
     let isKept = false;
