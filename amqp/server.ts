@@ -5,7 +5,6 @@
  */
 
 import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
-import { type Feature, hasFeature } from "../queue/format/feature_level.ts";
 import type { Renewable } from "../runtime/renewable.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../runtime/runtime.ts";
 import { Scheduler } from "../runtime/scheduler.ts";
@@ -83,7 +82,6 @@ class Server implements AmqpServer, ConnectionHost {
   /** Open connections, each with a promise that resolves when it has ended. */
   readonly #connections = new Map<Connection, Promise<unknown>>();
   #timer: TimerId | undefined;
-  #featureLevel = 0;
   /** How long the node has been without any leader, counted in checks. */
   #isolatedMs = 0;
   #isClosed = false;
@@ -108,14 +106,6 @@ class Server implements AmqpServer, ConnectionHost {
     });
     this.address = port.address;
     this.#closePort = () => port.close();
-  }
-
-  /** The level never falls, and no shard raises it before all nodes support it. */
-  hasFeature(feature: Feature): boolean {
-    if (hasFeature(this.#featureLevel, feature)) return true;
-    const levels = this.node.status().shards.map(({ featureLevel = 0 }) => featureLevel);
-    this.#featureLevel = Math.max(0, ...levels);
-    return hasFeature(this.#featureLevel, feature);
   }
 
   uniqueName(prefix: string): string {

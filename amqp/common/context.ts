@@ -11,7 +11,6 @@
 import type { Logger } from "../../broker/mod.ts";
 import type { ClientCore } from "../../client/cluster/core.ts";
 import type { Client } from "../../client/mod.ts";
-import type { Feature } from "../../queue/format/feature_level.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { FieldTable } from "../codec/field_table.ts";
 import type { Method, MethodKind } from "../codec/methods.ts";
@@ -27,8 +26,6 @@ export interface PortContext {
   readonly counters: AmqpCounters;
   /** The maximum total size of a message's key, headers and body. */
   readonly messageBytesMax: number;
-  /** Whether all nodes support a feature. */
-  hasFeature(feature: Feature): boolean;
   /** Returns `prefix` plus 22 unguessable characters, as in `amq.gen-…` and `amq.ctag-…`. */
   uniqueName(prefix: string): string;
 }

@@ -12,6 +12,7 @@ import {
   type Published,
   readMessageDetails,
 } from "../../wire/mod.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 import type { CheckedMessage } from "./checked_message.ts";
 import type { Completion, PartitionName } from "./completions.ts";
 import { FlowMQError } from "../common/errors.ts";
@@ -34,11 +35,12 @@ const rejectionMessages: {
 };
 
 function queueFullError({ queue }: PartitionName): FlowMQError {
-  return new FlowMQError(
-    `Cannot publish to queue ${JSON.stringify(queue)}: it is full. Try again when messages have ` +
-      "been consumed, or raise maxMessages or maxBytes",
-    { code: ErrorCode.queueFull },
-  );
+  const fix = topicNameOf(queue) === undefined
+    ? "Try again when messages have been consumed, or raise maxMessages or maxBytes"
+    : "Consume or delete the queues that its copies wait for";
+  return new FlowMQError(`Cannot publish to queue ${JSON.stringify(queue)}: it is full. ${fix}`, {
+    code: ErrorCode.queueFull,
+  });
 }
 
 /** A message without its added trace headers. The application may reuse a body's bytes, so only their count is kept. */

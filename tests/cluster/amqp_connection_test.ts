@@ -14,7 +14,7 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { canCallLibc } from "../../runtime/platforms/deno_libc.ts";
 import { Renewable } from "../../runtime/renewable.ts";
 import type { Clock } from "../../runtime/runtime.ts";
-import { until } from "../waiting.ts";
+import { until, within } from "../waiting.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";
 import { CLOSE, framesOf, publishTo, RawAmqp } from "./raw_amqp.ts";
 
@@ -373,4 +373,19 @@ Deno.test("full disks block AMQP publishers until there is space, and confirm no
   assertEquals(events, []);
   await restart(2, { ...full, diskReserveBytes: 1 << 20 });
   await Promise.all([confirmed, unblocked]);
+});
+
+Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", async () => {
+  await using amqp = await AmqpCluster.start(1, { shards: 1, holdsUpgrade: true });
+  await using client = await amqp.cluster.connect();
+  await client.queue("q").publish("1");
+  const publisher = await amqp.channel();
+  publisher.sendToQueue("q", Buffer.from("2"));
+  assertMatch((await once(publisher, "error"))[0].message, /406.*upgrade finish/);
+  const channel = await amqp.channel();
+  await within("basic.get fails", assertRejects(() => channel.get("q"), Error, "upgrade finish"));
+  const consumer = await amqp.channel();
+  await consumer.consume("q", () => {});
+  await within("the channel closes", consumer.close());
+  assertEquals((await client.queue("q").info()).ready, 1);
 });

@@ -241,7 +241,10 @@ Deno.test("AMQP publishing", async (t) => {
     });
     const closed = new Promise((resolve) => sender.on("close", resolve));
     (await sender.createChannel()).publish("jam", "", Buffer.from("lost"));
-    assertMatch(String(await within("it is closed", closed)), /320.*jam.* full/);
+    assertMatch(
+      String(await within("it is closed", closed)),
+      /320.*jam.* full\. Consume or delete/,
+    );
   });
 });
 
