@@ -108,7 +108,10 @@ export interface ConsumerShare {
   readonly prefetch: number;
   /** The last known partition count of the queue. */
   readonly partitionCount: number;
-  /** The consumer keeps its leases, but no longer counts as a consumer. This is permanent. */
+  /**
+   * The consumer keeps its leases, but no longer counts as a consumer. This is permanent. With
+   * `false`, it is stopped later, so a cluster that cannot do that rejects its first attach.
+   */
   readonly stopped?: boolean;
 }
 
@@ -758,7 +761,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#flushedOn = undefined;
     const { prefetch, stopped } = this.#share;
     // Older nodes know only `attachConsumer`.
-    const isPlain = prefetch > 0 && stopped !== true && this.#options.exclusive !== true;
+    const isPlain = prefetch > 0 && stopped === undefined && this.#options.exclusive !== true;
     try {
       await connection.request(
         {

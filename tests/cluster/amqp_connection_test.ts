@@ -385,7 +385,6 @@ Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", asy
   const channel = await amqp.channel();
   await within("basic.get fails", assertRejects(() => channel.get("q"), Error, "upgrade finish"));
   const consumer = await amqp.channel();
-  await consumer.consume("q", () => {});
-  await within("the channel closes", consumer.close());
+  await assertRejects(() => consumer.consume("q", () => {}), Error, "upgrade finish");
   assertEquals((await client.queue("q").info()).ready, 1);
 });
