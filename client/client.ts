@@ -17,7 +17,12 @@ import { untilAborted } from "../runtime/waiting.ts";
 import { compareReplicas, type ShardComparison } from "./manage/comparison.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
-import { deleteQueue, deleteQueueIf, type DeleteQueueOptions } from "./cluster/queue_deletion.ts";
+import {
+  deleteQueue,
+  deleteQueueIf,
+  deleteQueueOptionNames,
+  type DeleteQueueOptions,
+} from "./cluster/queue_deletion.ts";
 import { createTemporaryQueue, deleteTemporaryQueues } from "./cluster/temporary_queues.ts";
 import { Deadline } from "./common/deadline.ts";
 import { hasCode, QueueNotFoundError } from "./common/errors.ts";
@@ -47,7 +52,7 @@ import {
 import type { MessagePlace } from "./common/message_id.ts";
 import { type MovedPartition, spreadQueues } from "./manage/move_queue.ts";
 import { clusterMetadata, nodeStatus, type WhoAmI, whoAmI } from "./manage/nodes.ts";
-import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
+import { checkOptionNames, type OptionNames, rejectUnknownOptions } from "./common/option_names.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
 import { warnOnce } from "./common/warnings.ts";
 import { startRelay } from "./outbox/relay.ts";
@@ -82,6 +87,7 @@ import {
 import { type TopicInfo, topicTarget } from "../queue/format/topic.ts";
 import { Topic } from "./topic.ts";
 import {
+  checkBareTopicName,
   type CreateTopicOptions,
   deleteTopic,
   type DeleteTopicOptions,
@@ -152,6 +158,7 @@ function settingsOf(options: CreateQueueOptions): GivenSettings {
     acceptExisting: _accepts,
     ...settings
   } = options;
+  checkBareTopicName("deadLetterTopic", options.deadLetterTopic);
   for (const tags of [options.tags, options.changeTags]) {
     // Fail here, because nodes reject the whole frame if it contains the key `__proto__`.
     if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
@@ -398,6 +405,7 @@ export class Client implements AsyncDisposable {
    */
   deleteQueue(name: string, options?: DeleteQueueOptions): Promise<void>;
   async deleteQueue(name: string, options: DeleteQueueOptions = {}): Promise<number | void> {
+    rejectUnknownOptions("delete a queue", options, deleteQueueOptionNames);
     const { ifEmpty, ifUnused, ...wait } = options;
     let isKept = false;
     try {
@@ -463,6 +471,7 @@ export class Client implements AsyncDisposable {
    *   queue is named `topic:NAME`.
    */
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo> {
+    checkBareTopicName("a topic name", name);
     return await putTopic(this.#core, "create", name, options);
   }
 
@@ -476,6 +485,7 @@ export class Client implements AsyncDisposable {
    * @throws {FlowMQError} with code `topicExists` when a queue is named `topic:NAME`.
    */
   async ensureTopic(name: string, options: EditTopicOptions = {}): Promise<TopicInfo> {
+    checkBareTopicName("a topic name", name);
     return await putTopic(this.#core, "ensure", name, options);
   }
 

@@ -5,15 +5,12 @@
  */
 
 import {
-  ROUTING_KEY_HEADER,
-  routingKeyProblem,
   type Subscription,
   TOPIC_HEADER,
   type TopicInfo,
   topicTarget,
 } from "../queue/format/topic.ts";
-import { argumentTypeError, ErrorCode } from "../wire/mod.ts";
-import { hasCode } from "./common/errors.ts";
+import { argumentTypeError } from "../wire/mod.ts";
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "./common/options.ts";
 import type { Receipt } from "./publish/completions.ts";
@@ -25,16 +22,13 @@ import {
   listSubscriptions,
   type ListSubscriptionsOptions,
   type SubscribeOptions,
-  TopicNotFoundError,
   topicRequest,
 } from "./topics/topic_requests.ts";
 import type { MessageBody } from "./typed/message_body.ts";
+import { asTopicError } from "./topics/routing_key.ts";
 
 /** The properties of a message for a topic. */
-export interface TopicMessageProperties extends MessageProperties {
-  /** What subscriptions filter on, up to 255 bytes. Unlike `key`, it does not affect the order. */
-  readonly routingKey?: string | undefined;
-}
+export type TopicMessageProperties = MessageProperties;
 
 /** Options for `Topic.publish()`: message properties, timeout and abort signal. */
 export interface TopicPublishOptions extends TopicMessageProperties, WaitOptions {}
@@ -48,8 +42,7 @@ export interface TopicMessage<Body = MessageBody> extends TopicMessageProperties
 /** The receiving end of a subscription: a queue, a topic, a queue name, or `topic:NAME`. */
 export type SubscriptionTarget = string | { readonly name: string };
 
-const strictNames: OptionNames<TopicPublishOptions> = ["routingKey", ...propertyNames];
-const publishNames: OptionNames<TopicPublishOptions> = [...strictNames, ...waitOptionNames];
+const publishNames: OptionNames<TopicPublishOptions> = [...propertyNames, ...waitOptionNames];
 
 /**
  * A handle for a topic, which copies each message to the queues whose subscriptions match it.
@@ -93,12 +86,12 @@ export class Topic<Body = MessageBody> {
    * @throws The same errors as `Queue.publish()`.
    */
   async publish(body: Body, options: TopicPublishOptions = {}): Promise<Receipt> {
-    checkOptionNames("publish", options, publishNames, strictNames);
-    const properties = { ...this.#withRoutingHeaders(options), create: false };
+    checkOptionNames("publish", options, publishNames, propertyNames);
+    const properties = { ...this.#withTopicHeader(options), create: false };
     try {
       return await this.#host.topicPublisher(this.target).publish(body as MessageBody, properties);
     } catch (error) {
-      throw this.#publishError(error);
+      throw asTopicError(error);
     }
   }
 
@@ -117,14 +110,12 @@ export class Topic<Body = MessageBody> {
     if (!Array.isArray(messages)) {
       throw argumentTypeError("Cannot publish a batch that is not an array");
     }
-    const routed = (messages as readonly TopicMessage[]).map((one) =>
-      this.#withRoutingHeaders(one)
-    );
+    const routed = (messages as readonly TopicMessage[]).map((one) => this.#withTopicHeader(one));
     try {
       const publisher = this.#host.topicPublisher(this.target);
       return await publisher.publishBatch(routed, { ...waitOf(options), create: false });
     } catch (error) {
-      throw this.#publishError(error);
+      throw asTopicError(error);
     }
   }
 
@@ -198,23 +189,10 @@ export class Topic<Body = MessageBody> {
     return { topic: this.name, target: typeof target === "string" ? target : target?.name };
   }
 
-  #withRoutingHeaders<T extends TopicMessageProperties>(
-    { routingKey, ...properties }: T,
-  ): Omit<T, "routingKey"> {
-    const problem = routingKeyProblem(routingKey);
-    if (problem !== undefined) throw argumentTypeError(`Cannot publish: ${problem}`);
-    const { headers: own = {} } = properties;
+  #withTopicHeader<T extends MessageProperties>(message: T): T {
+    const { headers: own = {} } = message;
     // The publisher rejects headers that are not an object.
-    if (typeof own !== "object" || Array.isArray(own) || Symbol.iterator in (own ?? {})) {
-      return properties;
-    }
-    const headers: Record<string, string> = { ...own, [TOPIC_HEADER]: this.name };
-    if (routingKey !== undefined) headers[ROUTING_KEY_HEADER] = routingKey;
-    return { ...properties, headers };
-  }
-
-  #publishError(error: unknown): unknown {
-    if (!hasCode(error, ErrorCode.queueNotFound)) return error;
-    return new TopicNotFoundError(this.name, { maybeApplied: error.maybeApplied, cause: error });
+    if (typeof own !== "object" || Symbol.iterator in (own ?? {})) return message;
+    return { ...message, headers: { ...own, [TOPIC_HEADER]: this.name } };
   }
 }

@@ -13,7 +13,7 @@ export function outboxDatabase(): DatabaseSync {
       id INTEGER PRIMARY KEY,
       token TEXT NOT NULL UNIQUE DEFAULT (lower(hex(randomblob(16)))),
       queue TEXT NOT NULL,
-      body TEXT, body_bytes BLOB, key TEXT, headers TEXT,
+      body TEXT, body_bytes BLOB, key TEXT, routing_key TEXT, headers TEXT,
       priority INTEGER, delay_ms INTEGER, deliver_at INTEGER, ttl_ms INTEGER,
       created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
       attempts INTEGER NOT NULL DEFAULT 0, error TEXT, retry_at INTEGER, failed_at INTEGER,

@@ -24,6 +24,8 @@ import {
   tagsOf,
 } from "./exchange_declaration.ts";
 import { findQueue } from "./queue_lookup.ts";
+import { coreOf } from "../../client/client.ts";
+import { putTopic } from "../../client/topics/topic_requests.ts";
 
 /** How long `exchange.delete` waits for copies that are still on their way to queues. */
 const DELETE_RETRIES = 20;
@@ -239,7 +241,8 @@ function createTopic(
   declaration: ExchangeDeclaration,
 ): Promise<TopicInfo> {
   const alternate = declaration["alternate-exchange"];
-  return client.createTopic(virtualHost.toNative(exchange), {
+  // `Client.createTopic()` would reject an exchange whose name starts with "topic:".
+  return putTopic(coreOf(client), "create", virtualHost.toNative(exchange), {
     ...(alternate === undefined ? {} : { fallback: topicTarget(virtualHost.toNative(alternate)) }),
     autoDelete: declaration.auto_delete,
     tags: tagsOf(declaration),

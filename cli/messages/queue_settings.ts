@@ -25,6 +25,7 @@ import {
   toggleFlag,
 } from "../flags/flags.ts";
 import { formatBytes, formatMany, formatMs, oneLine } from "../terminal/format.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 
 type Name = keyof QueueSettings;
 
@@ -251,9 +252,12 @@ export function settingsFromFlags(
   values: Readonly<Record<string, unknown>>,
 ): Partial<QueueSettings> {
   const tags = values[ROWS.tags.flag] as readonly (readonly [string, string])[];
+  const topic = values[ROWS.deadLetterTopic.flag] as string | undefined;
   const given: Readonly<Record<string, unknown>> = {
     ...values,
     [ROWS.tags.flag]: tags.length === 0 ? undefined : Object.fromEntries(tags),
+    // The topic commands accept the prefix too.
+    [ROWS.deadLetterTopic.flag]: topic && (topicNameOf(topic) || topic),
   };
   return Object.fromEntries(
     NAMES.map((name) => [name, given[ROWS[name].flag]]).filter(([, value]) => value !== undefined),

@@ -5,7 +5,13 @@
  */
 
 import { deduplicationWarning } from "../../http/sqs/queues/fifo.ts";
-import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
+import {
+  type Client,
+  type QueueInfo,
+  QueueNotFoundError,
+  type QueueSettings,
+  TopicNotFoundError,
+} from "../../mod.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import { formatMs } from "../terminal/format.ts";
 import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
@@ -21,6 +27,7 @@ export async function settingsWarnings(
     rateWarning(settings),
     deduplicationWarning(queue),
     await missingTargetsWarning(client, settings),
+    await missingTopicWarning(client, settings),
   ]
     .filter((note) => note !== undefined);
 }
@@ -43,6 +50,18 @@ export async function conversionWarning(
     JSON.stringify(target)
   } is now a dead-letter queue: it drops rejected messages, and retries ` +
     "failed ones without limit. If it is a work queue, give it its own: flowmq queue edit NAME --dead-letter-queue OTHER";
+}
+
+/** Warns of a dead-letter topic that does not exist, because dead letters are then dropped. */
+async function missingTopicWarning(
+  client: Client,
+  { deadLetterTopic: topic }: QueueSettings,
+): Promise<string | undefined> {
+  if (!topic) return undefined;
+  const error = await client.topic(topic).info().then(() => undefined, (error) => error);
+  if (!(error instanceof TopicNotFoundError)) return undefined;
+  return `dead-letter topic ${JSON.stringify(topic)} not found: dead letters are dropped until ` +
+    "you create it with flowmq topic add";
 }
 
 function backoffWarning({ backoffFirstMs, backoffMaxMs }: QueueSettings): string | undefined {

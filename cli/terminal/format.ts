@@ -7,18 +7,11 @@
 import { eastAsianWidth } from "npm:get-east-asian-width@1.7.0";
 import { threeDigits } from "../../text/sizes.ts";
 import { safeLine, withoutColors } from "./safe_text.ts";
+import { formatCount, formatMany } from "../../text/counts.ts";
 
 export { formatBytes } from "../../text/sizes.ts";
 
-/** Formats a count with thousands separators. */
-export function formatCount(count: number): string {
-  return Math.round(count).toString().replace(/\B(?=(\d{3})+$)/g, ",");
-}
-
-/** Formats a count with its noun: `1 node`, `3 nodes`. Pass `many` for an irregular plural. */
-export function formatMany(count: number, one: string, many = one + "s"): string {
-  return `${formatCount(count)} ${count === 1 ? one : many}`;
-}
+export { formatCount, formatMany };
 
 /** Formats a duration with three digits and a suitable unit. */
 export function formatMs(ms: number): string {

@@ -6,9 +6,10 @@
 
 import { argumentTypeError, ErrorCode, type QueueInfo } from "../../wire/mod.ts";
 import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
-import { waitOf, type WaitOptions } from "../common/options.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
+import type { OptionNames } from "../common/option_names.ts";
 
 /** How long `ifEmpty` waits for messages in transit to arrive, and how often it checks. */
 const TRANSIT_WAIT_MS = 500;
@@ -21,6 +22,13 @@ export interface DeleteQueueOptions extends WaitOptions {
   /** Fails with code `queueInUse` if the queue has consumers. @default {false} */
   readonly ifUnused?: boolean | undefined;
 }
+
+/** The names of {@linkcode DeleteQueueOptions}. */
+export const deleteQueueOptionNames: OptionNames<DeleteQueueOptions> = [
+  "ifEmpty",
+  "ifUnused",
+  ...waitOptionNames,
+];
 
 export async function deleteQueue(
   core: ClientCore,

@@ -78,6 +78,27 @@ export function checkOptionNames<T>(
 }
 
 /**
+ * Like `checkOptionNames`, for calls where any ignored name would do harm, such as a deletion that
+ * loses its condition.
+ *
+ * @throws {TypeError} when an option is unknown.
+ */
+export function rejectUnknownOptions<T>(
+  what: string,
+  options: object,
+  known: OptionNames<T>,
+): void {
+  for (const name in options) {
+    if (isKnownOrAbsent(name, options, known)) continue;
+    const suggestion = closestOption(name, known);
+    const hint = suggestion === undefined
+      ? `the options are ${known.join(", ")}`
+      : `did you mean ${suggestion}?`;
+    throw argumentTypeError(`Cannot ${what} with unknown option ${JSON.stringify(name)}: ${hint}`);
+  }
+}
+
+/**
  * Like `checkOptionNames`, for an object that may have unrelated fields, such as a database row.
  * Warns only about names that resemble an option or belong to another queue system. Never throws.
  */

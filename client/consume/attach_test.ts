@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { concat } from "@std/bytes";
 import { encodeReply, ErrorCode } from "../../wire/mod.ts";
 import { type Outcome, outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
@@ -245,5 +245,16 @@ Deno.test("consumers attach when the session is attached, and not before", async
   await runMicrotasks();
   assertEquals(server.requestsOf("attachConsumer").length, 2);
   await consumer.close();
+  await client.close();
+});
+
+Deno.test("an exclusive consumer on an older node fails with the upgrade hint", async () => {
+  const { server, client, queue } = await startClient();
+  server.behavior.other = ({ request }) =>
+    request.kind === "controlConsumer"
+      ? errorReply(ErrorCode.unknownRequest, "Type 17 is no request here")
+      : undefined;
+  const hint = "consume exclusively until all nodes run FlowMQ 0.4.0";
+  await assertRejects(() => queue.consume({ exclusive: true }).next(), Error, hint);
   await client.close();
 });

@@ -90,6 +90,7 @@ export class Consumer<Value = unknown>
     returned: (partition) => this.#notDrained.add(partition),
     failed: (partition, error) => this.#failed(partition, error),
     grown: (partitionCount) => void this.#grow(partitionCount),
+    attached: () => this.#consumeRest(),
     settling: () => this.#core.parts.wake(this.#part),
     idle: () => this.#part.isDormant ||= this.#partitions.length === 1,
   };
@@ -117,6 +118,8 @@ export class Consumer<Value = unknown>
   /** The loop state for direct calls to `next()`. */
   readonly #directLoop: LoopState = {};
   #queueId = 0;
+  /** Set while an exclusive consumer waits for its first partition. */
+  #contended: QueueInfo | undefined;
   #prefetch: number;
   /** The queue's `maxDeliveries`; 0 means unlimited. */
   #maxDeliveries = 0;
@@ -430,7 +433,8 @@ export class Consumer<Value = unknown>
     const { drain, partitions: wanted } = this.#options;
     // Partitions that the consumer has not attached to yet may have messages.
     const hasAll = wanted !== undefined || this.#partitions.length >= this.#partitionCount;
-    return drain && this.#isAttached && hasAll && this.#notDrained.size === 0;
+    return drain && this.#isAttached && hasAll && this.#contended === undefined &&
+      this.#notDrained.size === 0;
   }
 
   async #attach(wait: WaitOptions): Promise<void> {
@@ -484,7 +488,11 @@ export class Consumer<Value = unknown>
     const share = { prefetch, partitionCount };
     this.#partitionCount = Math.max(this.#partitionCount, partitionCount);
     if (partitions.length > known) { for (const one of this.#partitions) one.setShare(share); }
-    for (const { id, number, shard } of partitions.slice(known)) {
+    // The first partition decides between exclusive consumers. If they attached to all at once, each
+    // could win in another shard, and all would fail.
+    const isContended = this.#options.exclusive === true && known === 0 && partitions.length > 1;
+    this.#contended = isContended ? info : undefined;
+    for (const { id, number, shard } of partitions.slice(known, isContended ? 1 : undefined)) {
       const partition = { queue: this.queue, partitionId: id, number, shard };
       const renewer = new LeaseRenewer(leaseMs, extendForMs);
       // Extensions are timed for the current `leaseMs`, so a consumer that extends leases requests
@@ -503,6 +511,10 @@ export class Consumer<Value = unknown>
       this.#partitions.push(consumer);
       this.#notDrained.add(consumer);
     }
+  }
+
+  #consumeRest(): void {
+    if (this.#contended !== undefined && !this.#isEnded) this.#consumePartitions(this.#contended);
   }
 
   /** Ends the iteration. The application keeps the messages that it has taken until they are settled. */

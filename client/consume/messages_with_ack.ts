@@ -32,6 +32,7 @@ import { clientLimits } from "../common/options.ts";
 import { ackPublishArena, type PreparedMessages } from "./ack_publish_group.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { childMembership } from "../publish/batch_membership.ts";
+import { findDestination } from "../topics/routing_key.ts";
 
 const messageNames: OptionNames<MessageToQueue> = [
   "queue",
@@ -76,9 +77,9 @@ export async function prepareMessages(
     return assertNoDedupWindow(one, "with an ack");
   });
   if (core.tracing !== undefined) {
-    for (const [i, { queue, create }] of outgoing.entries()) {
-      if (isReplyQueue(queue)) continue;
-      const { settings } = await findTarget(core, queue, create);
+    for (const [i, message] of outgoing.entries()) {
+      if (isReplyQueue(message.queue)) continue;
+      const { settings } = await findTarget(core, message);
       checked[i] = fitted(checked[i]!, settings.messageBytesMax);
     }
   }
@@ -93,14 +94,15 @@ export async function prepareMessages(
     );
   }
   const targets: TransferTarget[] = [];
-  for (const [i, { queue, create }] of outgoing.entries()) {
+  for (const [i, message] of outgoing.entries()) {
+    const { queue } = message;
     if (isReplyQueue(queue)) {
       // No lookup is needed: a reply queue has one partition, and the ack succeeds even if the
       // requester has left and its queue is deleted.
       targets.push({ queue, partition: 0 });
       continue;
     }
-    const { partitions, settings: { messageBytesMax } } = await findTarget(core, queue, create);
+    const { partitions, settings: { messageBytesMax } } = await findTarget(core, message);
     const bytes = messages.contentBytesAt(i);
     if (messageBytesMax > 0 && bytes > messageBytesMax) {
       throw new MessageTooLargeError(bytes, messageBytesMax, queue);
@@ -121,11 +123,15 @@ function batchOf(checked: readonly CheckedMessage[]): PublishBatch {
   return messages;
 }
 
-async function findTarget(core: ClientCore, queue: string, create = true): Promise<QueueInfo> {
+async function findTarget(
+  core: ClientCore,
+  message: MessageToQueue<MessageBody>,
+): Promise<QueueInfo> {
+  const { queue, create = true } = message;
   // Refetch old queue info, because the queue may have gained partitions or been deleted since.
   core.queues.evict(queue, cacheAgeMsMax);
   try {
-    return await (create ? core.queues.findOrCreate(queue) : core.queues.find(queue));
+    return await findDestination(core, queue, message, create);
   } catch (error) {
     if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
     // The broker sees only a lookup, so its error also suggests permissions that would not help.

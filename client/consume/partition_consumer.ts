@@ -64,6 +64,7 @@ import { Settler, type SettlerEvents } from "./settler.ts";
 import type { JobSettings } from "../../queue/format/job_status.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { ConsumerJobs } from "./consumer_jobs.ts";
+import { upgradeError } from "../common/upgrade_error.ts";
 
 /** Callbacks from a partition consumer to the queue consumer. */
 export interface PartitionConsumerEvents {
@@ -781,7 +782,12 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       await this.#flush(connection, shard);
       this.#flushedOn = connection;
     } catch (thrown) {
-      this.#attachFailed(connection, asFlowMQError(thrown));
+      let error = asFlowMQError(thrown);
+      if (error.code === ErrorCode.unknownRequest && !isPlain) {
+        const what = this.#options.exclusive === true ? "consume exclusively" : "pause a consumer";
+        error = upgradeError(what, "0.4.0", error);
+      }
+      this.#attachFailed(connection, error);
     }
   }
 

@@ -30,13 +30,16 @@ import { clusterMetadata, nodeStatus } from "./nodes.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { type PeekedMessage, peekQueue } from "./peek.ts";
 import { type PartitionActivity, queueActivity, queueReport } from "./queue_report.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+import { topicRequest } from "../topics/topic_requests.ts";
+import { explainTopic } from "../topics/topic_explanation.ts";
 
 /** Longer than an election, so a shard that is silent for this long is unhealthy. */
 const SHARD_TIMEOUT_MS = 3_000;
 /** A node that does not respond within this time counts as unreachable. */
 const NODE_TIMEOUT_MS = 1_000;
 
-/** Explains a queue or a message. */
+/** Explains a queue, a topic or a message. */
 export async function explain(
   core: ClientCore,
   target: string,
@@ -98,6 +101,12 @@ async function explainQueue(
   name: string,
   options: WaitOptions,
 ): Promise<Explanation[]> {
+  const topic = topicNameOf(name);
+  // A plain queue can have the prefix too.
+  if (topic !== undefined && (await core.queues.refresh(name, options)).topic !== undefined) {
+    const request = { kind: "findTopic", topic } as const;
+    return explainTopic((await topicRequest(core, "look up", request, options)).topic);
+  }
   const activity = await activityOf(core, name, options);
   const found = await explainNextMessages(core, name, activity, options).catch(async (error) => {
     if (!isForbidden(error)) throw error;

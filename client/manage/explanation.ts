@@ -38,6 +38,7 @@ import { topicNameOf } from "../../queue/format/topic.ts";
  * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its next receive request;
  * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
  * - `underWay`: it is being delivered right now;
+ * - `noSubscription`, `copiesBlocked`: a topic has no subscriptions, or a queue rejects its copies;
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
  * - `noQuorum`: the shard has lost its quorum;
@@ -63,6 +64,8 @@ export type ExplanationReason =
   | "underWay"
   | "jobRecordsFull"
   | "jobRecordsNearlyFull"
+  | "noSubscription"
+  | "copiesBlocked"
   | "noQuorum"
   | "noLeader";
 

@@ -27,6 +27,7 @@ import {
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
+import { routedHeaders } from "../topics/routing_key.ts";
 
 /** When a schedule publishes, and what. Requires exactly one of `cron` and `everyMs`. */
 export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions {
@@ -61,6 +62,8 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
    * nodes.
    */
   readonly key?: string | undefined;
+  /** The routing key of each message, for a schedule of `topic:NAME`. */
+  readonly routingKey?: string | undefined;
   /** The headers of each message. The schedule adds two: its id and the due time. */
   readonly headers?: MessageHeaders | undefined;
   /** The TTL of each message, up to ten years. */
@@ -87,6 +90,7 @@ const ownNames: OptionNames<ScheduleOptions> = [
   "everyMs",
   "body",
   "key",
+  "routingKey",
   "headers",
   "ttlMs",
   "priority",
@@ -134,10 +138,11 @@ export function checkSchedule(
   options: ScheduleOptions<MessageBody> & MessageProperties,
   clock: Clock,
 ): CheckedSchedule {
-  const { cron, everyMs, tz, timeZone = tz ?? "UTC", key, headers = {} } = options;
+  const { cron, everyMs, tz, timeZone = tz ?? "UTC", key } = options;
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
   checkOptionNames("add a schedule", options, knownNames, ownNames);
+  const headers = routedHeaders(options) ?? {};
   encodeProperties(options, clock);
   uniqueTimeOf({ unique, uniqueUntil });
   if ((cron === undefined) === (everyMs === undefined)) {

@@ -28,6 +28,7 @@ import {
 import { warnOnce } from "../common/warnings.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
+import { findDestination } from "../topics/routing_key.ts";
 
 /** The result of `Schedules.add()` or `Schedules.ensure()`. */
 export interface AddedSchedule {
@@ -139,7 +140,7 @@ export class Schedules<Body = string | Uint8Array> {
     }
     // The cache may still have a deleted queue of this name.
     this.#core.queues.evict(this.#queue);
-    await this.#core.queues.findOrCreate(this.#queue, waitOf(options));
+    await findDestination(this.#core, this.#queue, options, true, waitOf(options));
     return await this.#add(id, checked, true, options);
   }
 

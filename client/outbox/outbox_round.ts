@@ -18,6 +18,7 @@ import type { Publisher } from "../publish/publisher.ts";
 import { checkedColumn, type ColumnText } from "./column_text.ts";
 import { type OutboxHead, type OutboxRow, rowBytesMax, type RowError } from "./outbox_table.ts";
 import type { CheckedRelayOptions } from "./relay_options.ts";
+import { findDestination, isForTopic } from "../topics/routing_key.ts";
 
 /** What a round needs from its relay. */
 export interface RoundHost {
@@ -89,10 +90,10 @@ export class OutboxRound {
   }
 
   async #byPartition(rows: readonly ValidRow[]): Promise<ValidRow[][]> {
-    const { core: { queues }, options: { create, timeoutMs }, abandoned: signal } = this.#host;
-    const { partitions } = create
-      ? await queues.findOrCreate(this.#queue, { timeoutMs, signal })
-      : await queues.find(this.#queue, { timeoutMs, signal });
+    const { core, options: { create, timeoutMs }, abandoned: signal } = this.#host;
+    const { message } = rows.find((one) => isForTopic(this.#queue, one.message)) ?? rows[0]!;
+    const wait = { timeoutMs, signal };
+    const { partitions } = await findDestination(core, this.#queue, message, create, wait);
     const parts = partitions.map((): ValidRow[] => []);
     for (const one of rows) {
       parts[partitionOfKey(one.message.key ?? one.row.token, parts.length)]!.push(one);
@@ -152,6 +153,9 @@ function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
   return {
     body: row.body ?? row.body_bytes ?? "",
     key: row.key === null ? undefined : checkedColumn("key", row.key),
+    routingKey: row.routing_key === null
+      ? undefined
+      : checkedColumn("routing_key", row.routing_key),
     headers: row.headers === null ? undefined : parseHeaders(checkedColumn("headers", row.headers)),
     priority: row.priority ?? undefined,
     delayMs: row.delay_ms ?? undefined,

@@ -28,11 +28,12 @@ export interface OutboxHead {
 /** A pending row. Its content is `null` if `bytes` exceeds {@linkcode rowBytesMax}. */
 export interface OutboxRow {
   readonly token: string;
-  /** The size of body, key and headers. */
+  /** The size of body, keys and headers. */
   readonly bytes: number;
   readonly body: ColumnText | null;
   readonly body_bytes: Uint8Array | null;
   readonly key: ColumnText | null;
+  readonly routing_key: ColumnText | null;
   /** JSON. */
   readonly headers: ColumnText | null;
   readonly priority: number | null;
@@ -188,13 +189,14 @@ export class OutboxTable {
   /** Reads the oldest pending rows of a queue, up to the row that reaches `bytesMax`. */
   read(head: OutboxHead, countMax: number, bytesMax: number): Promise<OutboxRow[]> {
     const { encoded, epochMs, isAmong } = this.#dialect;
-    const size = ["body", "body_bytes", '"key"', "CAST(headers AS text)"]
+    const size = ["body", "body_bytes", '"key"', "routing_key", "CAST(headers AS text)"]
       .map((column) => `CAST(coalesce(octet_length(${column}), 0) AS bigint)`).join(" + ");
     const ifSmall = (value: string) => `CASE WHEN ${size} <= ${rowBytesMax} THEN ${value} END`;
     const columns: Columns<OutboxRow> = {
       fields: [
         ...["token", size].map(encoded),
         ...[encoded("body"), "body_bytes", encoded('"key"'), encoded("headers")].map(ifSmall),
+        ifSmall(encoded("routing_key")),
         ...["priority", "delay_ms", epochMs("deliver_at"), "ttl_ms"].map(encoded),
       ],
       read: (row) => ({
@@ -204,6 +206,7 @@ export class OutboxTable {
         body_bytes: row.bytes(),
         key: row.text(),
         headers: row.text(),
+        routing_key: row.text(),
         priority: row.number(),
         delay_ms: row.number(),
         deliver_at: row.number(),

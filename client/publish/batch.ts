@@ -34,9 +34,11 @@ const rejectionMessages: {
     "Try again when the deduplication windows of other keys have expired",
 };
 
-function queueFullError({ queue }: PartitionName): FlowMQError {
+/** The error of a message with `failWhenFull`. */
+export function queueFullError({ queue }: PartitionName): FlowMQError {
   const fix = topicNameOf(queue) === undefined
-    ? "Try again when messages have been consumed, or raise maxMessages or maxBytes"
+    ? "Try again when messages have been consumed, or raise its limit (maxMessages, maxBytes, " +
+      "maxReady or maxReadyBytes)"
     : "Consume or delete the queues that its copies wait for";
   return new FlowMQError(`Cannot publish to queue ${JSON.stringify(queue)}: it is full. ${fix}`, {
     code: ErrorCode.queueFull,

@@ -34,6 +34,7 @@ import {
   membershipOf,
   withMembership,
 } from "./batch_membership.ts";
+import { routedHeaders } from "../topics/routing_key.ts";
 
 /** A validated message, with encoded headers and options. */
 export interface CheckedMessage {
@@ -118,10 +119,11 @@ export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessag
 }
 
 function headersOf(
-  { headers: given }: MessageProperties,
+  properties: MessageProperties,
   request: ReplyAddress | undefined,
   membership: Membership | undefined,
 ): Uint8Array | undefined {
+  const given = routedHeaders(properties);
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }

@@ -25,6 +25,11 @@ import { debounceOptionsOf } from "./debounce_options.ts";
 export interface MessageProperties {
   /** Selects the partition. Messages with the same key stay in order. */
   readonly key?: string | undefined;
+  /**
+   * What a topic's subscriptions filter on, up to 255 bytes. It is stored as the header
+   * `flowmq-routing-key`. Unlike `key`, it does not affect the order.
+   */
+  readonly routingKey?: string | undefined;
   /** Custom headers, as names and values. */
   readonly headers?: MessageHeaders | undefined;
   /** Delays delivery by at least this long, up to ten years. */
@@ -99,6 +104,7 @@ export interface OutgoingMessage<Body = string | Uint8Array> extends MessageProp
 /** The names of {@linkcode MessageProperties}. */
 export const propertyNames: OptionNames<MessageProperties> = [
   "key",
+  "routingKey",
   "headers",
   "delayMs",
   "at",

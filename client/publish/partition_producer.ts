@@ -44,7 +44,7 @@ import {
   RequestType,
 } from "../../wire/mod.ts";
 import type { ClientRuntime } from "../../runtime/runtime.ts";
-import { Batch } from "./batch.ts";
+import { Batch, queueFullError } from "./batch.ts";
 import type { Completion } from "./completions.ts";
 import { type Connection, expectError, type ReplyHandler } from "../cluster/connection.ts";
 import {
@@ -457,11 +457,10 @@ export class PartitionProducer implements SessionMember {
     // Close the open batch: it has the deadline of its first message, so later messages would time
     // out too early in it.
     this.#seal();
+    this.#failBehindFullQueue();
     const late = this.#window.batches.filter((one) => !one.isAbandoned && one.deadlineMs <= nowMs);
     if (late.length === 0) return;
-    // Batches from this index on are definitely not stored.
-    const rejectedFrom = this.#window.batches.findLastIndex((one) => one.wasSent && one.isInDoubt) +
-      1;
+    const rejectedFrom = this.#window.rejectedFrom;
     const isInDoubt = this.#window.batches.indexOf(late[0]!) < rejectedFrom;
     // If rejected batches are being retried right now, wait briefly for the response, which gives a
     // definite outcome.
@@ -483,6 +482,25 @@ export class PartitionProducer implements SessionMember {
         this.#backoff.timeoutError(what, batch.timeoutMs, { maybeApplied, cause }),
       );
     }
+  }
+
+  /**
+   * Fails batches with `failWhenFull` while an earlier batch waits for capacity. They cannot
+   * overtake it, so the broker would not see them until it is stored or has timed out.
+   */
+  #failBehindFullQueue(): void {
+    if (!this.#backoff.isPaused || this.#backoff.rejection?.code !== ErrorCode.queueFull) return;
+    const { batches, rejectedFrom } = this.#window;
+    const blocked = batches.findIndex((one) => !one.isAbandoned && !one.messages.failsWhenFull);
+    if (blocked === -1) return;
+    const from = Math.max(rejectedFrom, blocked + 1);
+    const failing = batches.slice(from)
+      .filter((one) => one.messages.failsWhenFull && !one.isAbandoned);
+    if (failing.length === 0) return;
+    for (const batch of failing) batch.isAbandoned = true;
+    this.#window.renumberFrom(from);
+    const error = queueFullError(this.partition);
+    for (const batch of failing) this.#reportFailure(batch, error);
   }
 
   /**

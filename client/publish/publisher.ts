@@ -57,6 +57,7 @@ import { warnOnce } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
+import { asTopicError, isForTopic } from "../topics/routing_key.ts";
 
 /** Options for `publish()` and `publishBatch()`. */
 export interface PublishOptions {
@@ -70,7 +71,8 @@ export interface PublishOptions {
   readonly create?: boolean | undefined;
   /**
    * Fails with `queueFull` at once instead of waiting if the queue is at its size limit. Of a
-   * batch, the messages that fit are stored. Cannot be combined with `batchTicket`.
+   * batch, the messages that fit are stored. It never overtakes an earlier publish that waits for
+   * capacity, but fails too. Cannot be combined with `batchTicket`.
    * @default {false}
    */
   readonly failWhenFull?: boolean | undefined;
@@ -106,6 +108,10 @@ function checkFailWhenFull({ isBatchMember }: CheckedMessage): void {
   throw argumentTypeError(
     "Cannot publish with both failWhenFull and batchTicket: specify only one",
   );
+}
+
+function withTopicError(failed: (error: unknown) => void): (error: unknown) => void {
+  return (error) => failed(asTopicError(error));
 }
 
 export class Publisher implements ProducerEvents, ClientPart {
@@ -191,12 +197,13 @@ export class Publisher implements ProducerEvents, ClientPart {
     checkOptionNames("publish", options, publishNames, propertyNames);
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
-    const { create = true, signal } = options;
+    let { create = true } = options;
+    if (isForTopic(this.#queue, options)) [create, failed] = [false, withTopicError(failed)];
     const fails = options.failWhenFull === true;
     if (fails) checkFailWhenFull(message);
     const order = this.#nextOrder++;
     const single = new SingleCompletion(order, timeoutMs, create, stored, failed, fails);
-    const call = this.#abortable(single, 1, signal);
+    const call = this.#abortable(single, 1, options.signal);
     if (this.#hasCapacity()) this.#put(message, call);
     else this.#wait([message], call);
   }
@@ -241,7 +248,10 @@ export class Publisher implements ProducerEvents, ClientPart {
         checkFieldNames("publish a message", message, messageNames);
         return checkMessage(this.#core, message.body, message);
       });
-      const { create = true, signal } = options;
+      let { create = true } = options;
+      if (messages.some((message) => isForTopic(this.#queue, message))) {
+        [create, reject] = [false, withTopicError(reject)];
+      }
       const fails = options.failWhenFull === true;
       if (fails) checked.forEach(checkFailWhenFull);
       const { length } = checked;
@@ -256,7 +266,7 @@ export class Publisher implements ProducerEvents, ClientPart {
         reject,
         fails,
       );
-      const call = this.#abortable(receipts, length, signal);
+      const call = this.#abortable(receipts, length, options.signal);
       if (this.#hasCapacity()) this.#place(checked, call);
       else this.#wait(checked, call);
     });

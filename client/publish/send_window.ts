@@ -34,6 +34,11 @@ export class SendWindow {
     return !this.batches.some((batch) => batch.wasSent);
   }
 
+  /** The index from which on all batches are definitely not stored. */
+  get rejectedFrom(): number {
+    return this.batches.findLastIndex((one) => one.wasSent && one.isInDoubt) + 1;
+  }
+
   /**
    * Returns the next batch to send, and assigns its sequence number. If `isHeld`, returns only
    * batches that were sent before.

@@ -23,7 +23,7 @@ import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signa
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { signalOf } from "../common/deadline.ts";
-import { ClientClosedError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { ClientClosedError, FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
@@ -38,6 +38,7 @@ import type { Publisher, PublishOptions } from "../publish/publisher.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { ReplyQueue } from "./reply_queue.ts";
 import { RequestFailedError } from "./request_failed.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 
 /** Options for `request()`. */
 export interface RequestOptions
@@ -177,12 +178,35 @@ export class Requester implements ClientPart {
           failed(error);
         }
       };
-      const { name } = this.#replies;
-      // If the reply queue is open, publish synchronously, so that requests from one turn are
-      // batched.
-      if (name === undefined) void this.#open(id, one, publish);
-      else publish(name);
+      const start = () => {
+        const { name } = this.#replies;
+        // If the reply queue is open, publish synchronously, so that requests from one turn are
+        // batched.
+        if (name === undefined) void this.#open(id, one, publish);
+        else publish(name);
+      };
+      if (topicNameOf(queue) === undefined) start();
+      else void this.#startUnlessTopic(id, one, start);
     });
+  }
+
+  /** Fails a request to a topic, whose copies get no reply. A plain queue can have the prefix too. */
+  async #startUnlessTopic(id: string, one: Waiting, start: () => void): Promise<void> {
+    const { queues } = this.#core;
+    // The publish repeats a lookup that fails, and reports its error.
+    const info = await queues.find(one.queue, { timeoutMs: one.timeoutMs }).catch(() => undefined);
+    if (!this.#waiting.has(id)) return;
+    if (info?.topic === undefined) return start();
+    queues.evict(one.queue);
+    this.#end(id)?.reject(
+      new FlowMQError(
+        `Cannot send a request to ${
+          JSON.stringify(one.queue)
+        }: it is a topic, and its copies get ` +
+          "no reply. Send the request to a queue",
+        { code: ErrorCode.invalidArgument },
+      ),
+    );
   }
 
   isBusy(): boolean {

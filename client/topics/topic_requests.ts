@@ -23,7 +23,11 @@ import {
   hasCode,
   QueueNotFoundError,
 } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import {
+  checkOptionNames,
+  type OptionNames,
+  rejectUnknownOptions,
+} from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /** The topic does not exist. */
@@ -110,6 +114,18 @@ const filterNames: OptionNames<SubscribeOptions> = [
   "name",
 ];
 
+/**
+ * Rejects `topic:NAME` where a bare name belongs, because it would refer to a different topic.
+ * Nodes accept such names, which AMQP exchanges may have.
+ */
+export function checkBareTopicName(what: string, name: unknown): void {
+  const bare = typeof name === "string" ? topicNameOf(name) : undefined;
+  if (bare === undefined) return;
+  throw argumentTypeError(
+    `Cannot use ${JSON.stringify(name)} as ${what}: omit the prefix, as in ${JSON.stringify(bare)}`,
+  );
+}
+
 /** Sends a request about one topic. `verb` is for the error: "Cannot {verb} topic …". */
 export async function topicRequest<K extends TopicRequestKind>(
   core: ClientCore,
@@ -156,7 +172,7 @@ export async function deleteTopic(
   options: DeleteTopicOptions,
 ): Promise<void> {
   const known = [...deleteOptionNames, ...waitOptionNames];
-  checkOptionNames("delete a topic", options, known, deleteOptionNames);
+  rejectUnknownOptions("delete a topic", options, known);
   const fields = definedFields(options, deleteOptionNames);
   const removal = topicRequest(core, "delete", { kind: "deleteTopic", topic, ...fields }, options);
   await awaitRemoval(removal, ErrorCode.topicNotFound);
@@ -195,13 +211,7 @@ export async function changeSubscription(
     );
   }
   // An ignored filter would match all messages, so every unknown name is an error here.
-  const unknown = Object.keys(options).find((name) => !(known as string[]).includes(name));
-  if (unknown !== undefined) {
-    throw argumentTypeError(
-      `Cannot ${kind} with unknown option ${JSON.stringify(unknown)}: a filter has ` +
-        filterNames.join(", "),
-    );
-  }
+  rejectUnknownOptions(kind, options, known);
   const subscription: Subscription = { ...ends, ...definedFields(options, filterNames) };
   const { topic, target } = ends;
   const problem = subscriptionProblem(subscription);

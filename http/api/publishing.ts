@@ -5,7 +5,7 @@
  */
 
 import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
-import { routingKeyProblem } from "../../queue/format/topic.ts";
+import { routingKeyProblem, topicNameOf } from "../../queue/format/topic.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
 import { checkJoinable } from "../common/batch_ticket.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -34,6 +34,7 @@ import {
   time,
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
+import { warnOfMissingTopics } from "./warnings.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 
@@ -82,6 +83,7 @@ const query = {
   ),
   join: text("The ticket of an unfinished job batch. The message becomes a member of it."),
   create: booleanParameter("Whether to create the queue if it does not exist. Default: true."),
+  "routing-key": text("The routing key, which the subscriptions of a topic match."),
   "fail-when-full": booleanParameter(
     "Whether to return 429 at once if the queue is full, instead of waiting. Default: false.",
   ),
@@ -104,12 +106,18 @@ const OPTIONS: Readonly<Record<string, string>> = {
   header: "headers",
 };
 
-function optionsOf(query: object): PublishMessageOptions {
+function optionsOf(
+  { "routing-key": routingKey, ...query }: { readonly "routing-key"?: string },
+): PublishMessageOptions {
   const options: Record<string, unknown> = { timeoutMs: httpLimits.timeoutMsDefault };
   for (const [name, value] of Object.entries(query)) {
     if (name !== "lines") options[OPTIONS[name] ?? name] = value;
   }
-  return options;
+  if (routingKey === undefined) return options;
+  const problem = routingKeyProblem(routingKey);
+  if (problem !== undefined) throw new RequestError(problem);
+  const { headers = {} } = options as PublishMessageOptions;
+  return { ...options, headers: withRoutingKey(headers, routingKey) };
 }
 
 /** The request and the responses of a publish. */
@@ -142,8 +150,12 @@ export const publishMessage = operation({
     "retry gets the original response.",
   query,
   ...exchange,
-  handle: (call) =>
-    publishBody(call, optionsOf(call.query), (client) => client.queue(call.path.queue)),
+  handle(call) {
+    const { queue } = call.path;
+    const publish = () => publishBody(call, optionsOf(call.query), (client) => client.queue(queue));
+    if (topicNameOf(queue) === undefined) return publish();
+    return warnOfMissingTopics(call, [queue]).then(publish);
+  },
 });
 
 /** A topic keeps no messages, so options that compare a message with waiting ones do not apply. */
@@ -165,17 +177,10 @@ export const publishToTopic = operation({
     "Each queue with a matching subscription gets a copy. A message without a match is " +
     "confirmed and dropped. The body, JSON Lines and Idempotency-Key work as for a queue, and a " +
     "line can have its own routingKey.",
-  query: { "routing-key": text("The routing key, which subscriptions match."), ...topicQuery },
+  query: topicQuery,
   ...exchange,
-  handle(call) {
-    const { "routing-key": routingKey, ...query } = call.query;
-    const problem = routingKeyProblem(routingKey);
-    if (problem !== undefined) throw new RequestError(problem);
-    const options = optionsOf(query);
-    // As a header, the routing key is part of the fingerprint of an Idempotency-Key.
-    const headers = withRoutingKey(options.headers ?? {}, routingKey);
-    return publishBody(call, { ...options, headers }, (client) => client.topic(call.path.topic));
-  },
+  handle: (call) =>
+    publishBody(call, optionsOf(call.query), (client) => client.topic(call.path.topic)),
 });
 
 async function publishBody(

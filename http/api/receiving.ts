@@ -32,6 +32,7 @@ import {
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
 import { readSettles, settleJson } from "./settle_body.ts";
+import { warnOfMissingTopics } from "./warnings.ts";
 
 const tag = "Messages";
 
@@ -218,6 +219,10 @@ export const receivingOperations = [
       }
       await batchWithOtherRequests();
       const results = await client.queue(path.queue).settle(settles, wait);
+      if (body.some(({ publish }) => publish !== undefined)) {
+        const queues = body.flatMap(({ publish = [] }) => publish.map(({ queue }) => queue));
+        await warnOfMissingTopics({ client, wait, warn }, queues);
+      }
       const lost = results.filter(({ status }) => status !== "ok").length;
       if (lost < results.length) {
         if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);

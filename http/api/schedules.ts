@@ -21,6 +21,7 @@ const fields = {
   "body?": text,
   "bodyBase64?": text,
   "key?": text,
+  "routingKey?": annotate(text, "The routing key, for a schedule of topic:NAME."),
   "headers?": shapes.headers,
   "ttlMs?": positive,
   "priority?": annotate(uint, { maximum: priorityMax }),

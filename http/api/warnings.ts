@@ -9,6 +9,9 @@
 
 import type { Logger } from "../../broker/mod.ts";
 import { type HttpRequest, pathOf } from "../common/host.ts";
+import { type Client, TopicNotFoundError, type WaitOptions } from "../../client/mod.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+import { coreOf } from "../../client/client.ts";
 
 /** Stable codes, listed in docs/HTTP.md. */
 export type WarningCode =
@@ -17,6 +20,7 @@ export type WarningCode =
   | "header-ignored"
   | "headers-omitted"
   | "invalid-utf8"
+  | "not-a-topic"
   | "nothing-stored"
   | "parameter-ignored"
   | "partial-failure"
@@ -63,5 +67,26 @@ export class Warnings {
       // For printable ASCII, JSON and RFC 8941 have the same string syntax.
       headers.append("flowmq-warning", `${code};detail=${JSON.stringify(detail)}`);
     }
+  }
+}
+
+/**
+ * Warns if a message goes to `topic:NAME`, and that topic does not exist. It is no error, because
+ * programs from before topics may use a plain queue with such a name.
+ */
+export async function warnOfMissingTopics(
+  { client, wait, warn }: { client: Client; wait: WaitOptions; warn: Warn },
+  queues: readonly string[],
+): Promise<void> {
+  for (const queue of new Set(queues)) {
+    const topic = topicNameOf(queue);
+    if (topic === undefined || coreOf(client).queues.cached(queue)?.topic !== undefined) continue;
+    const error = await client.topic(topic).info(wait).then(() => undefined, (error) => error);
+    if (!(error instanceof TopicNotFoundError)) continue;
+    return warn(
+      "not-a-topic",
+      `Topic ${topic} does not exist, so ${queue} refers to a plain queue, which blocks the topic. ` +
+        "If you meant the topic, delete any such queue and create the topic",
+    );
   }
 }

@@ -11,7 +11,7 @@ import type {
   MessageProperties,
   PublishMessageOptions,
 } from "../../client/mod.ts";
-import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../queue/format/topic.ts";
+import { routedHeaders } from "../../client/topics/routing_key.ts";
 import type { Delivery } from "./shapes.ts";
 
 /** A message before it is published. */
@@ -98,7 +98,8 @@ export function publishedMessage(
 }
 
 /**
- * Sets the header that holds the routing key, if there is one.
+ * Sets the header that holds the routing key, if there is one. As a header, it is part of the
+ * fingerprint of an Idempotency-Key.
  *
  * @throws {SyntaxError} If the routing key is invalid.
  */
@@ -106,9 +107,11 @@ export function withRoutingKey(
   headers: MessageHeaders,
   routingKey: string | undefined,
 ): MessageHeaders {
-  const problem = routingKeyProblem(routingKey);
-  if (problem !== undefined) throw new SyntaxError(problem);
-  return routingKey === undefined ? headers : { ...headers, [ROUTING_KEY_HEADER]: routingKey };
+  try {
+    return routedHeaders({ routingKey, headers })!;
+  } catch (error) {
+    throw new SyntaxError((error as Error).message.replace("Cannot publish: ", ""));
+  }
 }
 
 /**

@@ -14,7 +14,7 @@ async function assertExcluded(consumer: Consumer): Promise<void> {
 }
 
 Deno.test("consumer control", async (t) => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
 
   await t.step("the prefetch changes while a consumer runs, and 0 pauses it", async () => {
@@ -44,6 +44,26 @@ Deno.test("consumer control", async (t) => {
     assertEquals((await queue.info()).consumers, 1);
     await held.ack();
     await assertExcluded(queue.consume({ exclusive: true }));
+  });
+
+  await t.step("an exclusive consumer that loses the first partition takes no other", async () => {
+    await client.createQueue("wide", { partitions: 2 });
+    const queue = client.queue("wide");
+    const keys = Array.from("abcdefgh");
+    const receipts = await queue.publishBatch(keys.map((key) => ({ key, body: key })));
+    assertEquals(new Set(receipts.map(({ partition }) => partition)).size, 2);
+    const winner = queue.consume({ exclusive: true, partitions: [0] });
+    await next(winner);
+    const loser = queue.consume({ exclusive: true });
+    await assertExcluded(loser);
+    await Promise.all([loser.close(), winner.close()]);
+    const partitions = new Set<number>();
+    for await (const delivery of queue.consume({ exclusive: true, drain: true })) {
+      partitions.add(delivery.partition);
+      if (delivery.partition === 1) assertEquals(delivery.deliveryCount, 1);
+      await delivery.ack();
+    }
+    assertEquals(partitions.size, 2);
   });
 
   await t.step("released messages return to their place, beyond maxDeliveries", async () => {

@@ -99,6 +99,56 @@ Deno.test("topics on the command line", async (t) => {
   });
 });
 
+Deno.test("routing keys and warnings, on the command line and over HTTP", async (t) => {
+  await using node = await HttpNode.start({ listen: { hostname: "127.0.0.1", port: 0 } });
+  const call = async (line: string) => {
+    const { stdout, stderr } = await flowmq([
+      ...line.split(" "),
+      "--server",
+      node.cluster.server(),
+    ]);
+    return stdout + stderr.join();
+  };
+  const ask = async (...request: Parameters<HttpNode["ask"]>) => {
+    const response = await node.ask(...request);
+    await response.body?.cancel();
+    return `${response.status} ${response.headers.get("flowmq-warning") ?? ""}`.trim();
+  };
+
+  await t.step("--dead-letter-topic accepts the prefix, and warns of a missing topic", async () => {
+    const added = await call("queue add jobs --dead-letter-topic topic:t");
+    assertMatch(added, /dead-letter topic t\b.*dead-letter topic "t" not found/s);
+    await call("topic add t");
+    assert(!(await call("queue edit jobs --dead-letter-topic t")).includes("not found"));
+  });
+
+  await t.step("--pattern warns of wildcards from other systems", async () => {
+    for (const [pattern, warns] of [["a.>", true], ["a*", true], ["a.*.#", false]] as const) {
+      const output = await call(`topic subscribe t jobs --pattern ${pattern}`);
+      assertEquals(output.includes("literally"), warns, pattern);
+    }
+  });
+
+  await t.step("schedules and the queue path take a routing key", async () => {
+    await call("queue schedule add topic:t --every 1s --routing-key a.cli");
+    const body = JSON.stringify({ everyMs: 1_000, routingKey: "a.http" });
+    const headers = { "content-type": "application/json" };
+    assertEquals(await ask("PUT /v1/queues/topic:t/schedules/s", { body, headers }), "201");
+    const publish = "POST /v1/queues/topic:t/messages?routing-key=a.queue";
+    assertEquals(await ask(publish, { body: "x" }), "201");
+    await until("all three arrive", async () => {
+      const peeked = await call("queue peek jobs -l");
+      return ["cli", "http", "queue"].every((key) => peeked.includes(`routing key a.${key}`));
+    });
+  });
+
+  await t.step("a missing topic is an error with a routing key, and else a warning", async () => {
+    const publish = "POST /v1/queues/topic:no/messages";
+    assertMatch(await ask(`${publish}?routing-key=a`, { body: "x" }), /^404/);
+    assertMatch(await ask(publish, { body: "x" }), /^201 not-a-topic;/);
+  });
+});
+
 Deno.test("topics over HTTP", async (t) => {
   await using node = await HttpNode.start();
   const topic = "/v1/topics/orders";

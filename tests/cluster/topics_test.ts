@@ -8,6 +8,8 @@ import {
   QueueNotFoundError,
   TopicNotFoundError,
 } from "../../mod.ts";
+import { outboxDatabase } from "../../testing/_testing.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 async function assertFails(call: Promise<unknown>, code: number, text = ""): Promise<void> {
@@ -218,6 +220,129 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     await assertFails(owner.createTopic("own", { fallback: "eu" }), denied, "publish=eu");
     await owner.createTopic("own");
     assertEquals((await owner.listTopics()).map(({ name }) => name), ["own"]);
+  });
+});
+
+Deno.test("routing keys, and mistakes with topics", async (t) => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const topic = client.queue("topic:t");
+  const [source, sink] = [client.queue("source"), client.queue("sink")];
+  await Promise.all([client.createTopic("t"), client.createQueue("sink")]);
+  await client.topic("t").subscribe("sink", { routingKey: "r" });
+  const routed = { body: "x", routingKey: "r" };
+  const lease = async () => {
+    await source.publish("in");
+    return (await source.receive({ waitMs: 5_000 }))[0]!;
+  };
+  const arrival = async () => (await sink.receive({ max: 1, waitMs: 3_000 }))[0];
+
+  const paths: Record<string, () => Promise<unknown>> = {
+    "publish()": () => topic.publish("x", { routingKey: "r" }),
+    "a batch": () => topic.publishBatch([{ ...routed, headers: { "flowmq-routing-key": "old" } }]),
+    async "an ack"() {
+      await source.publish("in");
+      await using consumer = source.consume();
+      await (await consumer.next()).value!.ack({ publish: [{ queue: topic.name, ...routed }] });
+    },
+    async "settle()"() {
+      const publish = [await topic.prepare("x", { routingKey: "r" })];
+      await source.settle([{ leaseId: (await lease()).leaseId, operation: "ack", publish }]);
+    },
+    async "a named producer"() {
+      await using producer = await topic.producer("p");
+      await producer.publish("x", { routingKey: "r" });
+    },
+    async "the relay"() {
+      using db = outboxDatabase();
+      db.exec("INSERT INTO flowmq_outbox (queue, body, routing_key) VALUES ('topic:t', 'x', 'r')");
+      const stop = new AbortController();
+      const relay = client.relay({
+        dialect: "sqlite",
+        query: (sql, values) => db.prepare(sql).all(...values),
+        signal: stop.signal,
+      });
+      await until("the row is published", () => !db.prepare("SELECT 1 FROM flowmq_outbox").get());
+      stop.abort();
+      await relay;
+    },
+  };
+  for (const [path, publish] of Object.entries(paths)) {
+    await t.step(`routingKey works with ${path}`, async () => {
+      await publish();
+      const message = await arrival();
+      assertEquals([message?.routingKey, message?.topic], ["r", "t"]);
+    });
+  }
+
+  await t.step("a message with a routing key creates no queue for a missing topic", async () => {
+    const missing = client.queue("topic:missing");
+    const publish = [{ queue: missing.name, ...routed }];
+    const { leaseId } = await lease();
+    for (
+      const call of [
+        () => missing.publish("x", { routingKey: "r" }),
+        () => missing.publishBatch([routed]),
+        () => missing.schedules.ensure("s", { everyMs: 1_000, ...routed }),
+        () => source.settle([{ leaseId, operation: "ack", publish }]),
+      ]
+    ) await assertRejects(call as () => Promise<unknown>, TopicNotFoundError);
+    await assertRejects(() => missing.info(), QueueNotFoundError);
+    await assertRejects(() => topic.publish("x", { routingKey: "k".repeat(256) }), TypeError);
+  });
+
+  await t.step("the prefix is rejected where a topic's bare name belongs", async () => {
+    const hint = 'omit the prefix, as in "t"';
+    await assertRejects(() => client.ensureTopic("topic:t"), TypeError, hint);
+    const settings = { deadLetterTopic: "topic:t" };
+    await assertRejects(() => client.editQueue("source", settings), TypeError, hint);
+  });
+
+  await t.step("a deletion with an unknown option deletes nothing", async () => {
+    for (const name of ["if_empty", "onlyIfEmpty"]) {
+      const options = { [name]: true };
+      await assertRejects(() => client.deleteQueue("sink", options), TypeError, name);
+      await assertRejects(() => client.deleteTopic("t", options), TypeError, name);
+    }
+    assertEquals(await queuesFor(client, "t", "r"), ["sink"]);
+  });
+
+  await t.step("explain() accepts a topic, and a request to it fails at once", async () => {
+    await client.createTopic("lonely");
+    assertEquals((await client.explain("topic:lonely"))[0]!.reason, "noSubscription");
+    const request = client.queue("topic:lonely").request("x", { timeoutMs: 2_000 });
+    await assertFails(request, ErrorCode.invalidArgument, '"topic:lonely": it is a topic');
+    assertEquals((await client.topic("lonely").info()).published, 0);
+  });
+
+  await t.step("a direct publisher can set the topic header", async () => {
+    await sink.publish("x", { headers: { "flowmq-topic": "claimed" } });
+    assertEquals((await arrival())?.topic, "claimed");
+  });
+
+  await t.step("failWhenFull does not wait behind a blocked publish", async () => {
+    await client.createQueue("full", { maxReady: 1 });
+    const full = client.queue("full");
+    await full.publish("1");
+    const wait = { timeoutMs: 3_000 };
+    const first = full.publish("2", wait);
+    const failing = full.publish("lost", { failWhenFull: true });
+    const second = full.publish("3", wait);
+    await assertFails(failing, ErrorCode.queueFull, "maxReady");
+    await assertFails(full.publish("lost", { failWhenFull: true }), ErrorCode.queueFull);
+    await client.editQueue("full", { maxReady: -1 });
+    await Promise.all([first, second]);
+    assertEquals((await full.receive({ max: 9 })).map((one) => one.text()), ["1", "2", "3"]);
+  });
+
+  await t.step("a temporary queue with discardDeadLetters leaves no queue behind", async () => {
+    await client.createQueue("brief", { temporary: true, discardDeadLetters: true });
+    const brief = client.queue("brief");
+    await brief.publish("x");
+    await using consumer = brief.consume();
+    await (await consumer.next()).value!.reject();
+    assertEquals((await brief.info()).dropped, 1);
+    await assertRejects(() => client.queue("brief.dead").info(), QueueNotFoundError);
   });
 });
 

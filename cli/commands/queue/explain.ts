@@ -5,11 +5,8 @@
  */
 
 import type { Client } from "../../../mod.ts";
-import { topicNameOf } from "../../../queue/format/topic.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { incomingLine, moveBlocker, moveLine } from "../../messages/queue_report.ts";
-import { intendedTopic } from "../../messages/topic_lookup.ts";
-import { explainTopic } from "../../messages/topic_report.ts";
 
 /**
  * Timeout for the extra requests that check for blocked transfers, so that they do not delay the
@@ -43,16 +40,11 @@ export const explain = clusterCommand({
 
   async answer({ positionals: [target] }, withCluster, { interrupted: signal }) {
     return await withCluster(async (client) => {
-      const topic = topicNameOf(target!) === undefined
-        ? undefined
-        : await intendedTopic(client, target!);
-      const [explanations, ...notes] = topic !== undefined
-        ? [explainTopic(topic)]
-        : await Promise.all([
-          client.explain(target!, { signal }),
-          blockedMoveLines(client, target!, signal),
-          blockedIncomingLines(client, target!, signal),
-        ]);
+      const [explanations, ...notes] = await Promise.all([
+        client.explain(target!, { signal }),
+        blockedMoveLines(client, target!, signal),
+        blockedIncomingLines(client, target!, signal),
+      ]);
       const text = explanations.map(({ sentence }) => sentence);
       return { json: explanations, text, notes: notes.flat() };
     });

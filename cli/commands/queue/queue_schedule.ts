@@ -62,7 +62,7 @@ const queueScheduleAdd = clusterCommand({
     "left unchanged. With --replace, a different schedule with that id is updated. It stays " +
     "paused if it was, and keeps its next due time if only the message changes.",
   ],
-  positionals: [{ name: "QUEUE", help: "The queue; it must exist." }],
+  positionals: [{ name: "QUEUE", help: "The queue or topic:NAME; it must exist." }],
   flags: {
     cron: textFlag({ help: "The cron expression.", valueName: "EXPRESSION" }),
     every: durationFlag({
@@ -79,6 +79,7 @@ const queueScheduleAdd = clusterCommand({
     body: textFlag({ help: "The message body. Empty without --body or --file." }),
     file: pathFlag({ help: "Use the current content of this file as the body." }),
     key: textFlag({ help: "The key of the message." }),
+    routingKey: textFlag({ valueName: "KEY", help: "For topic:NAME: the routing key." }),
     header: headersFlag({ short: "H", help: "A header of the message." }),
     ttl: durationFlag({
       help: "Time to live: each message expires after this long, unless it is leased then.",
@@ -111,7 +112,7 @@ const queueScheduleAdd = clusterCommand({
 
   async answer({ flags, positionals: [name] }, withCluster, terminal) {
     const { cron, every, tz, id, replace, body, file, key, ttl, priority } = flags;
-    const { delay, unique, uniqueUntil } = flags;
+    const { delay, unique, uniqueUntil, routingKey } = flags;
     if ((cron === undefined) === (every === undefined)) {
       throw new UsageError("a schedule needs either --cron EXPRESSION or --every DURATION");
     }
@@ -123,6 +124,7 @@ const queueScheduleAdd = clusterCommand({
     const options = {
       ...(cron === undefined ? { everyMs: every! } : { cron, timeZone: tz }),
       ...omitUndefined({ key, ttlMs: ttl, priority, delayMs: delay, unique, uniqueUntil }),
+      routingKey,
       headers: collectHeaders(flags.header, terminal),
       body: file === undefined ? body ?? "" : await readBody(file),
     };

@@ -65,8 +65,17 @@ function filterOf(
   return omitUndefined({ routingKey, pattern, headers, match, name });
 }
 
-/** Warns of wildcards in an exact key, which would otherwise match nothing without an error. */
-function wildcardWarning({ routingKey = "" }: SubscriptionFilter): string | undefined {
+/** Warns of wildcards that are matched literally, and so would match nothing without an error. */
+function wildcardWarning(
+  { routingKey = "", pattern = "" }: SubscriptionFilter,
+): string | undefined {
+  const literal = pattern.split(".").find((word) =>
+    word === ">" || word.length > 1 && /[*#]/.test(word)
+  );
+  if (literal !== undefined) {
+    return `--pattern matches ${JSON.stringify(literal)} literally: a wildcard is a whole word ` +
+      "between dots, * for one word or # for any number, as in order.#";
+  }
   if (!routingKey.split(".").some((word) => word === "*" || word === "#")) return undefined;
   return "--routing-key matches * and # literally: for wildcards, use --pattern";
 }

@@ -20,15 +20,11 @@ import {
   toggleFlag,
 } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import {
-  blockedLines,
-  describeOptions,
-  subscriptionTable,
-  topicCountsLine,
-} from "../../messages/topic_report.ts";
+import { describeOptions, subscriptionTable } from "../../messages/topic_report.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { topicArgument, topicName } from "./topic_arguments.ts";
+import { blockedLines, topicCountsLine } from "../../../client/topics/topic_explanation.ts";
 
 const optionFlags = {
   fallback: textFlag({
