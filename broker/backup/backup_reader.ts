@@ -37,6 +37,7 @@ import {
   decodeBlockHeader,
   linesCrc,
 } from "./backup_format.ts";
+import { UNSENT_ID } from "./pending_copies.ts";
 
 /** The maximum size of a header line. */
 const headBytesMax = 1 << 20;
@@ -131,7 +132,8 @@ export class BackupReader {
 
   /**
    * Lists the messages that were in transit between queues. Transfers that their target had already
-   * stored are omitted, even if they are still in the outbox.
+   * stored are omitted, even if they are still in the outbox. Copies that wait in a queue or topic of
+   * the backup are omitted too: see `ShardMachine.pendingCopies()`.
    */
   *transfers(): Generator<BackupTransfer> {
     const catalog = this.machines[0]?.catalog;
@@ -143,6 +145,7 @@ export class BackupReader {
           if (transfer.id > (taken ?? 0)) yield { shard, transfer };
         }
       }
+      for (const transfer of this.#states[shard]!.unsent) yield { shard, transfer };
     }
   }
 
@@ -178,6 +181,8 @@ class StateReader {
   readonly needed: IndexSet = new IndexSet();
   /** By partition and source shard: the newest transfer that has arrived. */
   readonly lastAccepted = new Map<string, number>();
+  /** In a partial backup: the copies that waited in other queues or topics. */
+  readonly unsent: Transfer[] = [];
   readonly #live = new LiveEntries((index) => this.needed.add(index));
   readonly #restorer: MachineRestorer;
 
@@ -196,7 +201,11 @@ class StateReader {
           this.lastAccepted.set(`${mark.partitionId}/${mark.sourceShard}`, mark.id);
         }
       }
-      this.#restorer.take(part);
+      if (part.kind === "transfers" && part.transfers[0]?.id === UNSENT_ID) {
+        this.unsent.push(...part.transfers);
+        // The end marker counts the parts.
+        this.#restorer.take({ ...part, transfers: [] });
+      } else this.#restorer.take(part);
       at = end;
     }
   }

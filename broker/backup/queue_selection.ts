@@ -8,11 +8,14 @@ import { topicTarget } from "../../queue/format/topic.ts";
 import { matches } from "../../queue/routing/glob.ts";
 import {
   deadLetterQueueOf,
+  hasFeature,
   type QueueInfo,
   type ShardMachine,
   type SnapshotPart,
   sourceQueueOf,
+  type Transfer,
 } from "../../queue/mod.ts";
+import { PendingCopies } from "./pending_copies.ts";
 
 /** Whether a queue is selected. */
 export type QueueSelector = (queue: string) => boolean;
@@ -56,7 +59,8 @@ export function partitionsOf(machine: ShardMachine, isSelected: QueueSelector): 
 /**
  * Finds a selected queue that a backup would capture incompletely: one that is being activated
  * after a restore, or is in the final step of a move, when neither shard has all of it. Before that
- * step, the source shard has all of it, however long the copying takes.
+ * step, the source shard has all of it, however long the copying takes. A queue or topic whose
+ * pending copies may be for a selected queue counts as selected.
  */
 export function findQueueInCutover(
   machine: ShardMachine,
@@ -64,8 +68,10 @@ export function findQueueInCutover(
 ): string | undefined {
   // Other shards may have been captured before the partitions of a committed restore arrived.
   const { catalog } = machine;
-  const committed = catalog?.list().find(({ name, restoration }) =>
-    restoration !== undefined && !catalog.restorations.has(restoration) && isSelected(name)
+  const fansOut = ({ feeds }: QueueInfo["settings"]) => feeds.some((one) => isSelected(one.queue));
+  const committed = catalog?.list().find(({ name, restoration, topic, settings }) =>
+    restoration !== undefined && !catalog.restorations.has(restoration) &&
+    (isSelected(name) || topic !== undefined || fansOut(settings))
   );
   if (committed !== undefined) return committed.name;
   for (const id of machine.moving()) {
@@ -73,12 +79,15 @@ export function findQueueInCutover(
     // `moving()` lists closed partitions first, so none of the rest is closed.
     if (!isClosed) return undefined;
     if (isSelected(queueName)) return queueName;
+    const header = machine.departure(id)!.parts().find((part) => part.kind === "partition");
+    if (fansOut(header!.settings)) return queueName;
   }
   return undefined;
 }
 
 /**
- * Yields the parts that belong to selected queues. The result is still a valid state.
+ * Yields the parts that belong to selected queues. The result is still a valid state, apart from the
+ * transfers with `UNSENT_ID`: the copies for selected queues that wait in other queues or topics.
  *
  * @param partitionIds The partitions of the selected queues.
  */
@@ -90,7 +99,16 @@ export function* selectedParts(
   let count = 0;
   /** Whether the current parts belong to a selected partition. */
   let isWanted = false;
+  let copies: PendingCopies | undefined;
   for (const part of parts) {
+    // Version 0.3.0 reads the backups of lower levels, and would reject these transfers.
+    if (part.kind === "shard" && hasFeature(part.level ?? 0, "atomicRestores")) {
+      copies = new PendingCopies((id, queue) => !partitionIds.has(id) && isSelected(queue));
+    }
+    for (const transfers of copies?.take(part) ?? []) {
+      yield transfers;
+      count++;
+    }
     if (part.kind === "partition") isWanted = partitionIds.has(part.id);
     const chosen = part.kind === "end"
       ? { kind: part.kind, parts: count }
@@ -99,6 +117,18 @@ export function* selectedParts(
     yield chosen;
     count++;
   }
+}
+
+/**
+ * Also selects the copies from a selected topic, which a restore reports as skipped, and the routed
+ * dead letters of a selected queue, whose final target is not known yet.
+ */
+function isSelectedTransfer(
+  { target, topic, death }: Transfer,
+  isSelected: QueueSelector,
+): boolean {
+  return isSelected(target.queue) || topic !== undefined && isSelected(topicTarget(topic)) ||
+    death?.route !== undefined && isSelected(death.queue);
 }
 
 /** The selected portion of a part; `undefined` if there is none. */
@@ -133,7 +163,7 @@ function selectedPortion(
     case "transfers":
       return {
         ...part,
-        transfers: part.transfers.filter(({ target }) => isSelected(target.queue)),
+        transfers: part.transfers.filter((one) => isSelectedTransfer(one, isSelected)),
       };
     case "producers":
       return { ...part, producers: part.producers.filter(isInSelectedPartition) };

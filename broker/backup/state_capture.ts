@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { ShardMachine, SnapshotPart } from "../../queue/mod.ts";
+import { hasFeature, type ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { type RecordEntry, recordSpans, type ShardStore } from "../../storage/mod.ts";
 import { concatBytes, emptyBytes, encodePart } from "../../wire/mod.ts";
@@ -39,6 +39,8 @@ export interface CapturePiece {
 export class StateCapture {
   /** Messages that wait or are leased in the chosen queues. */
   readonly messages: number;
+  /** Messages in transit from this shard to the chosen queues. */
+  readonly inTransit: number;
   readonly #shard: RunningShard;
   readonly #log: ReturnType<ShardStore["pinLog"]>;
   readonly #slices: Slices;
@@ -62,6 +64,7 @@ export class StateCapture {
     const parts = machine.capture().parts();
     const partitionIds = isChosen && partitionsOf(machine, isChosen);
     this.messages = messagesIn(machine, partitionIds);
+    this.inTransit = inTransitFrom(machine, isChosen);
     this.#parts = this.#live.watch(
       partitionIds === undefined ? parts : selectedParts(parts, isChosen!, partitionIds),
     );
@@ -127,6 +130,14 @@ export class StateCapture {
     }
     return { pieces: recordSpans(entries), isAll: false };
   }
+}
+
+function inTransitFrom(machine: ShardMachine, isChosen: QueueSelector = () => true): number {
+  const hasAllCopies = hasFeature(machine.level, "atomicRestores");
+  return [
+    ...machine.outbox.lanes.map(({ target, transfers }) => ({ target, count: transfers.size })),
+    ...machine.pendingCopies().filter(({ source }) => hasAllCopies || isChosen(source.queueName)),
+  ].reduce((sum, { target, count }) => sum + (isChosen(target.queue) ? count : 0), 0);
 }
 
 function messagesIn(machine: ShardMachine, partitionIds: ReadonlySet<number> | undefined): number {

@@ -170,6 +170,7 @@ export const PERMISSIONS: {
   abortRestoration: ["cluster", "admin"],
   renewRestoration: ["cluster", "admin"],
   listRestorations: ["cluster", "admin"],
+  countInTransit: ["cluster", "admin"],
   recordBackup: ["cluster", "admin"],
   restoreUsers: ["cluster", "admin"],
 

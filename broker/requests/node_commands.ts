@@ -150,6 +150,7 @@ function serveCapture(
       kind: "stateCaptured",
       level,
       messages: captured.messages,
+      ...(captured.inTransit > 0 && { inTransit: captured.inTransit }),
       ...(queues === undefined ? {} : { queues: queues.length }),
       ...(shardNumbers === undefined ? {} : { shards: shardNumbers.count }),
       ...(unsettled === undefined ? {} : { unsettled }),

@@ -9,6 +9,7 @@ import {
   type DryRunResult,
   FEATURES,
   hasFeature,
+  laneKey,
   RestoreDryRun,
   type ShardMachine,
 } from "../../queue/mod.ts";
@@ -24,6 +25,7 @@ import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
+const LANES_LISTED_MAX = 1_000;
 
 export function renewRestoration(
   call: ShardCall,
@@ -44,6 +46,25 @@ export function listRestorations(call: ShardCall): void {
       ...(isLeased && { idleMs: reconcilers.restores!.idleMs(restoration) }),
     }));
     call.respond({ kind: "restorationList", level, restorations });
+  });
+}
+
+export function countInTransit(call: ShardCall, { after = "" }: RequestOf<"countInTransit">): void {
+  call.read(() => {
+    const { machine } = call.shard;
+    const rest = [
+      ...machine.outbox.lanes.map(({ target, transfers }) => ({
+        key: laneKey(target),
+        lane: { ...target, count: transfers.size },
+      })),
+      ...machine.pendingCopies().map(({ source, target, count }) => ({
+        key: `${laneKey(target)} ${source.id}`,
+        lane: { source: source.queueName, ...target, count },
+      })),
+    ].filter(({ key }) => key > after).sort((a, b) => a.key < b.key ? -1 : 1);
+    const page = rest.slice(0, LANES_LISTED_MAX);
+    const next = rest.length > page.length && { next: page.at(-1)!.key };
+    call.respond({ kind: "transitCounts", lanes: page.map(({ lane }) => lane), ...next });
   });
 }
 

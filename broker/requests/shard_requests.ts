@@ -75,6 +75,7 @@ import { queuePage } from "./queue_page.ts";
 import { serveQueueStats } from "./queue_stats.ts";
 import { cancelRedrive, listRedrives, startRedrive } from "./redrive_requests.ts";
 import {
+  countInTransit,
   listRestorations,
   renewRestoration,
   restorePartition,
@@ -431,6 +432,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     call.propose({ ...request, shardCount: call.host.shardCount() }),
   abortRestoration: (call, request) => call.propose(request),
   renewRestoration,
+  countInTransit,
   listRestorations,
   restoreUsers: (call, request) =>
     call.propose(request, (done) => whenCopied(call, () => call.respondDone(done))),

@@ -23,6 +23,7 @@ import type { ArrivalProgress } from "../cluster/internal_client.ts";
 import { packMessages, packState } from "../reconcilers/packed_partition.ts";
 import { topicSettings } from "../../queue/format/topic.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
+import { RestoreScope } from "./restore_scope.ts";
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
 import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
 
@@ -75,6 +76,8 @@ export class Restorer {
    */
   arrived = 0;
   messages: number;
+  /** By target: the messages in transit that the restore omits. Set at the end. */
+  skipped: ReadonlyMap<string, number> = new Map();
   readonly #backup: SavedCluster;
   readonly #shards: readonly SavedShard[];
   readonly #transfers: SavedTransfers;
@@ -132,6 +135,7 @@ export class Restorer {
         this.#partitions[shard]!.set(savedId, { from, savedId, queue, partition, copiedTo: 0 });
       }
     });
+    const scope = this.#begin();
     for await (const { shard, entries } of this.#backup.entries()) {
       this.#shards[shard]!.read(entries);
       for (const entry of entries) this.#transfers.retainIfNeeded(shard, entry);
@@ -144,8 +148,7 @@ export class Restorer {
         (progress) => this.#sendMessages(cluster, progress, lastIndex),
       );
     }
-    this.#transfers.deliverAll();
-    this.messages = this.#countMessages();
+    this.#completeTransfers(scope);
     const all = this.#partitions.flatMap((restores) => [...restores.values()]);
     await forEachConcurrently(all, (progress) => this.#sendMessages(cluster, progress, Infinity));
     await forEachConcurrently(all, (progress) => this.#sendState(cluster, progress));
@@ -157,11 +160,26 @@ export class Restorer {
    * checksum.
    */
   async verify(): Promise<void> {
+    const scope = this.#begin();
     for await (const { shard, entries } of this.#backup.entries()) {
       for (const entry of entries) this.#transfers.retainIfNeeded(shard, entry);
     }
-    this.#transfers.deliverAll();
-    this.messages = this.#countMessages();
+    this.#completeTransfers(scope);
+  }
+
+  /** Fixes the plan, before the first entry is read. */
+  #begin(): RestoreScope {
+    const restored = this.plan.queues.map(({ saved }) => saved);
+    const scope = new RestoreScope(restored, this.#backup.machines[0]!.catalog!.list());
+    this.#transfers.collectCopies(scope);
+    return scope;
+  }
+
+  #completeTransfers(scope: RestoreScope): void {
+    const { machines } = this.#backup;
+    this.#transfers.deliverAll(scope);
+    this.messages = this.#countMessages() + scope.waitingIn(machines);
+    this.skipped = scope.skippedIn(machines);
   }
 
   #countMessages(): number {

@@ -4,6 +4,7 @@
  *
  * This works as in a cluster (`broker/reconcilers/outbox_reconciler.ts`), but on the backup's state
  * machines. A message without a target queue is dropped; a missing dead-letter queue is created.
+ * Pending copies are delivered too, unless they are restored with the queue or topic they wait in.
  *
  * @module
  */
@@ -17,6 +18,7 @@ import {
   type Transfer,
 } from "../../queue/mod.ts";
 import {
+  commandPartitionId,
   decodeMessage,
   encodeTransfer,
   type MessageBounds,
@@ -27,6 +29,8 @@ import {
   readMessageDetails,
 } from "../../wire/mod.ts";
 import { addTransferred, isReturn } from "../reconcilers/outbox_reconciler.ts";
+import { PendingCopies, UNSENT_ID } from "../backup/pending_copies.ts";
+import type { RestoreScope } from "./restore_scope.ts";
 import type { SavedEntry, SavedShard } from "./saved_shard.ts";
 import { diversionOf, mayBeDiverted } from "../reconcilers/routed_dead_letters.ts";
 
@@ -43,20 +47,25 @@ const REROUTED = 0xffff;
 
 export class SavedTransfers {
   readonly #shards: readonly SavedShard[];
-  readonly #transfers: readonly SavedTransfer[];
+  #transfers: readonly SavedTransfer[];
   /** By shard: the entries that hold the messages. */
-  readonly #entries: readonly ReadonlySet<number>[];
+  readonly #entries: readonly Set<number>[];
   /** By shard: the ID of the last known transfer. */
   readonly #newestIds: number[];
+  /** By shard: the number of pending copies that are collected, and the last entry with any. */
+  readonly #collected: { count: number; index: number }[];
   #reroutedId = 0;
 
   /** Quiesces the shards, and collects the saved transfers plus any that quiescing creates. */
   constructor(shards: readonly SavedShard[], transfers: Iterable<SavedTransfer>) {
     this.#shards = shards;
     this.#newestIds = shards.map(({ machine }) => machine.outbox.newestId);
+    this.#collected = shards.map(() => ({ count: 0, index: 0 }));
+    const all = [...transfers];
+    const isUnsent = ({ transfer }: SavedTransfer) => transfer.id === UNSENT_ID;
     // Sort by ID to keep the order: if the target queue has grown, transfers for different
     // partitions can end up in the same one.
-    const saved = [...transfers].sort((a, b) => a.transfer.id - b.transfer.id);
+    const saved = all.filter((one) => !isUnsent(one)).sort((a, b) => a.transfer.id - b.transfer.id);
     for (const shard of shards) shard.quiesce();
     // Finish the deletions that had not reached the catalog.
     for (
@@ -64,7 +73,7 @@ export class SavedTransfers {
     ) {
       shards[0]!.apply({ kind: "deleteQueue", name: queueName, queueId });
     }
-    this.#transfers = [...saved, ...this.#newTransfers()];
+    this.#transfers = [...saved, ...all.filter(isUnsent).sort(inLogOrder), ...this.#newTransfers()];
     const entries = shards.map(() => new Set<number>());
     for (const { shard, transfer } of this.#transfers) {
       entries[shard]!.add(transfer.entryIndex);
@@ -76,16 +85,43 @@ export class SavedTransfers {
     this.#entries = entries;
   }
 
+  /** Adds the pending copies that the restore needs. Call this before any entry is read. */
+  collectCopies(scope: RestoreScope): void {
+    const copies = this.#newCopies(scope);
+    for (const { shard, transfer } of copies) this.#entries[shard]!.add(transfer.entryIndex);
+    this.#transfers = this.#transfers.concat(copies);
+  }
+
   /** Retains an entry if it holds messages in transit. */
   retainIfNeeded(shard: number, entry: SavedEntry): void {
     if (this.#entries[shard]!.has(entry.index)) this.#shards[shard]!.keep(entry);
   }
 
   /** Delivers all transfers. Every entry must have been passed to `retainIfNeeded()` first. */
-  deliverAll(): void {
-    for (let transfers = this.#transfers; transfers.length > 0; transfers = this.#newTransfers()) {
-      for (const { shard, transfer } of transfers) this.#deliver(shard, transfer);
+  deliverAll(scope: RestoreScope): void {
+    for (let transfers = this.#transfers; transfers.length > 0;) {
+      for (const { shard, transfer } of transfers) this.#deliver(scope, shard, transfer);
+      transfers = this.#newTransfers().concat(this.#newCopies(scope));
     }
+  }
+
+  /**
+   * Returns the pending copies to deliver that were added since the last call. They also stay in
+   * their source, which is not restored.
+   */
+  #newCopies({ mustDeliver }: RestoreScope): readonly SavedTransfer[] {
+    return this.#shards.flatMap(({ machine }, shard) => {
+      const before = this.#collected[shard]!;
+      const count = machine.pendingCopies()
+        .filter(({ source, target }) => mustDeliver(source.id, target.queue))
+        .reduce((sum, { count }) => sum + count, 0);
+      if (count === before.count) return [];
+      this.#collected[shard] = { count, index: machine.appliedIndex };
+      const copies = new PendingCopies(mustDeliver);
+      return Iterator.from(machine.capture().parts()).flatMap((part) => copies.take(part))
+        .flatMap(({ transfers }) => transfers).filter(({ entryIndex }) => entryIndex > before.index)
+        .map((transfer) => ({ shard, transfer })).toArray().sort(inLogOrder);
+    });
   }
 
   /**
@@ -103,24 +139,30 @@ export class SavedTransfers {
     });
   }
 
-  #deliver(sourceShard: number, transfer: Transfer, isDiverted = false): void {
+  #deliver(scope: RestoreScope, sourceShard: number, transfer: Transfer, isDiverted = false): void {
     const { target, id, entryIndex, position } = transfer;
     const queue = this.#find(target.queue);
-    if (mayBeDiverted(transfer) && this.#divert(sourceShard, transfer, queue !== undefined)) return;
-    if (queue?.partitions[target.partition] === undefined) return;
-    const messages = new PublishBatch(new PublishArena());
     const source = this.#shards[sourceShard]!;
     const { data } = source.entry(entryIndex);
+    if (!transfer.death?.route?.byKey) scope.noteTransfer(commandPartitionId(data), target.queue);
+    const hasTarget = queue !== undefined;
+    if (mayBeDiverted(transfer) && this.#divert(scope, sourceShard, transfer, hasTarget)) return;
+    if (queue?.partitions[target.partition] === undefined) return;
+    const messages = new PublishBatch(new PublishArena());
     const bounds: MessageBounds = { start: 0, end: 0 };
     messageBoundsIn(data, position, bounds);
     addTransferred(messages, source, transfer, data, bounds, queue.partitions[0]!.id);
     const comesBack = isReturn(transfer);
-    let from = isDiverted ? this.#nextRerouted() : { sourceShard, firstId: id, lastId: id };
+    let from = isDiverted || id === UNSENT_ID
+      ? this.#nextRerouted()
+      : { sourceShard, firstId: id, lastId: id };
     for (let { partition } = target;;) {
       const place = queue.partitions[partition]!;
       const shard = this.#shards[place.shard]!;
       shard.ensurePartition(queue, place.id);
-      const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages);
+      // The shard keeps the command. Copy it, or its whole arena would stay in memory.
+      const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages)
+        .slice();
       let reply = shard.propose(command);
       if (reply.kind === "refused") {
         // The queue is full, but the message must not be lost.
@@ -138,7 +180,7 @@ export class SavedTransfers {
   }
 
   /** Drops a dead letter or delivers it by its routing key. Returns `false` if neither applies. */
-  #divert(shard: number, transfer: Transfer, hasTarget: boolean): boolean {
+  #divert(scope: RestoreScope, shard: number, transfer: Transfer, hasTarget: boolean): boolean {
     const { data } = this.#shards[shard]!.entry(transfer.entryIndex);
     const bounds: MessageBounds = { start: 0, end: 0 };
     messageBoundsIn(data, transfer.position, bounds);
@@ -147,7 +189,12 @@ export class SavedTransfers {
     if (diversion?.queue !== undefined) {
       const { byKey: _, ...route } = transfer.death!.route!;
       const target = { queue: diversion.queue, partition: 0 };
-      this.#deliver(shard, { ...transfer, target, death: { ...transfer.death!, route } }, true);
+      this.#deliver(
+        scope,
+        shard,
+        { ...transfer, target, death: { ...transfer.death!, route } },
+        true,
+      );
     }
     return diversion !== undefined;
   }
@@ -168,4 +215,9 @@ export class SavedTransfers {
       acceptExisting: true,
     });
   }
+}
+
+/** The order of publishing, which a key keeps even if its copies wait for different partitions. */
+function inLogOrder({ transfer: a }: SavedTransfer, { transfer: b }: SavedTransfer): number {
+  return a.entryIndex - b.entryIndex || a.position - b.position;
 }

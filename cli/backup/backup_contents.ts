@@ -27,7 +27,7 @@ export interface BackupContents {
   readonly queues: readonly QueueContents[];
   /** The names of the topics, sorted. Absent if there are none. */
   readonly topics?: readonly string[];
-  /** Messages in transfer between two queues. */
+  /** Messages in transit, including the copies that wait in a queue or topic. */
   readonly onTheirWay: number;
   readonly users: number;
 }
@@ -66,7 +66,8 @@ function contentsOf(backup: BackupReader): BackupContents {
     shards,
     queues: entries.filter(({ topic }) => !topic).map((queue) => queueOf(backup, queue)),
     ...(topics.length > 0 && { topics }),
-    onTheirWay: [...backup.transfers()].length,
+    onTheirWay: machines.flatMap((machine) => machine.pendingCopies())
+      .reduce((sum, { count }) => sum + count, [...backup.transfers()].length),
     users: first!.access.list().length,
   };
 }

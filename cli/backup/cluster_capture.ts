@@ -161,6 +161,11 @@ export class ClusterCapture {
     return this.#states.reduce((sum, { messages }) => sum + messages, 0);
   }
 
+  /** Number of messages in transit. It may include a few that had just arrived. */
+  get inTransitCount(): number {
+    return this.#states.reduce((sum, { inTransit = 0 }) => sum + inTransit, 0);
+  }
+
   /** Reads a shard's state, or the log entries that the state references. */
   async *read(shard: number, what: "state" | "entries"): AsyncGenerator<CapturedPiece, void> {
     const readNext = () => {

@@ -37,6 +37,8 @@ export interface RestoreOptions {
   readonly signal: AbortSignal;
   /** Called before each request that carries messages or state. */
   onProgress(): void;
+  /** The last check before the commit. If it throws, the restore is aborted. */
+  beforeCommit?(): Promise<void>;
 }
 
 /**
@@ -78,12 +80,13 @@ export async function runRestore(
         options.onProgress();
         return cluster.restorePartition(shard, arrival);
       },
-      endRestoration() {
+      async endRestoration() {
+        await options.beforeCommit?.();
         stopped.throwIfAborted();
         isCommitSent = true;
-        if (!isAtomic) return cluster.endRestoration(id);
+        if (!isAtomic) return await cluster.endRestoration(id);
         const lastQueueId = stagedIds.values().reduce((a, b) => Math.max(a, b), 0);
-        return cluster.commit(id, stagedIds.size, lastQueueId);
+        return await cluster.commit(id, stagedIds.size, lastQueueId);
       },
     }, id);
   } catch (error) {

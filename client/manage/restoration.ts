@@ -75,6 +75,22 @@ export class Restoration {
     return this.#core.shards.request("list restores", { kind: "listRestorations" });
   }
 
+  /** Counts the messages in transit in all shards. */
+  async inTransit(): Promise<ReplyTo<"countInTransit">["lanes"]> {
+    const { shards } = await this.#core.cluster.metadata();
+    const pages = await Promise.all(shards.map(async ({ id }) => {
+      const lanes = [];
+      for (let after: string | undefined = ""; after !== undefined;) {
+        const request: RequestOf<"countInTransit"> = { kind: "countInTransit", after };
+        const page = await this.#core.shards.request("count messages in transit", request, {}, id);
+        lanes.push(...page.lanes);
+        after = page.next;
+      }
+      return lanes;
+    }));
+    return pages.flat();
+  }
+
   async restoreUsers(users: RequestOf<"restoreUsers">["users"]): Promise<void> {
     await this.#core.shards.request("restore users", { kind: "restoreUsers", users });
   }

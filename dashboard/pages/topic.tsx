@@ -154,7 +154,7 @@ function DeleteTopic({ topic: { name, subscriptions, pendingCopies } }: { topic:
             The topic and <strong>{pluralize(subscriptions, "subscription")}</strong>{" "}
             will be permanently deleted. Its queues and their messages are kept.
           </p>
-          {pendingCopies > 0 && <p>Pending copies ({count(pendingCopies)}) will be discarded.</p>}
+          {pendingCopies > 0 && <p>Pending copies ({count(pendingCopies)}) may be discarded.</p>}
         </>
       }
       confirmLabel={`Delete ${name}`}

@@ -29,7 +29,7 @@ export const topic = named(
     ...OPTION_NOTES,
     unmatched: "Messages that were dropped because they reached no queue.",
     blocked: "Up to 10 queues that reject copies, and why. Only GET of one topic reports them.",
-    pendingCopies: "Copies that wait in the topic, because their queues are full or slow.",
+    pendingCopies: "Copies that have yet to arrive, for example because their queues are full.",
   }),
 );
 

@@ -380,6 +380,7 @@ export class Catalog {
   #swapIn(queue: CatalogQueue): void {
     const { name, settings, restoration } = queue.info;
     const replaced = this.#queues.get(name);
+    const partitionsBefore = replaced?.info.settings.partitions ?? 0;
     this.#restorations.removeShadow(queue);
     if (replaced !== undefined) {
       this.#delete(replaced, { isReplaced: true });
@@ -390,6 +391,9 @@ export class Catalog {
     this.#links.update(name, replaced?.info.settings, settings);
     this.#updateSorted(name);
     this.#updateFanOutSources(name);
+    if (replaced !== undefined && settings.partitions > partitionsBefore) {
+      this.#shard.queueGrown?.(name);
+    }
   }
 
   /**
@@ -491,7 +495,7 @@ export class Catalog {
     this.#delete(this.#queues.get(name)!);
   }
 
-  /** A queue that a restore replaces leaves its subscriptions to its successor. */
+  /** A queue that a restore replaces leaves its subscriptions and incoming copies to its successor. */
   #delete(queue: CatalogQueue, { isReplaced = false } = {}): void {
     if (queue.info.state === "deleting") return;
     this.#owned.remove(queue);
@@ -504,7 +508,7 @@ export class Catalog {
     queue.info = { ...info, settings, partitions, state: "deleting" };
     if (!this.#restorations.isShadow(queue)) {
       this.#updateFanOutSources(info.name);
-      this.#shard.queueDeleted?.(info.name);
+      if (!isReplaced) this.#shard.queueDeleted?.(info.name);
     }
     this.#growing.remove(queue);
     this.#updateSorted(queue.info.name);

@@ -98,7 +98,7 @@ export interface TopicInfo {
   readonly published: number;
   /** The number of messages that were dropped because they reached no queue. */
   readonly unmatched: number;
-  /** The number of copies that wait in the topic, because their queues are full or slow. */
+  /** The number of copies that have yet to arrive, for example because their queues are full. */
   readonly pendingCopies: number;
   /**
    * Up to 10 queues that reject the topic's copies, for example because they are full. Only

@@ -36,6 +36,7 @@ import type { JobMemory } from "../format/job_memory.ts";
 import { measureJobMemory } from "./job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
 import type { PartitionFlow } from "../partition/message_view.ts";
+import type { TransferTarget } from "../format/transfer.ts";
 import type { Outbox } from "../tables/outbox.ts";
 import {
   answerRequest,
@@ -410,6 +411,15 @@ export class ShardMachine {
 
   get limits(): MachineLimits {
     return this.#tables.limits;
+  }
+
+  /** Counts the fan-out copies that are pending in this shard's partitions, by source and target. */
+  pendingCopies(): { source: PartitionIdentity; target: TransferTarget; count: number }[] {
+    return this.#tables.waitingForOutbox.flatMap(({ identity: source, copies }) =>
+      Array.from(copies?.waiting ?? [], ({ target, offsets }) => {
+        return { source, target, count: offsets.size };
+      })
+    );
   }
 
   /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */

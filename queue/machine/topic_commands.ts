@@ -67,7 +67,7 @@ function deleteTopic(
   if (ifUnused && size > 0) {
     return refused("topicInUse", `Topic "${topic}" is in use: its subscription count is ${size}`);
   }
-  const pending = pendingCopies(tables, info);
+  const pending = waitingCopies(tables, info);
   if (pending > 0 && !force) {
     return refused(
       "topicInUse",
@@ -85,7 +85,7 @@ export function deleteUnusedTopics(tables: ShardTables, catalog: Catalog): void 
   for (;;) {
     const due = [...catalog.topics.unused].map((name) => catalog.find(name)!)
       // A restored partition may have pending copies before it is active.
-      .filter((info) => info.restoration === undefined && pendingCopies(tables, info) === 0);
+      .filter((info) => info.restoration === undefined && waitingCopies(tables, info) === 0);
     if (due.length === 0) return;
     for (const info of due.sort((a, b) => a.id - b.id)) removeTopic(tables, catalog, info);
   }
@@ -99,7 +99,7 @@ function removeTopic(tables: ShardTables, catalog: Catalog, info: QueueInfo): vo
 }
 
 /** Copies in the shard's outbox are not counted: they outlive the topic. */
-function pendingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
+function waitingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
   return tables.partitions.findBusy(partitions[0]!.id)?.copies?.size ?? 0;
 }
 
@@ -119,6 +119,6 @@ export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
     subscriptions: tables.catalog!.topics.subscriptions.ofTopic(name).size,
     published: stats?.published ?? 0,
     unmatched: stats?.dropped ?? 0,
-    pendingCopies: pendingCopies(tables, info),
+    pendingCopies: waitingCopies(tables, info) + tables.outbox.copiesFrom(name),
   };
 }

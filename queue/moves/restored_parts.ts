@@ -82,7 +82,8 @@ export function* restoredParts(
         yield restoredJobBatchPart(part, place.nameOf);
         break;
       case "copies": {
-        // Pending fan-out copies are dropped if their target queue is not restored.
+        // Pending fan-out copies are dropped if their target queue is not restored. The command
+        // reports them (`broker/restore/restore_scope.ts`).
         const name = place.nameOf(part.queue);
         if (name !== undefined) yield { ...part, queue: name };
         break;

@@ -62,6 +62,8 @@ export class Outbox {
   readonly #lanes = new Map<string, Lane>();
   /** The same lanes, by queue and partition. */
   readonly #byQueue = new Map<string, Map<number, Lane>>();
+  /** The number of copies from each topic that has any. */
+  readonly #topicCounts = new Map<string, number>();
   #nextId = 1;
   #onNewLane: ((target: TransferTarget) => void) | undefined;
 
@@ -210,6 +212,11 @@ export class Outbox {
     return true;
   }
 
+  /** The number of copies from a topic. */
+  copiesFrom(topic: string): number {
+    return this.#topicCounts.get(topic) ?? 0;
+  }
+
   /** Drops the copies from topics to a deleted queue. Returns whether there were any. */
   dropTopicCopies(queue: string): boolean {
     const { size } = this;
@@ -315,6 +322,7 @@ export class Outbox {
     const transfer = this.#transfers.get(id);
     if (transfer === undefined) return;
     this.#transfers.delete(id);
+    if (transfer.topic !== undefined) this.#countCopy(transfer.topic, -1);
     const { queue, partition } = transfer.target;
     const { transfers } = this.#byQueue.get(queue)!.get(partition)!;
     transfers.delete(id);
@@ -356,6 +364,13 @@ export class Outbox {
       lastId = id;
     }
     invariant(lastId < this.#nextId, "The next transfer id is unused");
+    const copies = this.#transfers.values().filter(({ topic }) => topic !== undefined);
+    const byTopic = Map.groupBy(copies, ({ topic }) => topic!);
+    invariant(
+      byTopic.size === this.#topicCounts.size &&
+        byTopic.entries().every(([topic, { length }]) => this.copiesFrom(topic) === length),
+      "The copies of each topic are counted",
+    );
     let inLanes = 0;
     for (const { target, transfers } of this.#lanes.values()) {
       invariant(this.lane(target)?.transfers === transfers, "A lane is indexed by its queue");
@@ -376,9 +391,16 @@ export class Outbox {
   #add(transfer: Transfer): void {
     const { id, target } = transfer;
     this.#transfers.set(id, transfer);
+    if (transfer.topic !== undefined) this.#countCopy(transfer.topic, 1);
     const lane = this.#byQueue.get(target.queue)?.get(target.partition);
     if (lane === undefined) this.#setLane({ target, transfers: new Map([[id, transfer]]) });
     else lane.transfers.set(id, transfer);
+  }
+
+  #countCopy(topic: string, change: 1 | -1): void {
+    const count = this.copiesFrom(topic) + change;
+    if (count === 0) this.#topicCounts.delete(topic);
+    else this.#topicCounts.set(topic, count);
   }
 
   #setLane(lane: Lane): void {

@@ -151,6 +151,29 @@ Deno.test("a restore delivers routed dead letters in transit, and renames their 
   assertEquals((await client.queues()).map(({ name }) => name).sort(), ["copy", "jobs"]);
 });
 
+Deno.test("dead letters in transit to a topic reach its restored subscriber, behind its pending copies", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  await client.createTopic("failed");
+  await client.createQueue("audit", { maxMessages: 1 });
+  await client.queue("audit").publish("first");
+  await client.topic("failed").subscribe("audit");
+  const bodies = Array.from({ length: 600 }, (_, at) => `${at}`);
+  await client.topic("failed").publishBatch(bodies.map((body) => ({ body })));
+  await client.createQueue("jobs", { deadLetterTopic: "failed" });
+  const jobs = client.queue("jobs");
+  await jobs.publish("dead");
+  const leases = await jobs.receive({ max: 1 });
+  await jobs.settle(leases.map(({ leaseId }) => ({ leaseId, operation: "reject" })));
+  const [forSubscriber, forSource] = [backupOf(inside), backupOf(inside)];
+  await restoreInto(client, forSubscriber, { queues: ["audit"], as: "copy" });
+  const restored = await Array.fromAsync(client.queue("copy").peek(), (one) => one.text());
+  assertEquals(restored, ["first", ...bodies, "dead"]);
+  const { skipped } = await restoreInto(client, forSource, { queues: ["jobs"], as: "again" });
+  assertEquals([...skipped], [["topic:failed", 1]]);
+});
+
 Deno.test("a backup restores all messages into a cluster with a different shard count", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;

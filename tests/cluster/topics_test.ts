@@ -180,6 +180,8 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         assert((await news.info()).pendingCopies > 0);
         await run("backup", `${directory}/b`);
         await client.deleteTopic("news", { force: true });
+        // Otherwise its copies in the outbox would arrive in addition to the restored ones.
+        await client.deleteQueue("slow");
         await run("restore", `${directory}/b`, "--replace");
         assertEquals(await Promise.all([news.unsubscribe("fast"), news.unsubscribe("slow")]), [
           true,

@@ -48,6 +48,8 @@ export const backupReplies = {
     level: uint,
     /** Waiting or leased messages in the selected queues. */
     messages: uint,
+    /** Messages in transit from this shard to the selected queues. A few may have just arrived. */
+    "inTransit?": uint,
     /** Shard 0 only: the shard count; 0 means the initial count. */
     "shards?": uint,
     /** Shard 0 only: the number of selected queues. */

@@ -176,6 +176,7 @@ const requests: ClientRequest[] = [
   { kind: "abortRestoration", restoration: "r1" },
   { kind: "renewRestoration", restoration: "r1" },
   { kind: "listRestorations" },
+  { kind: "countInTransit", after: "a" },
   { kind: "recordBackup", isPartial: true },
   { kind: "restoreUsers", users: [{ name: "ann", allow: ["admin"], tokens: [] }] },
   { kind: "openSession", timeoutMs: 5, clientName: "test" },
@@ -361,6 +362,11 @@ const members = {
 const replies: ServerReply[] = [
   { kind: "joinReply", node: 3, clusterId: "c", firstShards: 1, shardCount: 2, members },
   { kind: "memberListReply", members },
+  {
+    kind: "transitCounts",
+    lanes: [{ source: "topic:a", queue: "b", partition: 1, count: 2 }],
+    next: "c",
+  },
   {
     kind: "restorationList",
     level: 3,

@@ -85,6 +85,8 @@ export const restoreRequests = {
   renewRestoration: [124, { restoration: text }, "done", { needs: "atomicRestores" }],
   /** Lists the restores that are neither committed nor aborted. */
   listRestorations: [125, {}, "restorationList", "reads", { needs: "atomicRestores" }],
+  /** Counts a shard's messages in transit, by source and target. `after` is the `next` of a reply. */
+  countInTransit: [126, { "after?": text }, "transitCounts", "reads", { needs: "atomicRestores" }],
   /** Adds the users that do not exist yet. */
   restoreUsers: [98, { users: [storedUser] }, "done", { needs: "restores" }],
 } as const;
@@ -100,6 +102,17 @@ export const restoreReplies = {
       /** The time since its lease was renewed; absent if it has no lease. */
       "idleMs?": uint,
     }],
+  }],
+  transitCounts: [221, {
+    lanes: [{
+      /** The queue or topic that the copies wait in; absent for messages in the outbox. */
+      "source?": text,
+      queue: text,
+      partition: uint,
+      count: uint,
+    }],
+    /** The cursor for the next page; absent on the last page. */
+    "next?": text,
   }],
   arrivingReply: [172, {
     /** All required messages below this offset have arrived. */

@@ -15,7 +15,7 @@ import { clusterCommand } from "../../messages/cluster_command.ts";
 import { printOutput } from "../../terminal/command_output.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
-import { formatBytes, formatMany, formatMs } from "../../terminal/format.ts";
+import { formatBytes, formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
@@ -35,6 +35,8 @@ interface BackupSummary {
   readonly shards: number;
   readonly queues: number;
   readonly messages: number;
+  /** Absent if there are none. */
+  readonly inTransit?: number;
   readonly heldMs: number;
   /** The feature level of the cluster. */
   readonly level: number;
@@ -97,14 +99,13 @@ export const backup = clusterCommand({
       return written;
     });
     const ms = Math.round(performance.now() - startMs);
-    const { messages, bytes } = written;
+    const { messages, inTransit, bytes } = written;
     const place = isPiped ? "stdout" : path;
     const answer = {
       json: { file: isPiped ? null : path, ...written, ms },
-      text:
-        `${formatMany(messages, "message")} of ${
-          formatMany(written.queues, "queue")
-        } in ${place}: ` +
+      text: `${formatMany(messages, "message")} of ${formatMany(written.queues, "queue")}` +
+        (inTransit === undefined ? "" : `, and up to ${formatCount(inTransit)} in transit,`) +
+        ` in ${place}: ` +
         `${formatBytes(bytes)}, ${formatMs(ms)}`,
       notes,
     };
@@ -203,6 +204,7 @@ async function write(
     shards,
     queues: capture.queueCount,
     messages,
+    ...(capture.inTransitCount > 0 && { inTransit: capture.inTransitCount }),
     heldMs: Math.round(heldMs),
     level: capture.level,
   };

@@ -12,6 +12,14 @@ import { hasCode } from "../../../client/common/errors.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../wire/mod.ts";
 import { type BackupFile, openBackup } from "../../backup/backup_file.ts";
+import {
+  discardedCount,
+  rejectDiscarding,
+  replacementEffects,
+  replacementWarnings,
+  skippedWarning,
+  total,
+} from "../../backup/messages_in_transit.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
 import { tokenId } from "../../../http/common/json_forms.ts";
@@ -57,6 +65,9 @@ export const restore = clusterCommand({
       help: "Pause the restored queues and their schedules.",
     }),
     replace: switchFlag({ help: "Atomically replace existing queues of the same names." }),
+    force: switchFlag({
+      help: "With --replace, discard the messages in transit that the replacement cannot keep.",
+    }),
     users: switchFlag({ help: "Also restore missing users." }),
     usersOnly: switchFlag({ help: "Restore missing users, and no queues." }),
     dryRun: switchFlag({
@@ -77,6 +88,7 @@ export const restore = clusterCommand({
         "--users-only cannot be combined with --queue, --as, --paused or --replace",
       );
     }
+    if (flags.force && !replace) throw new UsageError("--force requires --replace");
     const startMs = performance.now();
     // Handle SIGHUP, so that closing the terminal interrupts the restore and lets it clean up
     // instead of killing it. Under nohup it continues.
@@ -124,7 +136,17 @@ export const restore = clusterCommand({
       const deletesFirst = replaced.length > 0 && !isAtomic;
       if (deletesFirst) await prepareDeletion(file, terminal);
       const replacedNames = replaced.map(({ name }) => name);
-      const pending = await messagesInTransit(client, replacedNames);
+      const isPresent = new Set(replacedNames);
+      const partitionCounts = new Map(
+        plan.queues.filter(({ name }) => isPresent.has(name))
+          .map(({ name, settings }) => [name, settings.partitions]),
+      );
+      const checkInTransit = async () => {
+        const effects = await replacementEffects(client, partitionCounts, isAtomic);
+        if (!flags.force) rejectDiscarding(effects);
+        return effects;
+      };
+      let effects = await checkInTransit();
       const currentUsers = await client.users.list();
       const existing = new Set(currentUsers.map(({ name }) => name));
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
@@ -141,6 +163,10 @@ export const restore = clusterCommand({
           timeoutMs: flags.timeout,
           signal: terminal.interrupted,
           onProgress: () => progress.update(() => progressOf(restorer)),
+          // A backlog may have built up during the restore.
+          async beforeCommit() {
+            if (isAtomic) effects = await checkInTransit();
+          },
         });
       }
       if (!dryRun) await restoreUsers(client, users, existing.size === 0);
@@ -149,12 +175,18 @@ export const restore = clusterCommand({
       const skipped = missing.length - users.length;
       const userNames = users.map(({ name }) => JSON.stringify(name));
       const warnings = [
-        ...pending,
+        ...replacementWarnings(effects),
         ...isEmpty || wantsUsers ? extraTokens(currentUsers, restorer.users) : [],
       ];
-      return { users: users.length, userNames, skipped, keptUsers, replacedNames, warnings };
+      const counts = {
+        users: users.length,
+        skipped,
+        keptUsers,
+        discarded: discardedCount(effects),
+      };
+      return { ...counts, userNames, replacedNames, warnings };
     });
-    const { users, userNames, skipped, keptUsers, replacedNames, warnings } = result;
+    const { users, userNames, skipped, keptUsers, discarded, replacedNames, warnings } = result;
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - startMs);
@@ -166,11 +198,19 @@ export const restore = clusterCommand({
         (topics === 0 ? "" : ` and ${formatMany(topics, "topic")}`) +
         (users === 0 ? "" : `, and ${formatMany(users, "user")}`);
     const isReplaced = new Set(replacedNames);
+    const replacedTopics = isReplaced.intersection(isTopic).size;
+    const replacedQueues = isReplaced.size - replacedTopics;
+    const replacedKinds = [
+      ...replacedQueues === 0 ? [] : [formatMany(replacedQueues, "existing queue")],
+      ...replacedTopics === 0 ? [] : [formatMany(replacedTopics, "existing topic")],
+    ].join(" and ");
     return {
       json: {
         queues: names.filter((name) => !isTopic.has(name)),
         ...(topics > 0 && { topics: [...isTopic].sort().map(topicNameOf) }),
         messages,
+        ...(restorer.skipped.size > 0 && { skippedMessages: total(restorer.skipped) }),
+        ...(discarded > 0 && { discardedMessages: discarded }),
         users,
         ms,
         ...(dryRun && { dryRun }),
@@ -184,15 +224,16 @@ export const restore = clusterCommand({
         : `restored ${what}: ${formatMs(ms)}`,
       notes: [
         ...plan.warnings,
+        skippedWarning(restorer.skipped),
         ...warnings,
         keptUsers === 0
           ? undefined
           : `left ${formatMany(keptUsers, "existing user")} unchanged, with their current tokens`,
         dryRun || replacedNames.length === 0
           ? undefined
-          : `replaced ${
-            formatMany(replacedNames.length, "existing queue")
-          }: the previous messages are deleted`,
+          : `replaced ${replacedKinds}${
+            replacedQueues === 0 ? "" : ": the previous messages are deleted"
+          }`,
         skipped === 0
           ? undefined
           : `skipped ${
@@ -229,22 +270,6 @@ function extraTokens(
     }. They may have ` +
       "been revoked before the backup: check with flowmq token ls, and remove them with flowmq token rm";
   });
-}
-
-/** Warns about messages in transit to replaced queues, which still arrive after the restore. */
-async function messagesInTransit(client: Client, replaced: readonly string[]): Promise<string[]> {
-  const warnings: string[] = [];
-  for (const name of replaced) {
-    const { count } = await client.queue(name).incoming({ limit: 0 });
-    if (count === 0) continue;
-    warnings.push(
-      `warning: queue ${JSON.stringify(name)} also gets ${
-        formatMany(count, "pending message")
-      } from other ` +
-        "queues, which may duplicate restored ones",
-    );
-  }
-  return warnings;
 }
 
 async function readPlan({ bytes, name }: BackupFile, choice: RestoreChoice): Promise<Restorer> {
