@@ -13,6 +13,7 @@ import {
 } from "../codec/mod.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
 import { MessageEncoder, MessageRenderer, PROPERTIES_HEADER } from "./mod.ts";
+import { nativePriority } from "./priority.ts";
 
 const table = (values: Record<string, FieldValue>) => new Map(Object.entries(values));
 const encode = (properties: BasicProperties) =>
@@ -181,4 +182,9 @@ Deno.test("a history replaces the publisher's x-death, in the form of RabbitMQ 4
       "x-last-death-reason": "maxlen",
     }),
   });
+});
+
+Deno.test("priorities up to 10 are exact, and higher ones keep their order", () => {
+  const mapped = [0, 1, 10, 11, 15, 16, 63, 100, 128, 255].map(nativePriority);
+  assertEquals(mapped, [0, 1, 10, 11, 11, 12, 13, 14, 15, 15]);
 });

@@ -1,7 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Method } from "../codec/mod.ts";
 import { Confirms } from "./confirms.ts";
-import { nativePriority } from "./priority.ts";
 
 Deno.test("a multiple ack never covers a publish that is unconfirmed or not yet nacked", () => {
   const sent: string[] = [];
@@ -20,12 +19,4 @@ Deno.test("a multiple ack never covers a publish that is unconfirmed or not yet 
   confirms.flush();
   confirms.flush();
   assertEquals(sent, ["ack 4"]);
-});
-
-Deno.test("priorities are capped by x-max-priority, and larger ranges keep their order", () => {
-  const mapped = (max?: number) => [0, 1, 10, 11, 15, 100, 255].map((p) => nativePriority(p, max));
-  assertEquals(mapped(0), [0, 0, 0, 0, 0, 0, 0]);
-  assertEquals(mapped(10), [0, 1, 10, 10, 10, 10, 10]);
-  assertEquals(mapped(), [0, 1, 10, 11, 15, 15, 15]);
-  assertEquals(mapped(255), [0, 1, 10, 11, 11, 12, 15]);
 });

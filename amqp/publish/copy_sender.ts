@@ -9,8 +9,7 @@ import { MessageTooLargeError } from "../../client/mod.ts";
 import { type CheckedMessage, checkMessage } from "../../client/publish/checked_message.ts";
 import type { Completion } from "../../client/publish/completions.ts";
 import { measureMessage, messageTimeMsMax } from "../../wire/mod.ts";
-import { CACHED_BYTES_MAX, type EncodedMessage } from "../messages/mod.ts";
-import { nativePriority } from "./priority.ts";
+import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority } from "../messages/mod.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** Called once for each copy. Without an error, a majority has synced it. */
@@ -51,7 +50,7 @@ export class CopySender {
     if (target.headers !== undefined) {
       message = { ...message, headers: { ...message.headers, ...target.headers } };
     }
-    const priority = nativePriority(message.priority ?? 0, target.maxPriority);
+    const priority = nativePriority(message.priority ?? 0);
     const checked = this.#check(message, priority);
     const bytesMax = coreOf(this.#client).cluster.messageBytesMax;
     const bytes = measureMessage(body, undefined, checked.headers, bytesMax);

@@ -31,8 +31,6 @@ export interface Publication {
 /** A queue that gets a copy, or the topic that makes the copies. */
 export interface Target {
   readonly name: string;
-  /** See `nativePriority()`. Looked up only for messages with a priority. */
-  readonly maxPriority?: number | undefined;
   /** Native headers to add. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Set if `name` is `topic:NAME`. */

@@ -17,14 +17,10 @@ import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { PROPERTIES_HEADER } from "../messages/mod.ts";
 import { isBuiltIn, isInternal, noExchange } from "../topology/exchange_declaration.ts";
-import { maxPriorityOf } from "../topology/queue_declaration.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** The targets of a message, or the error that closes its channel. */
 export type Routed = readonly Target[] | Error;
-
-/** The targets of one routing key. `undefined` if only the topic can reach them. */
-type KeyRoute = readonly Target[] | undefined;
 
 const WAIT = { timeoutMs: PUBLISH_TIMEOUT_MS };
 
@@ -33,10 +29,6 @@ const HINTS_MAX = 256;
 
 function keysOf({ method, message }: Publication): readonly string[] {
   return [method.routingKey, ...message.extraRoutingKeys];
-}
-
-function hasPriority({ message }: Publication): boolean {
-  return (message.priority ?? 0) > 0;
 }
 
 /** A queue gets one copy, however many of the message's routing keys reach it. */
@@ -66,8 +58,6 @@ export class Routing {
   knownTarget(publication: Publication): Target | undefined {
     const { method, message } = publication;
     if (method.exchange !== "" || message.extraRoutingKeys.length > 0) return undefined;
-    // A recreated queue may have another `x-max-priority`.
-    if (hasPriority(publication)) return undefined;
     const target = this.#targetNamed(method.routingKey);
     const queue = coreOf(this.#channel.client).queues.cached(target.name);
     return queue !== undefined && queue.topic === undefined ? target : undefined;
@@ -110,20 +100,15 @@ export class Routing {
     });
   }
 
-  /** Returns the queue, or nothing if there is none. With its `id`, a cached answer suffices. */
-  async #lookUp(target: Target, id?: number): Promise<readonly Target[]> {
-    const { name } = target;
-    const { queues } = coreOf(this.#channel.client);
-    let queue = queues.cached(name);
+  /** Returns the queue, or nothing if there is none. */
+  async #lookUp(target: Target): Promise<readonly Target[]> {
     try {
-      if (queue === undefined || queue.id !== id) queue = await queues.refresh(name, WAIT);
+      const queue = await coreOf(this.#channel.client).queues.refresh(target.name, WAIT);
+      return queue.topic === undefined ? [target] : [];
     } catch (error) {
       if (error instanceof QueueNotFoundError) return [];
       throw error;
     }
-    return queue.topic === undefined
-      ? [{ ...target, maxPriority: maxPriorityOf(queue.settings) }]
-      : [];
   }
 
   async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {
@@ -150,11 +135,11 @@ export class Routing {
       this.#usingHeaders.add(exchange);
       return await this.#byBindings(exchange, group);
     }
-    const direct = reply.routes.map(({ queues, canPublish }) => canPublish ? queues : undefined);
-    const routes = group.some(hasPriority) ? await this.#withPriorities(direct) : direct;
+    // Without the permission for all queues of a route, only the topic can reach them.
+    const routes = reply.routes.map(({ queues, canPublish }) => canPublish ? queues : undefined);
     const viaTopic = [{ name: topicTarget(topic), isTopic: true }];
     let usesTopic = this.#usingTopic.has(exchange) || this.#usingTopic.size >= HINTS_MAX;
-    if (!usesTopic && direct.includes(undefined)) {
+    if (!usesTopic && routes.includes(undefined)) {
       usesTopic = true;
       this.#usingTopic.add(exchange);
       await this.#copiesStored();
@@ -169,19 +154,6 @@ export class Routing {
       const text = `CC and BCC need the permission to publish to each queue of ${described}`;
       return new AmqpError("ACCESS_REFUSED", text);
     });
-  }
-
-  async #withPriorities(
-    routes: readonly (readonly { readonly name: string; readonly id: number }[] | undefined)[],
-  ): Promise<KeyRoute[]> {
-    const queues = new Map(
-      routes.flatMap((route) => route ?? []).map(({ name, id }) => [name, id]),
-    );
-    const found = new Map<string, readonly Target[]>();
-    await Promise.all([...queues].map(async ([name, id]) => {
-      found.set(name, await this.#lookUp({ name }, id));
-    }));
-    return routes.map((route) => route?.flatMap(({ name }) => found.get(name)!));
   }
 }
 

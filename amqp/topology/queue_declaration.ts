@@ -76,13 +76,6 @@ export function declaredArgument({ tags }: Tagged, name: DeclaredName): string |
   return tags[TAG_PREFIX + name];
 }
 
-/** The declared `x-max-priority`: 0 without one, and `undefined` if AMQP did not create the queue. */
-export function maxPriorityOf(settings: Tagged): number | undefined {
-  if (!isDeclaredByAmqp(settings)) return undefined;
-  // Operators can edit tags, so this may be any string.
-  return Math.max(0, Math.trunc(Number(declaredArgument(settings, "x-max-priority"))) || 0);
-}
-
 /**
  * Validates a declaration, and returns the tags that record it. Unknown arguments are ignored.
  *

@@ -7,8 +7,11 @@
 import { QUEUE_SETTINGS, type QueueSettings } from "../../queue/format/settings.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
-import { deadLetterSettings } from "../messages/mod.ts";
+import { deadLetterSettings, nativePriority } from "../messages/mod.ts";
 import { declaredArgument, type DeclaredName } from "./queue_declaration.ts";
+
+/** RabbitMQ 4 delivers two messages with a priority above 4 for each other one. */
+const QUORUM_PRIORITIES = { maxPriority: 5, starvationLimit: 2 };
 
 /** @param tags A validated declaration. */
 export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueSettings> {
@@ -34,6 +37,9 @@ export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueS
       ? "dropOldest"
       : "reject",
     singleActiveConsumer: text("x-single-active-consumer") === "true",
+    ...(text("x-queue-type") === "quorum" && text("x-max-priority") === undefined
+      ? QUORUM_PRIORITIES
+      : { maxPriority: nativePriority(number("x-max-priority", 0)) }),
     ...deadLetterSettings(
       virtualHost,
       text("x-dead-letter-exchange"),

@@ -75,6 +75,7 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "deadLetterExpired",
     show: (on) => on ? "expired messages are dead-lettered" : "expired messages are dropped",
   },
+  maxPriority: { flag: "maxPriority", show: (priority) => `max priority ${priority}` },
   starvationLimit: { flag: "starvationLimit", show: (count) => `starvation limit ${count}` },
   order: {
     flag: "order",

@@ -62,6 +62,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   keyConcurrency: { group: "order", name: "Concurrency per key" },
   keyRatePerSecond: { group: "order", name: "Rate limit per key" },
   fairKeys: { group: "order", name: "Fair keys" },
+  maxPriority: { group: "order", name: "Max priority" },
   starvationLimit: { group: "order", name: "Starvation limit" },
   deadLetterQueue: { group: "others", name: "Dead-letter queue" },
   deadLetterTopic: { group: "others", name: "Dead-letter topic" },

@@ -308,7 +308,8 @@ export class PartitionModel {
     const replacements: [replaced: ModelMessage, by: number][] = [];
     for (let position = 0; position < count; position++) {
       const asked = details?.at(position) ?? {};
-      const { key, delayMs = this.settings.delayMs, atMs, ttlMs = Infinity, priority = 0 } = asked;
+      const { key, delayMs = this.settings.delayMs, atMs, ttlMs = Infinity } = asked;
+      const priority = Math.min(asked.priority ?? 0, this.settings.maxPriority);
       const unique = asked.uniqueForMs === undefined ? asked.unique : undefined;
       const { level, calendarAheadMs } = this.#shard;
       let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;

@@ -34,6 +34,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   purgeDeduplication: fc.boolean(),
   deadLetterExpired: fc.boolean(),
   deadLetterOverflow: fc.boolean(),
+  maxPriority: fc.constantFrom(15, 15, 15, 0, 5),
   deadLetterRoutingKey: fc.constantFrom("{routingKey}", "", "key"),
   destination: fc.constantFrom<Partial<QueueSettings>>(
     {},

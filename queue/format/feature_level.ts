@@ -121,6 +121,8 @@ export const FEATURES = {
   largeTransfers: 3,
   /** Priorities from 10 to 15. */
   highPriorities: 3,
+  /** A queue caps the priority of arriving messages (`maxPriority`). */
+  priorityCaps: 3,
   /** A publish stores the messages that fit into a queue, and rejects the others (`admission.ts`). */
   failWhenFull: 3,
   /** Job batches (`job_batch_commands.ts`). */

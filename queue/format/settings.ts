@@ -179,6 +179,11 @@ export interface QueueSettings {
   readonly discardDeadLetters: boolean;
   /** Dead-letter the messages that dropOldest removes instead of dropping them. @default {false} */
   readonly deadLetterOverflow: boolean;
+  /**
+   * New messages with a higher priority are ordered as if they had this one, so 0 ignores priorities. Their dead
+   * letters and copies keep the original. @default {15}
+   */
+  readonly maxPriority: number;
 }
 
 /** The settings given when creating or updating a queue. All are optional. */
@@ -248,6 +253,14 @@ export const QUEUE_SETTINGS = {
   deadLetterRoutingKey: since("deadLetterRoutes", deadLetterRoutingKeySetting()),
   discardDeadLetters: since("deadLetterRoutes", booleanSetting()),
   deadLetterOverflow: since("deadLetterRoutes", booleanSetting()),
+  maxPriority: since(
+    "priorityCaps",
+    integerSetting({
+      default: COMMAND_BOUNDS.priorityMax,
+      min: 0,
+      max: COMMAND_BOUNDS.priorityMax,
+    }),
+  ),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */

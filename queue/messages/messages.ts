@@ -52,7 +52,7 @@ import type {
 import type { MessageRanges } from "./message_ranges.ts";
 import { MessageState, MessageTable } from "./message_table.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
-import { PRIORITY_MAX, ReadyLists } from "./ready_lists.ts";
+import { ReadyLists } from "./ready_lists.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { hasFeature } from "../format/feature_level.ts";
@@ -363,7 +363,7 @@ export class Messages {
         this.end(offset);
         continue;
       }
-      const priority = Math.min(wanted, PRIORITY_MAX);
+      const priority = Math.min(wanted, settings.maxPriority);
       const effectiveTtlMs = ttlMs > 0 && settings.ttlMs > 0
         ? Math.min(ttlMs, settings.ttlMs)
         : ttlMs || settings.ttlMs;

@@ -59,6 +59,29 @@ Deno.test("AMQP dead-letter exchanges", async (t) => {
     assertEquals(deathsOf(await next()), ["wait expired 1 retry:r", "work rejected 1 in:k"]);
   });
 
+  await t.step("a dead letter is ordered by its priority and the target's maximum", async () => {
+    const orderOf = async (source: number, target: number) => {
+      const queue = `priority-${source}-${target}`;
+      const max = (maxPriority: number) => maxPriority > 0 ? { maxPriority } : {};
+      const dead = { deadLetterExchange: "", deadLetterRoutingKey: queue, maxLength: 0 };
+      await channel.assertQueue(queue, max(target));
+      await channel.assertQueue(`${queue}.wait`, { ...dead, ...max(source) });
+      for (const priority of [1, 5, 3, 20]) {
+        channel.sendToQueue(`${queue}.wait`, body, { priority });
+      }
+      await until("they arrive", async () => (await channel.checkQueue(queue)).messageCount === 4);
+      channel.sendToQueue(queue, body, { priority: 2 });
+      await channel.waitForConfirms();
+      const next = await inbox(channel, queue);
+      const priorities = [];
+      while (priorities.length < 5) priorities.push((await next()).properties.priority);
+      return priorities;
+    };
+    assertEquals(await orderOf(0, 5), [5, 20, 3, 2, 1]);
+    assertEquals(await orderOf(5, 0), [1, 5, 3, 20, 2]);
+    assertEquals(await orderOf(2, 255), [20, 5, 3, 2, 1]);
+  });
+
   await t.step("Symfony delays in a queue that expires with an empty routing key", async () => {
     for (const name of ["delays", "messages"]) await channel.assertExchange(name, "direct");
     await channel.assertQueue("messages");

@@ -152,6 +152,33 @@ Deno.test("AMQP publishing", async (t) => {
     assertEquals([await take(client, "urgent"), await take(client, "b")], ["10 200 9", "9 10 200"]);
   });
 
+  await t.step("a topic's copies are ordered by each queue's x-max-priority", async () => {
+    await channel.assertExchange("ranks", "fanout");
+    const queues = { ranked: { maxPriority: 5 }, unranked: {} };
+    for (const [queue, options] of Object.entries(queues)) {
+      await channel.assertQueue(queue, options);
+      await channel.bindQueue(queue, "ranks", "");
+    }
+    for (const priority of [1, 5, 9]) {
+      await client.topic("ranks").publish(`${priority}`, { priority });
+    }
+    for (const queue of Object.keys(queues)) {
+      await until("they arrive", async () => (await channel.checkQueue(queue)).messageCount === 3);
+    }
+    assertEquals([await take(client, "ranked"), await take(client, "unranked")], [
+      "5 9 1",
+      "1 5 9",
+    ]);
+  });
+
+  await t.step("a quorum queue favors priorities above 4, two to one", async () => {
+    await channel.assertQueue("quorum", { arguments: { "x-queue-type": "quorum" } });
+    await Promise.all(
+      [0, 5, 9, 7].map((priority) => publish(channel, "", "quorum", `${priority}`, { priority })),
+    );
+    assertEquals(await take(client, "quorum"), "5 9 0 7");
+  });
+
   await t.step("stores unconfirmed publishes before an orderly close", async () => {
     const other = await amqp.connect();
     const plain = await other.createChannel();

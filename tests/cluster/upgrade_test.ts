@@ -62,6 +62,7 @@ Deno.test("one node defers finalization, and commands report that, until an admi
     { autoDelete: true },
     { maxReady: 0 },
     { maxReadyBytes: 0 },
+    { maxPriority: 0 },
     { singleActiveConsumer: true },
     { deadLetterTopic: "dead" },
     { deadLetterForward: "other" },

@@ -37,6 +37,7 @@ export function withQueueOptions(settings: WorkloadSettings, random: Random): Wo
     },
     deadLetterOverflow: queue.overflow === "dropOldest" && random.chance(0.5),
     singleActiveConsumer: random.chance(0.4),
+    maxPriority: random.pick([15, 15, 0, 4]),
   }));
   return {
     ...settings,

@@ -41,6 +41,7 @@ export type QueuePlan =
       QueueSettings,
       | "resultTtlMs"
       | "maxReady"
+      | "maxPriority"
       | "singleActiveConsumer"
       | "deadLetterTopic"
       | "deadLetterForward"

@@ -38,7 +38,8 @@ export function readMessages(
   return Array.from({ length: count }, (_, i) => {
     const [start, end] = [messageStart(data, i), messageEnd(data, i)];
     const { options, key, ...rest } = decodeMessage(data, start, end);
-    const { delayMs = settings.delayMs, atMs, ttlMs = 0, priority = 0, unique } = options;
+    const { delayMs = settings.delayMs, atMs, ttlMs = 0, unique } = options;
+    const priority = Math.min(options.priority ?? 0, settings.maxPriority);
     const livesMs = Math.min(ttlMs || Infinity, settings.ttlMs || Infinity);
     const times = {
       dueMs: atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs,
