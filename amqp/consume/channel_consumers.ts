@@ -14,6 +14,7 @@ import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
+import { windowPolicyOf } from "./credit_window.ts";
 import { DeliveryRenderer } from "./delivery_renderer.ts";
 import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
 import { DirectReplies } from "./direct_replies.ts";
@@ -108,6 +109,7 @@ export class ChannelConsumers {
     const recipient: Recipient = {
       limit: this.#consumerLimit,
       noAck,
+      windowPolicy: windowPolicyOf(info.settings),
       routes: [],
       unacked: 0,
       isActive: false,

@@ -9,8 +9,8 @@
  * too long is *parked*: its messages go back to the queue for other workers. Parked partitions get
  * the next free slots in turn, so none starves.
  *
- * Credit is also limited by a window, which grows while the socket keeps up. That bounds the memory
- * of a consumer without a prefetch limit.
+ * Credit is also limited by a window (`credit_window.ts`). That, and parking above
+ * `BUFFERED_BYTES_MAX`, bound the memory of a consumer without a prefetch limit.
  *
  * @module
  */
@@ -20,14 +20,8 @@ import { soon } from "../../runtime/soon.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
 import { prefetchMax } from "../../wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
+import { CreditWindow, type WindowPolicy } from "./credit_window.ts";
 import type { BufferedBytes, PartitionReader } from "./partition_reader.ts";
-
-/** The most messages of a partition that may be in transit or buffered, initially and ever. */
-const WINDOW_FIRST = 64;
-const WINDOW_MAX = 4_096;
-const WINDOW_MIN = 2;
-/** The window shrinks until recent messages would fit into this size. */
-const WINDOW_BYTES = 4 << 20;
 
 /** Above this size, a connection returns the messages that it cannot send. */
 const BUFFERED_BYTES_MAX = 32 << 20;
@@ -44,6 +38,7 @@ export interface Recipient {
   readonly limit: number;
   /** If set, no prefetch limit applies to it. */
   readonly noAck: boolean;
+  readonly windowPolicy: WindowPolicy;
   readonly routes: Route[];
   unacked: number;
   /** Whether it is between `basic.consume-ok` and its cancellation. */
@@ -54,15 +49,14 @@ export interface Recipient {
 
 /** The way from one partition to one consumer. */
 export class Route {
-  window = WINDOW_FIRST;
-  /** The messages that were sent since the window last changed, and their size. */
-  windowCount = 0;
-  windowBytes = 0;
+  readonly window: CreditWindow;
   state: "open" | "parking" | "parked" = "open";
   /** The partition's `bufferedCount` when the timer for excess messages was set. */
   bufferedAtTimer = 0;
 
-  constructor(readonly recipient: Recipient, readonly partition: PartitionReader) {}
+  constructor(readonly recipient: Recipient, readonly partition: PartitionReader) {
+    this.window = new CreditWindow(recipient.windowPolicy);
+  }
 }
 
 export class DeliveryScheduler {
@@ -97,7 +91,7 @@ export class DeliveryScheduler {
 
   /** The prefetch for a new partition of a consumer. */
   firstCredit(recipient: Recipient): number {
-    return Math.min(this.#freeSlots(recipient), WINDOW_FIRST);
+    return Math.min(this.#freeSlots(recipient), recipient.windowPolicy.first);
   }
 
   /** Adds a partition, and returns the function to call when it buffers a message. */
@@ -188,19 +182,19 @@ export class DeliveryScheduler {
     if (!recipient.isActive) return false;
     const slots = Math.min(countMax, this.#freeSlots(recipient, this.#reservedAgainst(route)));
     let count = 0;
+    let bytes = 0;
     while (count < slots && !this.#channel.isCongested) {
       const delivery = partition.take();
       if (delivery === undefined || !recipient.send(route, delivery)) break;
       count++;
-      route.windowBytes += delivery.recordBytes;
+      bytes += delivery.recordBytes;
     }
     if (count === 0) return false;
     if (!recipient.noAck) {
       recipient.unacked += count;
       this.#unacked += count;
     }
-    route.windowCount += count;
-    if (route.windowCount >= route.window || route.windowBytes >= WINDOW_BYTES) resize(route);
+    route.window.sent(count, bytes);
     this.#updateCredit(route, false);
     return true;
   }
@@ -231,7 +225,7 @@ export class DeliveryScheduler {
    * too high, or with `isExact`.
    */
   #updateCredit(route: Route, isExact: boolean): void {
-    const { recipient, partition, window } = route;
+    const { recipient, partition, window: { size: window } } = route;
     if (route.state !== "open" || !recipient.isActive) return;
     const { prefetch, unsettled } = partition;
     const ceiling = Math.min(unsettled + this.#freeSlots(recipient), prefetchMax);
@@ -279,17 +273,10 @@ export class DeliveryScheduler {
     this.#parked.delete(route);
     route.state = "open";
     this.#resuming = route;
-    const credit = partition.unsettled + Math.min(this.#freeSlots(recipient), window);
+    const credit = partition.unsettled + Math.min(this.#freeSlots(recipient), window.size);
     const resumed = partition.resume(Math.min(credit, prefetchMax));
     await withTimeout(resumed, this.#channel.port.clock, RESERVATION_MS, undefined);
     this.#resuming = undefined;
     this.#schedule();
   }
-}
-
-/** Doubles the window of a route that has used it up, within the limit for its message size. */
-function resize(route: Route): void {
-  const fitting = Math.floor(WINDOW_BYTES * route.windowCount / Math.max(1, route.windowBytes));
-  route.window = Math.max(WINDOW_MIN, Math.min(2 * route.window, fitting, WINDOW_MAX));
-  route.windowCount = route.windowBytes = 0;
 }

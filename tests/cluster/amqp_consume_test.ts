@@ -212,6 +212,42 @@ Deno.test("AMQP consumers", async (t) => {
     },
   );
 
+  await t.step("a length limit or a TTL of 0 drops no burst that a consumer can take", async () => {
+    const queues = {
+      short: { maxLength: 10 },
+      refusing: { maxLength: 10, overflow: "reject-publish" },
+      light: { arguments: { "x-max-length-bytes": 100 } },
+      instant: { messageTtl: 0 },
+    };
+    for (const [queue, options] of Object.entries(queues)) {
+      const channel = await amqp.channel();
+      await channel.assertQueue(queue, options);
+      const noAck = queue === "short" || queue === "instant";
+      if (!noAck) await channel.prefetch(1_000);
+      const inbox = await Inbox.of(channel, queue, { noAck });
+      for (let i = 0; i < 1_000; i++) channel.sendToQueue(queue, Buffer.from("job"));
+      await channel.waitForConfirms();
+      await inbox.texts(1_000);
+    }
+  });
+
+  await t.step(
+    "a short queue takes its messages back from a client that stops reading",
+    async () => {
+      const queue = await fill("short-large", 0, { maxReady: 100 });
+      const connection = await amqp.connect();
+      await Inbox.of(await connection.createChannel(), "short-large");
+      const { stream } = connection.connection as unknown as {
+        stream: { read: unknown; destroy(error: Error): void };
+      };
+      stream.read = () => null;
+      const body = new Uint8Array(1_000_000);
+      for (let i = 0; i < 10; i++) await queue.publishBatch(Array(5).fill({ body }));
+      await until("the buffered ones are returned", async () => (await queue.info()).ready > 32, 5);
+      stream.destroy(new Error("broken"));
+    },
+  );
+
   await t.step("a consumer that loses its permission is canceled", async () => {
     await fill("secret", 1);
     const { token } = await client.users.add("root", ["admin"]);

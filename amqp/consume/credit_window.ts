@@ -1,0 +1,57 @@
+/**
+ * How many messages of a partition may be in transit to a consumer, or buffered for it.
+ *
+ * A window normally starts small, so that a new consumer does not lease a backlog of large messages.
+ * A queue with a short length limit or TTL has no long backlog, and drops the part of a burst that
+ * exceeds the window, so its window starts fully open.
+ *
+ * @module
+ */
+
+import type { QueueSettings } from "../../wire/mod.ts";
+
+export interface WindowPolicy {
+  /** The initial number of messages. */
+  readonly first: number;
+  /** The window shrinks until recent messages would fit into this size. */
+  readonly bytes: number;
+}
+
+const WINDOW_MIN = 2;
+const WINDOW_MAX = 4_096;
+
+const GROWING: WindowPolicy = { first: 64, bytes: 4 << 20 };
+const OPEN: WindowPolicy = { first: WINDOW_MAX, bytes: 16 << 20 };
+
+/** With a longer TTL, a burst can wait for the window to grow. */
+const SHORT_TTL_MS = 1_000;
+
+export function windowPolicyOf({ maxReady, maxReadyBytes, ttlMs }: QueueSettings): WindowPolicy {
+  const dropsBursts = maxReady >= 0 && maxReady < WINDOW_MAX ||
+    maxReadyBytes >= 0 && maxReadyBytes < OPEN.bytes ||
+    ttlMs > 0 && ttlMs <= SHORT_TTL_MS;
+  return dropsBursts ? OPEN : GROWING;
+}
+
+export class CreditWindow {
+  size: number;
+  readonly #bytesMax: number;
+  /** The messages that were sent since the window was last resized, and their size. */
+  #count = 0;
+  #bytes = 0;
+
+  constructor({ first, bytes }: WindowPolicy) {
+    this.size = first;
+    this.#bytesMax = bytes;
+  }
+
+  /** Doubles a window that is used up, within the limit for its message size. */
+  sent(count: number, bytes: number): void {
+    this.#count += count;
+    this.#bytes += bytes;
+    if (this.#count < this.size && this.#bytes < this.#bytesMax) return;
+    const fitting = Math.floor(this.#bytesMax * this.#count / Math.max(1, this.#bytes));
+    this.size = Math.max(WINDOW_MIN, Math.min(2 * this.size, fitting, WINDOW_MAX));
+    this.#count = this.#bytes = 0;
+  }
+}
