@@ -62,6 +62,11 @@ export class Channel implements ChannelContext {
   readonly virtualHost: VirtualHost;
   lastQueue: string | undefined;
   isOpen = true;
+  /**
+   * Set if the client has reused the number before its `close-ok`, which amqplib queues behind its
+   * unsent messages. The new channel opens when this one is removed.
+   */
+  isReopened = false;
   readonly #transport: Transport;
   readonly #parts = new Parts<ChannelContext>(this);
   readonly #dispatcher = new Dispatcher(this);
@@ -192,6 +197,7 @@ export class Channel implements ChannelContext {
       this.#hasReceivedClose = true;
       if (this.#isClosed) this.#acknowledgeClose();
     } else if (kind === "channel.close-ok" && this.#isClosed) this.connection.remove(this);
+    else if (kind === "channel.open" && this.#isClosed) this.isReopened = true;
   }
 
   #rejectOversized(): void {
@@ -300,8 +306,9 @@ export class Channel implements ChannelContext {
 
   /** If both sides closed at once, the client's `close-ok` finds no channel, and is ignored. */
   #acknowledgeClose(): void {
+    if (this.connection.canSend) {
+      this.#transport.output.frames().method(this.number, { kind: "channel.close-ok" });
+    }
     this.connection.remove(this);
-    if (!this.connection.canSend) return;
-    this.#transport.output.frames().method(this.number, { kind: "channel.close-ok" });
   }
 }

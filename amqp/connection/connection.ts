@@ -36,6 +36,7 @@ import { closeArguments } from "./close_arguments.ts";
 import { labelOf, negotiate, startMethod, TUNE_METHOD, virtualHostOf } from "./handshake.ts";
 import type { ConnectionHost } from "./host.ts";
 import { Login } from "./login.ts";
+import { SessionGuard } from "./session_guard.ts";
 import { Transport } from "./transport.ts";
 
 /** During the handshake, the method that must come next. */
@@ -59,6 +60,7 @@ export class Connection implements ChannelOwner {
   readonly #blockers = new Set<object>();
   #state: State = "protocol header";
   #client: Client | undefined;
+  #sessions: SessionGuard | undefined;
   #channelMax = 0;
   #hasReceivedClose = false;
   #failure: MethodOf<"connection.close"> | undefined;
@@ -134,8 +136,9 @@ export class Connection implements ChannelOwner {
     );
   }
 
-  remove({ number }: Channel): void {
+  remove({ number, isReopened }: Channel): void {
     this.#channels.delete(number);
+    if (isReopened && this.#state === "open") this.#addChannel(number);
   }
 
   report(error: unknown, cause: MethodKind | undefined): AmqpError {
@@ -237,6 +240,10 @@ export class Connection implements ChannelOwner {
       const text = `channel ${number} exceeds the negotiated channel_max of ${this.#channelMax}`;
       return this.fail(new AmqpError("NOT_ALLOWED", text), kind);
     }
+    this.#addChannel(number);
+  }
+
+  #addChannel(number: number): void {
     this.#channels.set(number, new Channel(number, this));
     this.#send({ kind: "channel.open-ok" }, number);
   }
@@ -284,6 +291,7 @@ export class Connection implements ChannelOwner {
     });
     if (this.#released !== undefined) return await client.close();
     this.#client = client;
+    this.#sessions = new SessionGuard(this.core, this.#login, (error) => this.fail(error));
     this.#state = "open";
     this.#send({ kind: "connection.open-ok" });
     this.port.log.debug("AMQP connection opened", {
@@ -317,6 +325,9 @@ export class Connection implements ChannelOwner {
     // Channels that had to drop waiting methods have only just begun to requeue.
     await withTimeout(ended, clock, stepMs, undefined);
     await withTimeout(this.#parts.close(onError), clock, stepMs, undefined);
+    if (this.#sessions !== undefined) {
+      await withTimeout(this.#sessions.closeIfRevoked(this.port.node), clock, stepMs, undefined);
+    }
     await this.#client?.close({ timeoutMs: stepMs }).catch(onError);
     this.#channels.clear();
   }

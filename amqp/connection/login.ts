@@ -63,7 +63,11 @@ export class Login {
 
   /** Returns an error if the token has expired or was revoked, or if one is now required. */
   check(): AmqpError | undefined {
-    if (this.#host.node.logins.accepts(this.#tokenHash)) return undefined;
+    return this.#host.node.logins.accepts(this.#tokenHash) ? undefined : this.revocation();
+  }
+
+  /** The error for a login that is no longer valid. */
+  revocation(): AmqpError {
     const reason = this.user === undefined
       ? "the cluster now requires authentication: connect with a token as the password"
       : `the token of user '${this.user}' has expired or was revoked`;

@@ -258,6 +258,18 @@ export class InternalClient implements ClientLink, ClusterClient {
     );
   }
 
+  /**
+   * Closes a session of any user.
+   *
+   * @throws {Error} If the request was rejected or its outcome is unknown.
+   */
+  async closeSession(shardId: number, sessionId: number): Promise<void> {
+    const request = { kind: "closeSession", sessionId } as const;
+    const frame = await this.#request(shardId, (id) => encodeRequest(request, shardId, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "error") throw new Error(reply.message);
+  }
+
   async #propose(shardId: number, command: Uint8Array): Promise<CommandResponse> {
     const frame = await this.#request(
       shardId,

@@ -116,6 +116,11 @@ export interface RunningNode {
    * @param via The connection that carries the stream; none for a client within this process.
    */
   serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown>;
+  /**
+   * Closes a session for a client within this process, which cannot do so once its token is
+   * invalid. No permission is checked, so the id must never come from the network.
+   */
+  closeSession(shardId: number, sessionId: number): Promise<void>;
   /** Records this node's HTTP port and announces it to its peers. */
   announceHttpPort(port: number): void;
   /** Resolves when requests can be served without delay: see `readiness.ts`. */
@@ -543,6 +548,10 @@ class Node implements RunningNode {
 
   get logins(): Logins {
     return this.#thread.logins;
+  }
+
+  closeSession(shardId: number, sessionId: number): Promise<void> {
+    return this.#thread.internal.closeSession(shardId, sessionId);
   }
 
   /** Warns that `--shards` has no effect on an existing cluster. */

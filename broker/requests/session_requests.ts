@@ -50,10 +50,12 @@ async function openInNewShard(
 }
 
 export function attachSession(call: ShardCall, request: RequestOf<"attachSession">): void {
-  const { link, shard: { clients } } = call;
-  const { sessionId } = request;
+  const { link, shard: { clients, machine } } = call;
+  const { kind, sessionId } = request;
   clients.bindings.attaching(sessionId, link);
-  call.propose(request, (done) => {
+  // Older nodes do not know `ifAlive`.
+  const command = hasFeature(machine.level, "queueLifetimes") ? request : { kind, sessionId };
+  call.propose(command, (done) => {
     clients.bind(sessionId, link, done.index);
     call.respondDone(done);
   }, () => clients.bindings.attachingEnded(sessionId, link));

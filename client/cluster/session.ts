@@ -95,6 +95,9 @@ export class SettleSequence {
   }
 }
 
+/** Called when a session has expired or was denied, before its members are, and its id is reset. */
+export type SessionLostListener = (session: Session, error: FlowMQError) => void;
+
 /** An attempt to attach a session. */
 interface Attempt {
   readonly connection: Connection;
@@ -111,6 +114,11 @@ export class Session {
    * which would end the session there too.
    */
   isAdoptedElsewhere = false;
+  /**
+   * If set, the session is never revived after its timeout. A revival would hide that its
+   * consumers, leases and temporary queues were lost.
+   */
+  onLost: SessionLostListener | undefined;
   readonly #cluster: Cluster;
   readonly #producer: string | undefined;
   readonly #members = new Set<SessionMember>();
@@ -154,6 +162,7 @@ export class Session {
   inShard(shard: number, id: number): Session {
     const adopted = new Session(shard, this.#cluster, this.#producer, this.settles);
     adopted.#id = id;
+    adopted.onLost = this.onLost;
     this.isAdoptedElsewhere = adopted.isAdoptedElsewhere = true;
     return adopted;
   }
@@ -343,7 +352,11 @@ export class Session {
       return !this.#closing.signal.aborted;
     };
     if (id !== 0) {
-      const request = { kind: "attachSession", sessionId: id } as const;
+      const request = {
+        kind: "attachSession",
+        sessionId: id,
+        ...(this.onLost && { ifAlive: true }),
+      } as const;
       await connection.request(request, this.shard, ({ term, index }) => {
         if (!deadline.signal.aborted && isSameCluster(index)) this.#term = term;
       });
@@ -392,6 +405,7 @@ export class Session {
     } else if (error.code === ErrorCode.noLeader || error.code === ErrorCode.leadershipLost) {
       this.#cluster.leaders.setHint(this.shard, 0);
     } else if (error.code === ErrorCode.sessionNotFound && this.#id !== 0) {
+      this.onLost?.(this, error);
       this.#id = 0;
       this.#sequences.clear();
       // A named producer's session may have ended because another producer took over the name. Do
@@ -399,6 +413,7 @@ export class Session {
       if (this.#producer !== undefined) this.#closing.abort();
       for (const member of [...this.#members]) member.sessionExpired(error);
     } else if (this.#id === 0 && !isRetryable(error.code) || isForbidden(error)) {
+      if (this.#id !== 0) this.onLost?.(this, error);
       this.#id = 0;
       this.#sequences.clear();
       for (const member of [...this.#members]) member.denied(error);

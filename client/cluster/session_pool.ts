@@ -7,12 +7,14 @@
 import { translateId } from "../../wire/mod.ts";
 import type { Cluster } from "./cluster.ts";
 import type { FlowMQError } from "../common/errors.ts";
-import { Session } from "./session.ts";
+import { Session, type SessionLostListener } from "./session.ts";
 
 export type SessionPurpose = "producers" | "consumers";
 
 /** Provides sessions, and closes unused ones. */
 export class SessionPool {
+  /** Watches the sessions of consumers and temporary queues. Set it before the first one opens. */
+  onLost: SessionLostListener | undefined;
   readonly #cluster: Cluster;
   readonly #current = {
     producers: new Map<number, Session>(),
@@ -37,6 +39,7 @@ export class SessionPool {
     let session = sessions.get(shard);
     if (session === undefined) {
       session = new Session(shard, this.#cluster);
+      if (purpose === "consumers") session.onLost = this.onLost;
       sessions.set(shard, session);
     }
     return session;
@@ -73,6 +76,11 @@ export class SessionPool {
       if (session.shard === shard && session.id === id) return session;
     }
     return undefined;
+  }
+
+  /** The open sessions that `onLost` watches. */
+  watched(): Session[] {
+    return [...this.#all()].filter(({ id, onLost }) => id !== 0 && onLost !== undefined);
   }
 
   /** Closes sessions in `#others` that have no members. Runs on every sweep. */

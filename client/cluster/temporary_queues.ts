@@ -30,6 +30,7 @@ class Owner implements SessionMember {
   constructor(core: ClientCore) {
     this.#core = core;
     this.session = core.sessions.open(0);
+    this.session.onLost = core.sessions.onLost;
     this.session.add(this);
   }
 

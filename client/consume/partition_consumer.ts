@@ -42,6 +42,7 @@ import {
   withMaybeApplied,
 } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
+import { detachOrphan } from "./orphaned_consumer.ts";
 import { LeasedOffsets } from "./leased_offsets.ts";
 import type { LeaseHolder, LeaseWatchingRuntime } from "./lease_holder.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
@@ -819,8 +820,12 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   #attachFailed(connection: Connection, error: FlowMQError): void {
-    if (needsAttach(error)) this.#session.reattach(connection, error);
-    else this.#fail(error);
+    if (needsAttach(error)) return this.#session.reattach(connection, error);
+    // The cluster still counts a consumer that has lost its permission, and keeps its leases.
+    if (error.code === ErrorCode.permissionDenied && this.#state !== "closed") {
+      detachOrphan(this.#session, this.#consumerId, this.partition.partitionId);
+    }
+    this.#fail(error);
   }
 
   /** Called when a settle is no longer pending. */

@@ -387,13 +387,21 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 12,
     arbitrary: ofSession(
-      fc.constantFrom<"attachSession" | "closeSession">(
-        "attachSession",
+      fc.constantFrom<"attachSession" | "attachIfAlive" | "closeSession">(
+        "attachIfAlive",
         "attachSession",
         "attachSession",
         "attachSession",
         "closeSession",
-      ).map((kind) => describe((sessionId: number): Command => ({ kind, sessionId }), kind)),
+      ).map((kind) =>
+        describe(
+          (sessionId: number): Command =>
+            kind === "attachIfAlive"
+              ? { kind: "attachSession", sessionId, ifAlive: true }
+              : { kind, sessionId },
+          kind,
+        )
+      ),
     ),
   },
   {

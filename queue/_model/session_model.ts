@@ -107,9 +107,13 @@ export class SessionListModel {
     return { kind: "sessionOpened", sessionId: index, producers };
   }
 
-  attach({ sessionId }: CommandOf<"attachSession">): ModelReply {
+  attach({ sessionId, ifAlive }: CommandOf<"attachSession">): ModelReply {
     const session = this.find(sessionId);
     if (session === undefined) return refused("sessionNotFound");
+    if (ifAlive && this.#shard.level >= 3 && session.state !== "attached") {
+      const hasExpired = session.state === "ended" || session.deadlineMs <= this.#shard.nowMs;
+      if (hasExpired) return refused("sessionNotFound");
+    }
     session.state = "attached";
     session.attachIndex = this.#shard.index;
     this.#detachConsumers(session);

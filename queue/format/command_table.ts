@@ -359,7 +359,15 @@ export const COMMANDS = {
     },
   },
   /** The session reconnected. */
-  attachSession: { code: 4, from: ["client"], fields: { sessionId: "uint" } },
+  attachSession: {
+    code: 4,
+    from: ["client"],
+    fields: {
+      sessionId: "uint",
+      /** Rejects a session that has timed out, instead of reviving it. Needs `queueLifetimes`. */
+      ifAlive: "boolean?",
+    },
+  },
   /**
    * The session lost a connection. Its timeout starts unless it has since been reattached. Without
    * that condition, a late report about an old connection would detach the new one.

@@ -586,7 +586,7 @@ export class ShardMachine {
       case "openSession":
         return openSession(tables, meta, command);
       case "attachSession":
-        return attachSession(tables, meta, command.sessionId);
+        return attachSession(tables, meta, command);
       case "detachSession":
         return detachSession(tables, command);
       case "closeSession":

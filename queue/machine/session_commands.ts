@@ -94,9 +94,18 @@ function mayTakeOver(access: AccessTable, user: string | undefined, before: Sess
   return access.find(before.user) === undefined || access.allowsSome(user ?? "", "admin");
 }
 
-export function attachSession(tables: ShardTables, meta: CommandMeta, sessionId: number): Reply {
+export function attachSession(
+  tables: ShardTables,
+  meta: CommandMeta,
+  { sessionId, ifAlive }: CommandOf<"attachSession">,
+): Reply {
   const session = tables.sessions.get(sessionId);
   if (session === undefined) return sessionNotFound(sessionId);
+  if (ifAlive === true && hasFeature(tables.level, "queueLifetimes")) {
+    // Expiry runs in batches, so an overdue session may have lost some of its consumers already.
+    const isOverdue = session.state === "detached" && session.deadlineMs <= tables.nowMs;
+    if (isOverdue || session.state === "ended") return sessionNotFound(sessionId);
+  }
   tables.sessions.attach(session, meta.index);
   // The client may reconnect before the loss of its last connection is detected.
   detachConsumers(tables, session);

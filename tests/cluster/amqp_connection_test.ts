@@ -122,6 +122,18 @@ Deno.test("the AMQP connection layer", async (t) => {
     },
   );
 
+  await t.step("opens a channel whose number is reused before its close-ok", async () => {
+    using raw = await RawAmqp.open(address);
+    await raw.write(Uint8Array.of(...publishFrame("q"), ...header(2 ** 21)));
+    assertEquals((await raw.expect("channel.close")).replyCode, 406);
+    await raw.send(1, { kind: "channel.open" });
+    await raw.write(Uint8Array.of(...frame(3, 1, 0)));
+    await raw.send(1, { kind: "channel.close-ok" });
+    await raw.expect("channel.open-ok");
+    await raw.send(1, { kind: "confirm.select", noWait: false });
+    await raw.expect("confirm.select-ok");
+  });
+
   await t.step("stores interleaved, unconfirmed publishes before close-ok", async () => {
     await client.createQueue("mixed");
     using raw = await RawAmqp.open(address);

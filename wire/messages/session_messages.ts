@@ -16,7 +16,7 @@ export const sessionRequests = {
     /** The producer name, if any. */
     "producer?": text,
   }, "sessionOpened"],
-  attachSession: [11, { sessionId: uint }, "done"],
+  attachSession: [11, { sessionId: uint, "ifAlive?": boolean }, "done"],
   closeSession: [12, { sessionId: uint }, "done"],
   attachConsumer: [22, {
     sessionId: uint,

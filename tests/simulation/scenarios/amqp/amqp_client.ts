@@ -61,7 +61,7 @@ export class AmqpClient {
   }
 
   /** Completes the handshake, and opens a channel in confirm mode. */
-  async open(): Promise<void> {
+  async open(password = "guest"): Promise<void> {
     void this.#read();
     this.#write(PROTOCOL_HEADER);
     await this.#response();
@@ -70,7 +70,7 @@ export class AmqpClient {
       kind: "connection.start-ok",
       clientProperties: new Map([["capabilities", capabilities]]),
       mechanism: "PLAIN",
-      response: encoder.encode("\0guest\0guest"),
+      response: encoder.encode(`\0guest\0${password}`),
       locale: "",
     });
     this.send({ kind: "connection.tune-ok", channelMax: 1, frameMax: FRAME_MAX, heartbeat: 0 });

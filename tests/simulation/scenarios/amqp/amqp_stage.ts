@@ -141,6 +141,22 @@ export class AmqpStage {
     }
   }
 
+  /** Opens a connection outside any program, which records its failures instead of reconnecting. */
+  async connect(
+    node: SimulatedNode,
+    password?: string,
+  ): Promise<{ client: AmqpClient; failures: string[] }> {
+    const process = this.#machine.spawn("client", this.world.random.fork());
+    const dialer = this.harness.cluster.network.dialer(process);
+    const client = new AmqpClient(
+      await dialer.connect({ hostname: node.machine.name, port: AMQP_PORT }),
+    );
+    await client.open(password);
+    const failures: string[] = [];
+    client.events = { received() {}, failed: (what) => void failures.push(what) };
+    return { client, failures };
+  }
+
   async #open(link: Link): Promise<void> {
     this.#links.add(link);
     this.#doomLinks();
