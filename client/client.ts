@@ -18,9 +18,9 @@ import { compareReplicas, type ShardComparison } from "./manage/comparison.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 import {
+  checkDeleteQueueOptions,
   deleteQueue,
   deleteQueueIf,
-  deleteQueueOptionNames,
   type DeleteQueueOptions,
 } from "./cluster/queue_deletion.ts";
 import { createTemporaryQueue, deleteTemporaryQueues } from "./cluster/temporary_queues.ts";
@@ -52,7 +52,7 @@ import {
 import type { MessagePlace } from "./common/message_id.ts";
 import { type MovedPartition, spreadQueues } from "./manage/move_queue.ts";
 import { clusterMetadata, nodeStatus, type WhoAmI, whoAmI } from "./manage/nodes.ts";
-import { checkOptionNames, type OptionNames, rejectUnknownOptions } from "./common/option_names.ts";
+import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
 import { warnOnce } from "./common/warnings.ts";
 import { startRelay } from "./outbox/relay.ts";
@@ -405,7 +405,7 @@ export class Client implements AsyncDisposable {
    */
   deleteQueue(name: string, options?: DeleteQueueOptions): Promise<void>;
   async deleteQueue(name: string, options: DeleteQueueOptions = {}): Promise<number | void> {
-    rejectUnknownOptions("delete a queue", options, deleteQueueOptionNames);
+    checkDeleteQueueOptions(options);
     const { ifEmpty, ifUnused, ...wait } = options;
     let isKept = false;
     try {

@@ -95,21 +95,25 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         }
       });
 
-      await forBothKinds("replacing a source discards copies only with --force", "b", async (f) => {
+      await forBothKinds("replacing a source reports discarded copies", "b", async (f) => {
         await (await f.fill()).backup();
         const flags = `--queue ${f.source} --replace`;
-        for (const more of ["", " --dry-run"]) {
+        const force = f.source.startsWith("topic:") ? " --force" : "";
+        for (const more of force ? ["", " --dry-run"] : []) {
           const { code, notes } = await f.restore(flags + more);
           assertEquals(code, ExitCode.refused);
           assertMatch(notes, /would discard \d+ confirmed messages .* for queue ".*-b".*--force/);
         }
         const both = await f.restore(`${flags} --queue ${f.target} --dry-run`);
         assertEquals([both.messages, both.skippedMessages], [all.length, undefined]);
-        const planned = await f.restore(`${flags} --force --dry-run`);
-        const done = await f.restore(`${flags} --force`);
+        const planned = await f.restore(`${flags}${force} --dry-run`);
+        const done = await f.restore(flags + force);
         for (const { skippedMessages, discardedMessages, notes } of [planned, done]) {
           assertEquals([skippedMessages, discardedMessages], [COUNT, done.discardedMessages]);
-          assertMatch(notes, /skipped 1,200 messages in transit[^]*--force discards \d+ confirmed/);
+          assertMatch(
+            notes,
+            /skipped 1,200 messages in transit[^]*--replace discards \d+ confirmed/,
+          );
         }
         assertMatch(
           done.notes,
@@ -126,12 +130,12 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         assertEquals(await f.arrived(), all);
       });
 
-      await t.step("copies for a partition that the backup lacks block --replace", async () => {
+      await t.step("copies for a partition that the backup lacks are reported", async () => {
         const f = await fixture("topic", "d");
         await f.backup(f.target);
         await client.editQueue(f.target, { partitions: 2 });
-        const { code, notes } = await (await f.fill()).restore("--replace");
-        assertEquals(code, ExitCode.refused);
+        const { discardedMessages, notes } = await (await f.fill()).restore("--replace");
+        assert(discardedMessages > 0);
         assertMatch(notes, /\d+ confirmed messages in transit to partitions that the backup lacks/);
       });
 

@@ -23,6 +23,7 @@ export interface ReplacementEffects {
   readonly withoutSource: Counts;
   /** They are for a partition that the restored queue lacks. */
   readonly withoutPartition: Counts;
+  readonly replacesTopic: boolean;
 }
 
 const NAMES_MAX = 10;
@@ -37,8 +38,17 @@ export async function replacementEffects(
   isAtomic: boolean,
 ): Promise<ReplacementEffects> {
   const counts = () => new Map<string, number>();
-  const effects = { arriving: counts(), withoutSource: counts(), withoutPartition: counts() };
-  const add = (effect: keyof ReplacementEffects, queue: string, count: number) => {
+  const effects = {
+    arriving: counts(),
+    withoutSource: counts(),
+    withoutPartition: counts(),
+    replacesTopic: replaced.keys().some((name) => topicNameOf(name) !== undefined),
+  };
+  const add = (
+    effect: Exclude<keyof ReplacementEffects, "replacesTopic">,
+    queue: string,
+    count: number,
+  ) => {
     if (count > 0) effects[effect].set(queue, (effects[effect].get(queue) ?? 0) + count);
   };
   if (!isAtomic || replaced.size === 0) {
@@ -64,9 +74,12 @@ export function discardedCount({ withoutSource, withoutPartition }: ReplacementE
   return total(withoutSource) + total(withoutPartition);
 }
 
-/** Throws if the replacement would discard confirmed messages. */
+/**
+ * Throws if replacing a topic would discard confirmed messages. Replacing only queues gets a warning
+ * instead, because scripts written for 0.3.0 must keep working.
+ */
 export function rejectDiscarding(effects: ReplacementEffects): void {
-  if (discardedCount(effects) === 0) return;
+  if (discardedCount(effects) === 0 || !effects.replacesTopic) return;
   throw new CommandError(
     `--replace would discard ${describeDiscarded(effects)}. ` +
       "Free capacity in those queues so that the messages arrive, or discard them with --force",
@@ -84,7 +97,7 @@ export function replacementWarnings(effects: ReplacementEffects): string[] {
     ),
     ...discardedCount(effects) === 0
       ? []
-      : [`warning: --force discards ${describeDiscarded(effects)}`],
+      : [`warning: --replace discards ${describeDiscarded(effects)}`],
   ];
 }
 

@@ -27,7 +27,7 @@ import {
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
-import { routedHeaders } from "../topics/routing_key.ts";
+import { routedHeaders, withoutRoutingKey } from "../topics/routing_key.ts";
 
 /** When a schedule publishes, and what. Requires exactly one of `cron` and `everyMs`. */
 export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions {
@@ -141,7 +141,7 @@ export function checkSchedule(
   const { cron, everyMs, tz, timeZone = tz ?? "UTC", key } = options;
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
-  checkOptionNames("add a schedule", options, knownNames, ownNames);
+  checkOptionNames("add a schedule", options, knownNames, withoutRoutingKey(ownNames));
   const headers = routedHeaders(options) ?? {};
   encodeProperties(options, clock);
   uniqueTimeOf({ unique, uniqueUntil });

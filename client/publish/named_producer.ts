@@ -34,6 +34,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
+import { withoutRoutingKey } from "../topics/routing_key.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
@@ -62,6 +63,7 @@ export interface NumberedProperties extends MessageProperties {
 }
 
 const numberedNames: OptionNames<NumberedProperties> = ["sequence", ...propertyNames];
+const strictNames = withoutRoutingKey(numberedNames);
 /**
  * Some programs pass the same options to a queue and to a producer, so the producer's own options
  * are tolerated here.
@@ -203,7 +205,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     return new Promise((resolve, reject) => {
       if (this.#ended !== undefined) throw this.#asUnsent(this.#ended);
       if (this.#isClosing) throw new ClientClosedError();
-      checkOptionNames("publish as a named producer", properties, knownNames, numberedNames);
+      checkOptionNames("publish as a named producer", properties, knownNames, strictNames);
       const checked = fitted(checkMessage(this.#core, body, properties), this.#messageBytesMax);
       const message = assertNoDedupWindow(checked, "as a named producer");
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));

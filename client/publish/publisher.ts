@@ -57,7 +57,7 @@ import { warnOnce } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import { asTopicError, isForTopic } from "../topics/routing_key.ts";
+import { asTopicError, isForTopic, withoutRoutingKey } from "../topics/routing_key.ts";
 
 /** Options for `publish()` and `publishBatch()`. */
 export interface PublishOptions {
@@ -91,6 +91,7 @@ const publishNames: OptionNames<PublishMessageOptions> = [
   ...publishOptionNames,
   ...propertyNames,
 ];
+const strictNames = withoutRoutingKey(propertyNames);
 const messageNames: OptionNames<OutgoingMessage> = ["body", ...propertyNames];
 
 /**
@@ -194,7 +195,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     request?: ReplyAddress,
   ): void {
     this.#checkCall(options);
-    checkOptionNames("publish", options, publishNames, propertyNames);
+    checkOptionNames("publish", options, publishNames, strictNames);
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
     let { create = true } = options;

@@ -37,6 +37,14 @@ export function routedHeaders({ routingKey, headers }: Routed): MessageHeaders |
 }
 
 /**
+ * The options whose misspelling throws on a queue. Released versions ignored names such as
+ * `routing_key`, so those only cause a warning.
+ */
+export function withoutRoutingKey<Name extends string>(names: readonly Name[]): Name[] {
+  return names.filter((name) => name !== "routingKey");
+}
+
+/**
  * Whether a message is certainly meant for a topic, and so must not create a queue. The prefix alone
  * does not show that: programs from before topics may use plain queues with such names.
  */
