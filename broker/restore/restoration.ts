@@ -104,6 +104,11 @@ export class Restorer {
     return new RestorePlan(catalog.list(), choice, catalog.topics.subscriptions.all.values());
   }
 
+  /** The highest feature level of the backup's shards. */
+  get level(): number {
+    return Math.max(...this.#backup.machines.map(({ level }) => level));
+  }
+
   /** The users of the backup. */
   get users(): readonly StoredUser[] {
     return this.#shards[0]!.machine.access.listWithSecrets();

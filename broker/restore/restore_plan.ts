@@ -90,17 +90,14 @@ export class RestorePlan {
   ) {
     const { queues, as, isPaused = false } = choice;
     // Skip reply queues and temporary queues: their clients are gone.
-    const usable = saved.filter(({ name, state, owner }) =>
-      state !== "deleting" && !isReplyQueue(name) && owner === undefined
-    );
+    const isTemporary = ({ name, owner }: QueueInfo) => isReplyQueue(name) || owner !== undefined;
+    const usable = saved.filter((queue) => queue.state !== "deleting" && !isTemporary(queue));
     const all = usable.filter(({ restoration }) => restoration === undefined);
     const isWanted = queues === undefined ? () => true : queueSelector(queues, all);
     const [missing] = unmatchedPatterns(queues ?? [], all);
     if (missing !== undefined) {
-      const names = all.slice(0, 10).map(({ name }) => JSON.stringify(name)).join(", ");
       throw new RestoreChoiceError(
-        `There is no queue ${JSON.stringify(missing)} in the backup: it has ` +
-          (names === "" ? "none" : names + (all.length > 10 ? ` and ${all.length - 10} more` : "")),
+        `There is no queue ${JSON.stringify(missing)} in the backup: it has ${namesOf(all)}`,
       );
     }
     const wanted = all.filter(({ name }) => isWanted(name));
@@ -121,6 +118,16 @@ export class RestorePlan {
     const restored = new Set(this.queues.map(({ name }) => name));
     this.warnings = [
       ...links.warnings,
+      ...warningAbout(
+        // In any state: closing the saved sessions has begun to delete their queues.
+        saved.filter((queue) => isTemporary(queue) && isWanted(queue.name)),
+        "skipped temporary and reply queues, with their messages, because they belong to a connection",
+      ),
+      ...warningAbout(
+        this.queues.filter(({ settings }) => settings.autoDelete),
+        "auto-delete queues are restored without consumers, and stay until one comes and leaves. " +
+          "Delete those that no client will use",
+      ),
       ...usable.filter(({ name, restoration }) => restoration !== undefined && isWanted(name))
         .map(({ name }) =>
           `skipped queue ${JSON.stringify(name)}: it was being restored when the backup was taken`
@@ -248,16 +255,26 @@ export class RestorePlan {
   }
 }
 
+/** Lists the first names, for a message. */
+function namesOf(queues: readonly { readonly name: string }[]): string {
+  const names = queues.slice(0, 10).map(({ name }) => JSON.stringify(name)).join(", ");
+  return (names || "none") + (queues.length > 10 ? ` and ${queues.length - 10} more` : "");
+}
+
+/** One warning for all the queues, or none without queues. */
+function warningAbout(queues: readonly { readonly name: string }[], text: string): string[] {
+  return queues.length === 0 ? [] : [`${text}: ${namesOf(queues)}`];
+}
+
 /** Renames a queue, along with its dead-letter queue. */
 function newNames(queues: readonly QueueInfo[], as: string): ReadonlyMap<string, string> {
   const [only, ...others] = queues.length === 1
     ? queues
     : queues.filter(({ name, settings }) => !isDeadLetterQueue(name, settings));
   if (only === undefined || others.length > 0) {
-    const names = queues.slice(0, 10).map(({ name }) => JSON.stringify(name)).join(", ");
     throw new RestoreChoiceError(
       `Only one queue can be restored as ${JSON.stringify(as)}, but the selection has ` +
-        `${names || "none"}: choose one`,
+        `${namesOf(queues)}: choose one`,
     );
   }
   const problem = restoredKindProblem({ ...only, name: as }, only.topic, undefined);

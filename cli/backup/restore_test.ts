@@ -312,3 +312,45 @@ Deno.test("a restore warns of tokens that an existing user has and the backup la
       assertMatch(await restore(), /user "boss" keeps tokens that the backup lacks: \w{12}\./);
     })
   ));
+
+Deno.test("a cluster that defers its upgrade rejects a newer backup before it changes anything", () =>
+  withDirectory(async (directory) => {
+    const [newer, older] = [`${directory}/newer`, `${directory}/older`];
+    await withNode(async (call, server) => {
+      await using client = await connect(server);
+      await client.createQueue("setting", { maxReady: 5 });
+      await client.createQueue("routed", { deadLetterTopic: "events" });
+      await client.queue("priority").publish("urgent", { priority: 15 });
+      await client.createTopic("events");
+      await client.topic("events").subscribe("priority");
+      await call(["backup", newer]);
+    }, { shards: 1 });
+    await withNode(async (call, server) => {
+      await using client = await connect(server);
+      const names = ["priority", "routed", "setting"];
+      await Promise.all(names.map((name) => client.queue(name).publish("of today")));
+      for (const name of [...names, "topic:events"]) {
+        for (const flags of [[], ["--dry-run"]]) {
+          const refused = await call(["restore", newer, "--queue", name, "--replace", ...flags]);
+          assertEquals(refused.code, ExitCode.refused, `${name} ${flags}`);
+          assertMatch(refused.stderr.join(), /nothing was changed.*flowmq cluster upgrade finish/);
+        }
+      }
+      for (const name of names) assertEquals(await textsIn(client, name), ["of today"]);
+      await call(["backup", older]);
+      assertEquals((await call(["restore", older, "--replace"])).code, ExitCode.ok);
+    }, { shards: 1, holdsUpgrade: true, heldLevel: 2 });
+  }));
+
+Deno.test("a restore reports the temporary queues that it skips, and restored auto-delete queues", () =>
+  withBackup(async (call, client, path) => {
+    await client.createQueue("temporary", { temporary: true });
+    await client.createQueue("auto", { autoDelete: true });
+    await call(["backup", `${path}.2`]);
+    const restore = ["restore", `${path}.2`, "--replace", "--dry-run"];
+    const { stderr } = await call(restore);
+    assertEquals(stderr.length, 2, stderr.join("\n"));
+    assertMatch(stderr[0]!, /^skipped temporary and reply queues.*: "temporary"$/);
+    assertMatch(stderr[1]!, /^auto-delete queues .*: "auto"$/);
+    assertEquals((await call([...restore, "--queue", "auto"])).stderr, [stderr[1]]);
+  }));

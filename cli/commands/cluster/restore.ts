@@ -30,7 +30,7 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
-import { hasFeature } from "../../../queue/format/feature_level.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../../../queue/format/feature_level.ts";
 import { topicNameOf } from "../../../queue/format/topic.ts";
 
 type Users = Restorer["users"];
@@ -112,10 +112,14 @@ export const restore = clusterCommand({
       const { plan } = restorer;
       const wanted = new Set(plan.queues.map(({ name }) => name));
       const isAtomic = await awaitOtherRestores(client, wanted, terminal);
-      if (!isAtomic && plan.queues.some(({ saved }) => saved.topic !== undefined)) {
+      // Newer state can be anywhere in a partition, even in one message's priority. So the level
+      // decides, not the contents: a replica of the previous version must never receive that state.
+      if (!isAtomic && !usersOnly && hasFeature(restorer.level, "atomicRestores")) {
         throw new CommandError(
-          "cannot restore topics until the upgrade to FlowMQ 0.4.0 is finished on all nodes: finish it, " +
-            "or select only queues with --queue",
+          `${file.name} is from a cluster that was upgraded to FlowMQ ${
+            LEVEL_VERSIONS[restorer.level]
+          }, and this one is not, so nothing was changed. Upgrade all nodes, and if one has ` +
+            "--hold-upgrade, run: flowmq cluster upgrade finish",
           ExitCode.refused,
         );
       }
