@@ -11,6 +11,15 @@ import { AmqpError } from "../codec/amqp_error.ts";
 
 export { AmqpError };
 
+const UPGRADE_TEXT = "AMQP needs FlowMQ 0.4.0 or later on all nodes: see flowmq cluster status. " +
+  "If a node has --hold-upgrade, run: flowmq cluster upgrade finish";
+
+/** The original errors name requests and settings that an AMQP user has never seen. */
+function needsUpgrade({ code, message }: FlowMQError): boolean {
+  return code === ErrorCode.unknownRequest ||
+    code === ErrorCode.settingsInvalid && /needs FlowMQ [\d.]+ on all nodes$/.test(message);
+}
+
 /** The error to report for a thrown value. An unexpected one is an `INTERNAL_ERROR`. */
 export function amqpErrorOf(error: unknown): AmqpError {
   if (error instanceof AmqpError) return error;
@@ -19,6 +28,7 @@ export function amqpErrorOf(error: unknown): AmqpError {
     return new AmqpError("INTERNAL_ERROR", "unexpected error: see the node's log");
   }
   const { code, message } = error;
+  if (needsUpgrade(error)) return new AmqpError("PRECONDITION_FAILED", UPGRADE_TEXT);
   switch (code) {
     case ErrorCode.queueNotFound:
     case ErrorCode.topicNotFound:

@@ -86,7 +86,7 @@ export class ChannelConsumers {
     }
     const queue = method.queue === REPLY_TO
       ? await channel.part(DirectReplies).open(method)
-      : await findQueue(channel, method.queue);
+      : await findQueue(channel, method.queue, { needs: "consume" });
     if (!channel.isOpen) return;
     const consumer = this.#newConsumer(consumerTag, queue, method);
     this.#consumers.set(consumerTag, consumer);

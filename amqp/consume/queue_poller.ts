@@ -48,7 +48,7 @@ export class QueuePoller {
       if (!(error instanceof QueueNotFoundError)) throw error;
       this.#forget(name, known!);
     }
-    const info = await findQueue(this.#channel, name);
+    const info = await findQueue(this.#channel, name, { needs: "consume" });
     if (!this.#channel.isOpen) return undefined;
     const queue: QueueReader = new QueueReader(this.#host, info, {
       exclusive: false,

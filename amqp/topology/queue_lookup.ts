@@ -10,28 +10,36 @@ import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
 
+/** What a method does with the queue that it looks up. */
+export interface QueuePurpose {
+  /** Restarts the timer of `x-expires`. */
+  readonly use?: boolean;
+  /** The permission for a denial to name. The node's denial of a lookup can only give examples. */
+  readonly needs?: "consume" | "manage";
+}
+
 /**
  * Looks a queue up in the catalog, bypassing the client's cache.
  *
  * @param given The AMQP name; empty for the queue that the channel declared last.
  * @throws {AmqpError} 404 if it does not exist, or 405 if it is exclusive to another connection.
  */
-export async function findQueue(channel: ChannelContext, given: string): Promise<QueueInfo> {
+export async function findQueue(
+  channel: ChannelContext,
+  given: string,
+  purpose?: QueuePurpose,
+): Promise<QueueInfo> {
   const name = queueNameOf(channel, given);
-  const queue = await lookUpQueue(channel, name);
+  const queue = await lookUpQueue(channel, name, purpose);
   if (queue === undefined) throw queueNotFound(channel, name);
   return queue;
 }
 
-/**
- * Like {@linkcode findQueue}, but a missing queue is `undefined`.
- *
- * @param use Restarts the timer of `x-expires`.
- */
+/** Like {@linkcode findQueue}, but a missing queue is `undefined`. */
 export async function lookUpQueue(
   channel: ChannelContext,
   name: string,
-  use = false,
+  { use = false, needs }: QueuePurpose = {},
 ): Promise<QueueInfo | undefined> {
   const { core } = channel.connection;
   const request = { kind: "findQueue", name: channel.virtualHost.toNative(name), use } as const;
@@ -40,7 +48,7 @@ export async function lookUpQueue(
     queue = await core.queues.request("look up", request, {});
   } catch (error) {
     if (hasCode(error, ErrorCode.queueNotFound)) return undefined;
-    throw withAccessText(channel, name, error);
+    throw withAccessText(channel, name, error, needs);
   }
   if ("topic" in queue) return undefined;
   if (queue.owner !== undefined && !ownsQueue(core, queue)) throw queueLocked(channel, name);
@@ -68,10 +76,17 @@ export function queueLocked({ virtualHost }: ChannelContext, name: string): Amqp
 }
 
 /** Gives a denial RabbitMQ's text, followed by the missing permission. Returns other errors as is. */
-export function withAccessText(channel: ChannelContext, name: string, error: unknown): unknown {
+export function withAccessText(
+  channel: ChannelContext,
+  name: string,
+  error: unknown,
+  needs?: QueuePurpose["needs"],
+): unknown {
   if (!hasCode(error, ErrorCode.permissionDenied)) return error;
   const { virtualHost, connection: { user } } = channel;
-  const fix = error.message.slice(Math.max(0, error.message.lastIndexOf("this requires ")));
+  const fix = needs !== undefined
+    ? `this requires the permission ${needs}=${virtualHost.toNative(name)}`
+    : error.message.slice(Math.max(0, error.message.lastIndexOf("this requires ")));
   return new AmqpError(
     "ACCESS_REFUSED",
     `access to ${virtualHost.describe("queue", name)} refused for user '${user}': ${fix}`,

@@ -66,7 +66,7 @@ export async function deleteQueue(
   { queue: given, ifEmpty, ifUnused, noWait }: MethodOf<"queue.delete">,
 ): Promise<void> {
   const name = queueNameOf(channel, given);
-  const queue = await lookUpQueue(channel, name);
+  const queue = await lookUpQueue(channel, name, { needs: "manage" });
   let count = 0;
   if (queue !== undefined) {
     try {
@@ -84,7 +84,7 @@ export async function purgeQueue(
   { queue: given, noWait }: MethodOf<"queue.purge">,
 ): Promise<void> {
   const name = queueNameOf(channel, given);
-  const queue = await findQueue(channel, name);
+  const queue = await findQueue(channel, name, { needs: "manage" });
   const count = await channel.client.queue(queue.name).purge().catch((error) => {
     const isDeleted = hasCode(error, ErrorCode.queueNotFound, ErrorCode.partitionNotFound);
     throw isDeleted ? queueNotFound(channel, name) : withAccessText(channel, name, error);
@@ -109,7 +109,7 @@ function declare(channel: ChannelContext, name: string, method: Declare): Promis
   const tags = declarationOf(method, what);
   return untilDecided(channel, name, async () => {
     // The lookup comes first, because it needs neither a commit nor the permission `manage`.
-    const queue = method.queue === "" ? undefined : await lookUpQueue(channel, name, true);
+    const queue = method.queue === "" ? undefined : await lookUpQueue(channel, name, { use: true });
     if (queue === undefined) return await create(channel, name, tags, method.exclusive);
     if (method.exclusive !== (queue.owner !== undefined)) throw queueLocked(channel, name);
     checkEquivalence(queue.settings, tags, what);
@@ -118,7 +118,7 @@ function declare(channel: ChannelContext, name: string, method: Declare): Promis
 }
 
 async function inspect(channel: ChannelContext, name: string): Promise<Counts | undefined> {
-  const queue = await lookUpQueue(channel, name, true);
+  const queue = await lookUpQueue(channel, name, { use: true });
   if (queue === undefined) throw queueNotFound(channel, name);
   return await countsOf(channel, queue);
 }

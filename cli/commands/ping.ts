@@ -11,6 +11,7 @@ import type { Dialer } from "../../runtime/runtime.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { TlsError } from "../../runtime/tls_failure.ts";
 import { untilAborted } from "../../runtime/waiting.ts";
+import { isAmqp } from "../../wire/format/frame.ts";
 import { encodeRequest } from "../../wire/mod.ts";
 import { tlsOf } from "../messages/cluster_client.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
@@ -18,7 +19,8 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatMs } from "../terminal/format.ts";
 
 /**
- * Waits for a response from the server. Any response counts, including a rejection.
+ * Waits for a response from the server. Any response counts, including a rejection, except from
+ * an AMQP port, which may not even be FlowMQ's.
  *
  * @throws If the server does not respond.
  */
@@ -27,8 +29,12 @@ async function sendPing(dialer: Dialer, server: string, signal: AbortSignal): Pr
     const stream = await dialer.connect(parseServer(server), signal);
     try {
       await stream.write(encodeRequest({ kind: "ping" }, 0, 1));
-      const count = await untilAborted(stream.read(new Uint8Array(64)), signal);
+      const response = new Uint8Array(64);
+      const count = await untilAborted(stream.read(response), signal);
       if (count === null) throw new Error("connection closed");
+      if (isAmqp(response)) {
+        throw new Error("this is an AMQP port. Use the client port (7400 by default)");
+      }
     } finally {
       stream.close();
     }

@@ -10,6 +10,8 @@ import { formatMs, oneLine } from "../terminal/format.ts";
 export function consumerName({ sessionId, clientName, address }: ConsumerReport): string {
   if (sessionId === 0) return clientName;
   const name = clientName === "" ? "unnamed" : oneLine(clientName, 40);
+  // An AMQP connection is named after its address.
+  if (address !== null && clientName.startsWith(address)) return name;
   return `${name} (${address ?? "not connected"})`;
 }
 

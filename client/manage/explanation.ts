@@ -347,7 +347,8 @@ function waitReasonOf(
 
 function nameOf({ clientName, address }: ConsumerReport): string {
   const name = clientName === "" ? "an unnamed client" : clientName;
-  return address === null ? name : `${name} (${address})`;
+  // An AMQP connection is named after its address.
+  return address === null || name.startsWith(address) ? name : `${name} (${address})`;
 }
 
 function describeDisconnected(consumer: ConsumerReport, nowMs: number): string {

@@ -8,6 +8,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { isAmqp } from "../../wire/format/frame.ts";
 import HttpParser from "npm:bare-http-parser@2.1.4";
 import type { PortConnection } from "../../broker/mod.ts";
 import type { AcceptedStream, TimerId } from "../../runtime/runtime.ts";
@@ -256,6 +257,9 @@ export class Http1Connection implements HttpConnection, Channel {
       }
       if (input[0] === TLS_HANDSHAKE) {
         throw malformed("the client uses TLS, but this port expects http://");
+      }
+      if (isAmqp(input)) {
+        throw malformed("the client uses AMQP, but this port serves HTTP. Use the port of --amqp");
       }
       if (at >= headBytesMax) {
         const message = `The request line and headers exceed the limit of ${headBytesMax} bytes`;

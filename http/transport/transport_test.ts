@@ -51,6 +51,7 @@ Deno.test("requests with ambiguous framing or a bad head are rejected, and store
       [`${PUBLISH}Transfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n`, 400],
       ["POST /x HTTP/1.1\r\nHost: a/v1/queues/q/messages?\r\n\r\n", 400],
       ["\x16\x03\x01", 400],
+      ["AMQP\0\0\x09\x01", 400],
       [`${PUBLISH}Content-Length: 1\r\nContent-Length: 2\r\n\r\nab`, 400],
       ["HTTP/1.1 200 OK\r\n\r\n", 400],
       [`${PUBLISH}X: ${"x".repeat(200_000)}`, 431],

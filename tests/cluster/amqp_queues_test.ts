@@ -1,6 +1,9 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { setTimeout as delay } from "node:timers/promises";
+import { amqpErrorOf } from "../../amqp/common/errors.ts";
+import { flowmq } from "../../cli/_testing.ts";
+import { formatAddress } from "../../runtime/address.ts";
 import { connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
@@ -183,6 +186,47 @@ Deno.test("AMQP queues", async (t) => {
     assertEquals(await channel.get("a.dead"), false);
   });
 
+  await t.step("flowmq names the steps that redrive a dead-letter exchange's queue", async () => {
+    const run = (command: string) => flowmq([...command.split(" "), "-s", amqp.cluster.server()]);
+    const own = await amqp.channel();
+    await own.assertExchange("dlx", "fanout");
+    await own.assertQueue("failed");
+    await own.bindQueue("failed", "dlx", "");
+    await own.assertQueue("source", { deadLetterExchange: "dlx" });
+    own.sendToQueue("source", Buffer.from("job"));
+    own.reject(await own.get("source") as AmqpMessage, false);
+    await until("it is dead", async () => (await own.checkQueue("failed")).messageCount === 1);
+    const [edit, redrive] = ["queue edit failed --for-dead-letters", "queue dlq redrive failed"];
+    const steps = new RegExp(`flowmq ${edit} once. Then flowmq ${redrive} `);
+    assertMatch((await run(redrive)).stderr.join(), steps);
+    assertMatch((await run("queue dlq redrive source")).stderr.join(), /DLQ --for-dead-letters/);
+    await run(edit);
+    assertMatch((await run(redrive)).stdout, /^redrove 1 message/);
+    await own.assertQueue("failed");
+    await until("it is back", async () => (await own.checkQueue("source")).messageCount === 1);
+
+    await new Promise((resolve) => own.consume("source", resolve));
+    for (const command of ["explain source/0/1", "msg get source/0/1"]) {
+      assertEquals((await run(command)).stdout.match(/amqp 127/g)?.length, 1, command);
+    }
+  });
+
+  await t.step("flowmq reports that a port serves AMQP", async () => {
+    const server = formatAddress(amqp.servers.get(1)!.address);
+    const { code, stdout } = await flowmq(["ping", "-s", server]);
+    assertMatch(`${code} ${stdout}`, /^3 .*this is an AMQP port/);
+  });
+
+  await t.step("the rejections of older nodes become one upgrade error", () => {
+    const older = 'A queue has no setting "autoDelete". The cluster runs an older version: ' +
+      "this needs FlowMQ 0.4.0 on all nodes";
+    const textOf = (code: ErrorCode, message: string) =>
+      amqpErrorOf(new FlowMQError(message, { code })).message;
+    assertMatch(textOf(ErrorCode.unknownRequest, "Type 17 is no request here"), /AMQP needs/);
+    assertMatch(textOf(ErrorCode.settingsInvalid, older), /AMQP needs/);
+    assertMatch(textOf(ErrorCode.settingsInvalid, "Too long"), /Too long/);
+  });
+
   await t.step("a user without manage can only repeat a declaration", async () => {
     const shop = await (await amqp.connect(1, { vhost: "shop" })).createChannel();
     await shop.assertQueue("orders", { maxLength: 1 });
@@ -199,6 +243,14 @@ Deno.test("AMQP queues", async (t) => {
         Error,
         `ACCESS_REFUSED - access to queue '${name}' in vhost 'shop' refused for user 'bob': ` +
           `this requires the permission manage=shop/${name}`,
+      );
+    }
+    const other = await amqp.connect(1, { password });
+    for (const method of ["get", "deleteQueue", "purgeQueue"] as const) {
+      await assertRejects(
+        async () => await (await other.createChannel()).on("error", () => {})[method]("hidden"),
+        Error,
+        `this requires the permission ${method === "get" ? "consume" : "manage"}=hidden`,
       );
     }
   });

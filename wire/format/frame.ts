@@ -194,6 +194,13 @@ export class FrameParser {
             ErrorCode.frameTooLarge,
           );
         }
+        if (isAmqp(this.#chunk, this.#start)) {
+          throw new MalformedFrameError(
+            "Cannot read AMQP as FlowMQ's protocol: AMQP clients use the port of --amqp, and " +
+              "FlowMQ clients the client port (7400 by default)",
+            ErrorCode.frameTooLarge,
+          );
+        }
         const which = this.#nextBytesMax < this.#frameBytesMax ? "first frame" : "frame";
         throw new MalformedFrameError(
           `Cannot read a ${which} over ${this.#nextBytesMax} bytes: its length is ${length}`,
@@ -295,4 +302,9 @@ export function decodeFrame(bytes: Uint8Array): Frame {
 function isHttp(bytes: Uint8Array, at: number): boolean {
   const start = String.fromCharCode(...bytes.subarray(at, at + 4));
   return ["GET ", "HEAD", "POST", "PUT ", "PATC", "DELE", "OPTI"].includes(start);
+}
+
+/** Whether the bytes start an AMQP protocol header. An AMQP server sends it to reject a client. */
+export function isAmqp(bytes: Uint8Array, at = 0): boolean {
+  return String.fromCharCode(...bytes.subarray(at, at + 4)) === "AMQP";
 }

@@ -125,3 +125,8 @@ Deno.test("FrameParser recognizes an HTTP request", () => {
   const request = new TextEncoder().encode("GET / HTTP/1.1\r\n\r\n");
   assertThrows(() => new FrameParser(() => {}).push(request), MalformedFrameError, "the HTTP port");
 });
+
+Deno.test("FrameParser recognizes an AMQP protocol header", () => {
+  const header = new TextEncoder().encode("AMQP\0\0\x09\x01");
+  assertThrows(() => new FrameParser(() => {}).push(header), MalformedFrameError, "--amqp");
+});

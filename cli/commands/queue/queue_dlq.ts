@@ -295,9 +295,17 @@ export async function checkSourceQueue(
 ): Promise<void> {
   const queues = await client.queues();
   const names = new Set(queues.map((queue) => queue.name));
-  const route = describeRoute(queues.find((queue) => queue.name === name)?.settings ?? {});
+  const settings = queues.find((queue) => queue.name === name)?.settings;
+  const route = describeRoute(settings ?? {});
   if (route !== undefined && !names.has(queue)) {
-    throw new UsageError(`queue ${name} keeps no dead letters: they are ${route}`);
+    // An AMQP dead-letter queue is an ordinary queue that discards its own dead letters.
+    const [holder, which] = settings!.discardDeadLetters
+      ? [name, "If it receives those of other queues"]
+      : ["DLQ", "If they arrive in queue DLQ"];
+    throw new UsageError(
+      `queue ${name} keeps no dead letters: they are ${route}. ${which}, run flowmq queue edit ` +
+        `${holder} --for-dead-letters once. Then flowmq queue dlq redrive ${holder} moves them back`,
+    );
   }
   if (isDeadLetterQueue(name) && names.has(name) && queue !== name) {
     throw new UsageError(`queue ${name} is a dead-letter queue: name its source queue instead`);
