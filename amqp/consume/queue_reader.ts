@@ -4,6 +4,7 @@
  * @module
  */
 
+import { ownerChecked } from "../../client/cluster/temporary_queues.ts";
 import { type FlowMQError, QueueNotFoundError } from "../../client/common/errors.ts";
 import { clientLimits } from "../../client/common/options.ts";
 import type { Delivery } from "../../client/consume/delivery.ts";
@@ -47,6 +48,8 @@ export class QueueReader {
   readonly #options: QueueReaderOptions;
   readonly #queueId: number;
   readonly #reportsCount: boolean;
+  readonly #isTemporary: boolean;
+  #isStopped = false;
   #partitionCount = 0;
   #isEnded = false;
   #error: FlowMQError | undefined;
@@ -57,6 +60,7 @@ export class QueueReader {
     this.#host = host;
     this.#options = options;
     this.#queueId = queue.id;
+    this.#isTemporary = queue.owner !== undefined;
     // `x-delivery-limit` counts every requeue. A queue that was created in another way keeps its
     // own rules: a nack is retried with backoff, and a closed consumer is not a failure.
     const isDeclared = isDeclaredByAmqp(settings);
@@ -81,7 +85,7 @@ export class QueueReader {
 
   /** Stops receiving. Messages that were sent can still be settled. */
   async stop(): Promise<void> {
-    this.#isEnded = true;
+    this.#isEnded = this.#isStopped = true;
     await Promise.all(this.partitions.map((partition) => partition.stop()));
   }
 
@@ -129,6 +133,11 @@ export class QueueReader {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#error = error;
-    this.#options.failed(error);
+    if (!this.#isTemporary) return this.#options.failed(error);
+    // If the queue was deleted because its session expired in shard 0, the connection must close.
+    // Some programs would exit on a `basic.cancel` that came first, instead of reconnecting.
+    void ownerChecked(this.#host.core).then(() => {
+      if (!this.#isStopped) this.#options.failed(error);
+    });
   }
 }

@@ -103,6 +103,11 @@ export function ownsQueue(core: ClientCore, { owner }: QueueInfo): boolean {
   return owner !== undefined && owner === owners.get(core)?.session.id;
 }
 
+/** Resolves once the client knows whether the session of its temporary queues has expired. */
+export async function ownerChecked(core: ClientCore): Promise<void> {
+  await owners.get(core)?.id(core.cluster.closed).catch(() => {});
+}
+
 /** Deletes the temporary queues of a closing client. If that fails, its session expires. */
 export async function deleteTemporaryQueues(core: ClientCore, signal: AbortSignal): Promise<void> {
   const session = owners.get(core)?.session;

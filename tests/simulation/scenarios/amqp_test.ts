@@ -84,6 +84,34 @@ Deno.test("an AMQP connection is closed with 320 if its session expired while it
   await harness.end();
 });
 
+Deno.test("an exclusive queue that expires in a partition ends with 320, not with basic.cancel", async () => {
+  const stage = new AmqpStage(1);
+  const { harness } = stage;
+  const { nodes, raftChecker } = harness.cluster;
+  const leaderOf = (shard: number) => {
+    const leader = raftChecker.shards(shard).find(({ leading }) => leading);
+    return nodes.find(({ id }) => id === leader?.status().leader)!;
+  };
+  await stage.start();
+  await harness.until(() => new Set([0, 1, 2].map(leaderOf).filter(Boolean)).size === 3);
+  // The node keeps reaching the queue's shard, but not shard 0, which has the owner's session.
+  const node = leaderOf(2);
+  const { client, failures } = await harness.wait(stage.connect(node));
+  const { client: admin } = await harness.connect(nodes, {});
+  await harness.wait(client.declareQueue("own", {}, { exclusive: true }));
+  const { partitions } = await harness.wait(admin.queue("own").info());
+  if (partitions[0]!.shard !== 1) await harness.wait(admin.queue("own").move({ shards: [1] }));
+  await harness.wait(client.consume("own", "tag"));
+  harness.cut([node.machine], [leaderOf(0).machine]);
+  await harness.pass(30_000);
+  assert(!stage.catalog.includes("own"));
+  harness.cluster.network.healAll();
+  await harness.until(() => failures.length > 0);
+  assertMatch(failures.join(), /^connection.close 320 .*session expired/);
+  await harness.wait(admin.close());
+  await harness.end();
+});
+
 /** Starts a cluster in which the user `app` has an unacked message of `jobs` and an exclusive queue. */
 async function startWithUser() {
   const stage = new AmqpStage(1);
