@@ -9,11 +9,7 @@ import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../commo
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
-import {
-  checkOptionNames,
-  type OptionNames,
-  rejectUnknownOptions,
-} from "../common/option_names.ts";
+import { type OptionNames, rejectUnknownOptions } from "../common/option_names.ts";
 
 /** How long `ifEmpty` waits for messages in transit to arrive, and how often it checks. */
 const TRANSIT_WAIT_MS = 500;
