@@ -49,14 +49,26 @@ function backupOf(shards: readonly RunningShard[]): SavedCluster {
 /** Starts a node whose shards can be inspected. */
 async function startNode(shards: number) {
   const inside: RunningShard[] = [];
+  let applied = () => {};
   const observer = {
     opened: (shard: RunningShard) => void (inside[shard.id] = shard),
     ready: () => {},
     durable: () => {},
-    applied: () => {},
+    applied: () => applied(),
   };
   const cluster = await TestCluster.start(1, { shards, observer });
-  return { cluster, inside };
+  /** Calls `capture` right after the entry that grows the outbox, before any transfer can leave. */
+  function whenOutboxGrows<T>(count: number, capture: () => T): Promise<T> {
+    const size = inside[0]!.machine.outbox.size + count;
+    return new Promise((resolve) => {
+      applied = () => {
+        if (inside[0]!.machine.outbox.size < size) return;
+        applied = () => {};
+        resolve(capture());
+      };
+    });
+  }
+  return { cluster, inside, whenOutboxGrows };
 }
 
 async function restoreInto(client: Client, backup: SavedCluster, choice: RestoreChoice = {}) {
@@ -134,15 +146,16 @@ Deno.test("in a restored copy, a replaced job names its replacement in the copy"
 });
 
 Deno.test("a restore delivers routed dead letters in transit, and renames their history", async () => {
-  const { cluster, inside } = await startNode(1);
+  const { cluster, inside, whenOutboxGrows } = await startNode(1);
   await using _ = cluster;
   await using client = await cluster.connect();
   await client.createQueue("jobs", { deadLetterForward: "{routingKey}" });
   const jobs = client.queue("jobs");
   await jobs.publishBatch([{ body: "" }, { body: "", headers: { "flowmq-routing-key": "none" } }]);
   const leases = await jobs.receive({ max: 2 });
+  const captured = whenOutboxGrows(2, () => backupOf(inside));
   await jobs.settle(leases.map(({ leaseId }) => ({ leaseId, operation: "reject" })));
-  const backup = backupOf(inside);
+  const backup = await captured;
   assertEquals(backup.machines[0]!.outbox.size, 2);
   await restoreInto(client, backup, { as: "copy" });
   const messages = await Array.fromAsync(client.queue("copy").peek());
@@ -152,7 +165,7 @@ Deno.test("a restore delivers routed dead letters in transit, and renames their 
 });
 
 Deno.test("dead letters in transit to a topic reach its restored subscriber, behind its pending copies", async () => {
-  const { cluster, inside } = await startNode(1);
+  const { cluster, inside, whenOutboxGrows } = await startNode(1);
   await using _ = cluster;
   await using client = await cluster.connect();
   await client.createTopic("failed");
@@ -165,8 +178,9 @@ Deno.test("dead letters in transit to a topic reach its restored subscriber, beh
   const jobs = client.queue("jobs");
   await jobs.publish("dead");
   const leases = await jobs.receive({ max: 1 });
+  const captured = whenOutboxGrows(1, () => [backupOf(inside), backupOf(inside)] as const);
   await jobs.settle(leases.map(({ leaseId }) => ({ leaseId, operation: "reject" })));
-  const [forSubscriber, forSource] = [backupOf(inside), backupOf(inside)];
+  const [forSubscriber, forSource] = await captured;
   await restoreInto(client, forSubscriber, { queues: ["audit"], as: "copy" });
   const restored = await Array.fromAsync(client.queue("copy").peek(), (one) => one.text());
   assertEquals(restored, ["first", ...bodies, "dead"]);
