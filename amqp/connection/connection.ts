@@ -291,6 +291,7 @@ export class Connection implements ChannelOwner {
     });
     if (this.#released !== undefined) return await client.close();
     this.#client = client;
+    this.core.queues.findsForReply = true;
     this.#sessions = new SessionGuard(this.core, this.#login, (error) => this.fail(error));
     this.#state = "open";
     this.#send({ kind: "connection.open-ok" });

@@ -14,7 +14,8 @@
  * - A user who can see a queue may declare it with its current settings: `unchanged_queue.ts`.
  * - A reply queue belongs to the user in its name, who cannot choose its settings. An ack may
  *   publish to any reply queue that it names, so every recipient of a request can reply. A
- *   user who may consume can also look it up by name, and publish messages that contain the name.
+ *   user who may consume can also look it up with `forReply`, and publish messages that contain
+ *   its name.
  * - The permissions of the topic NAME are those of `topic:NAME`. A subscription or fallback also needs
  *   `publish` or `manage` on its target. A user who manages either end may remove a subscription.
  *
@@ -314,7 +315,7 @@ export function denialOf(
  * partition id alone proves nothing, because it is easy to guess.
  */
 function isReplyByName(request: ClientRequest, machine: ShardMachine): boolean {
-  if (request.kind === "findQueue") return isReplyQueue(request.name);
+  if (request.kind === "findQueue") return request.forReply === true && isReplyQueue(request.name);
   if (request.kind !== "publish") return false;
   const queue = machine.identity(commandPartitionId(request.command))?.queueName;
   if (queue === undefined || !isReplyQueue(queue)) return false;

@@ -527,8 +527,7 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     deleteQueue: callerName,
     createTemporaryQueue: callerName,
     retirePartition: callerName,
-    // A replier finds the queue by its secret name.
-    findQueue: "publish consume admin",
+    findQueue: callerName,
     purgePartition: callerName,
     emptyPartition: callerName,
     removeMessage: callerName,
@@ -566,6 +565,11 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
       return !denialOf(user, { kind: "publish", command }, machine);
     }).join(" ");
   assertEquals(repliersWith(own), "consume admin");
+  const lookup = { kind: "findQueue", name: own, forReply: true } as const;
+  assertEquals(
+    USERS.filter((user) => !denialOf(user, lookup, machine)).join(" "),
+    `publish consume admin`,
+  );
   assertEquals(repliersWith(replyQueueOf("0".repeat(32), "publish")), "admin");
   const { createTemporaryQueue } = requestsOf(sessions.get("publish")!, own, replies);
   assertEquals(denialOf("publish", createTemporaryQueue, machine)?.name, "permissionDenied");

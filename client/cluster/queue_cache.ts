@@ -26,6 +26,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
+import { isReplyQueue } from "../../wire/commands/request_headers.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Shards } from "./shards.ts";
 
@@ -84,6 +85,8 @@ function warnOfTopicName(name: string): void {
 }
 
 export class QueueCache {
+  /** Set by a front end that publishes to other users' reply queues, and never consumes them. */
+  findsForReply = false;
   readonly #shards: Shards;
   readonly #clock: Clock;
   readonly #entries = new Map<string, { readonly info: QueueInfo; readonly atMs: number }>();
@@ -105,7 +108,8 @@ export class QueueCache {
 
   /** Fetches a queue from the cluster. Throws a `QueueNotFoundError` if it does not exist. */
   async refresh(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
-    const queue = await this.request("look up", { kind: "findQueue", name }, options);
+    const purpose = this.findsForReply && isReplyQueue(name) && { forReply: true };
+    const queue = await this.request("look up", { kind: "findQueue", name, ...purpose }, options);
     if (queue.state === "deleting") throw new QueueNotFoundError(name);
     // The queue is not ready yet. Send a `createQueue` too, because its response waits until it is.
     if (queue.state === "creating") return await this.#createImplicitly(name, options);

@@ -191,8 +191,11 @@ export const queueRequests = {
     "purged",
     { needs: "queueLifetimes" },
   ],
-  /** With `use`, the lookup restarts the idle timer of `removeUnusedMs`. */
-  findQueue: [32, { name: text, "use?": boolean }, "queueReply", "reads"],
+  /**
+   * With `use`, the lookup restarts the idle timer of `removeUnusedMs`. With `forReply`, any user
+   * who may consume can find another user's reply queue, in order to publish to it.
+   */
+  findQueue: [32, { name: text, "use?": boolean, "forReply?": boolean }, "queueReply", "reads"],
   /**
    * With `after`, returns the page after that name, or the first page if it is empty. With
    * `withTopics`, includes the catalog entries of topics.
