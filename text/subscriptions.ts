@@ -30,6 +30,11 @@ export function parseHeaderFilter(text: string): readonly [name: string, value: 
   return [name, colon === -1 ? null : text.slice(colon + 1).trimStart()];
 }
 
+/** Whether an exact routing key has a word that a pattern would treat as a wildcard. */
+export function looksLikePattern(routingKey: string): boolean {
+  return routingKey.split(".").some((word) => word === "*" || word === "#");
+}
+
 /**
  * Describes the messages that a filter selects.
  *

@@ -123,7 +123,7 @@ export function* selectedParts(
  * Also selects the copies from a selected topic, which a restore reports as skipped, and the routed
  * dead letters of a selected queue, whose final target is not known yet.
  */
-function isSelectedTransfer(
+export function isSelectedTransfer(
   { target, topic, death }: Transfer,
   isSelected: QueueSelector,
 ): boolean {

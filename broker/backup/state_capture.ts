@@ -15,7 +15,13 @@ import { concatBytes, emptyBytes, encodePart } from "../../wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
 import { LiveSetBuilder } from "../snapshots/live_set.ts";
-import { partitionsOf, type QueueSelector, selectedParts } from "./queue_selection.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+import {
+  isSelectedTransfer,
+  partitionsOf,
+  type QueueSelector,
+  selectedParts,
+} from "./queue_selection.ts";
 
 /** The target size of a piece: the data in one response. */
 const PIECE_BYTES = 512 << 10;
@@ -39,7 +45,7 @@ export interface CapturePiece {
 export class StateCapture {
   /** Messages that wait or are leased in the chosen queues. */
   readonly messages: number;
-  /** Messages in transit from this shard to the chosen queues. */
+  /** Messages in transit from this shard to the chosen queues, or from the chosen topics. */
   readonly inTransit: number;
   readonly #shard: RunningShard;
   readonly #log: ReturnType<ShardStore["pinLog"]>;
@@ -134,10 +140,18 @@ export class StateCapture {
 
 function inTransitFrom(machine: ShardMachine, isChosen: QueueSelector = () => true): number {
   const hasAllCopies = hasFeature(machine.level, "atomicRestores");
-  return [
-    ...machine.outbox.lanes.map(({ target, transfers }) => ({ target, count: transfers.size })),
-    ...machine.pendingCopies().filter(({ source }) => hasAllCopies || isChosen(source.queueName)),
-  ].reduce((sum, { target, count }) => sum + (isChosen(target.queue) ? count : 0), 0);
+  let total = 0;
+  for (const { target, transfers } of machine.outbox.lanes) {
+    if (isChosen(target.queue)) total += transfers.size;
+    else for (const one of transfers.values()) if (isSelectedTransfer(one, isChosen)) total++;
+  }
+  for (const { source: { queueName }, target, count } of machine.pendingCopies()) {
+    const isIncluded = isChosen(target.queue)
+      ? hasAllCopies || isChosen(queueName)
+      : isChosen(queueName) && topicNameOf(queueName) !== undefined;
+    if (isIncluded) total += count;
+  }
+  return total;
 }
 
 function messagesIn(machine: ShardMachine, partitionIds: ReadonlySet<number> | undefined): number {

@@ -142,16 +142,16 @@ function serveCapture(
   shard.backups.requestCapture(mark, link, isChosen, (captured) => {
     if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);
     const { level, catalog, shardNumbers } = shard.machine;
-    const queues = catalog?.list().filter(({ name, topic }) =>
-      !topic && (isChosen?.(name) ?? true)
-    );
+    const entries = catalog?.list().filter(({ name }) => isChosen?.(name) ?? true);
+    const topics = entries?.filter(({ topic }) => topic).length ?? 0;
     const unsettled = findQueueInCutover(shard.machine, isChosen);
     respond(link, frame, {
       kind: "stateCaptured",
       level,
       messages: captured.messages,
       ...(captured.inTransit > 0 && { inTransit: captured.inTransit }),
-      ...(queues === undefined ? {} : { queues: queues.length }),
+      ...(entries === undefined ? {} : { queues: entries.length - topics }),
+      ...(topics > 0 && { topics }),
       ...(shardNumbers === undefined ? {} : { shards: shardNumbers.count }),
       ...(unsettled === undefined ? {} : { unsettled }),
     });

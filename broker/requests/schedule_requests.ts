@@ -16,6 +16,7 @@ import {
   type ScheduleTiming,
   scheduleTimingProblem,
 } from "../../queue/mod.ts";
+import { ROUTING_KEY_HEADER } from "../../queue/format/topic.ts";
 import { type ClientRequest, encodeHeaders, measureMessage } from "../../wire/mod.ts";
 import { readTiming } from "../time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
@@ -152,11 +153,13 @@ function withNextMs(
 
 function infoOf(schedule: Schedule): ScheduleInfo {
   const { id, timing, message, paused, nextMs, lastMs, fired } = schedule;
-  const { headers: _, body, priority = 0, ...asked } = message;
+  const { headers, body, priority = 0, ...asked } = message;
+  const routingKey = headers[ROUTING_KEY_HEADER];
   return {
     id,
     timing,
     ...asked,
+    ...(routingKey === undefined ? {} : { routingKey }),
     bodyBytes: body.length,
     ...(priority === 0 ? {} : { priority }),
     paused,

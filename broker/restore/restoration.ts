@@ -21,7 +21,6 @@ import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { commandPartitionId } from "../../wire/mod.ts";
 import type { ArrivalProgress } from "../cluster/internal_client.ts";
 import { packMessages, packState } from "../reconcilers/packed_partition.ts";
-import { topicSettings } from "../../queue/format/topic.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { RestoreScope } from "./restore_scope.ts";
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
@@ -120,26 +119,29 @@ export class Restorer {
    * @param restoration A random ID that identifies this restore in the cluster.
    */
   async run(cluster: RestoringCluster, restoration: string): Promise<void> {
-    await forEachConcurrently(this.plan.queues, async ({ saved, name, settings, paused }) => {
-      const { growingFrom } = saved;
-      const growth = growingFrom === undefined ? {} : { growingFrom };
-      const subscriptions = this.plan.subscriptions.get(name);
-      const queue = await cluster.restoreQueue({
-        name,
-        settings,
-        paused,
-        ...growth,
-        restoration,
-        ...(saved.topic && { topic: topicSettings(saved.topic) }),
-        ...(subscriptions && { subscriptions }),
-      });
-      for (const { id: savedId, number, shard } of saved.partitions) {
-        const from = this.#shards[shard]!;
-        from.ensurePartition(saved, savedId);
-        const partition = queue.partitions[number]!;
-        this.#partitions[shard]!.set(savedId, { from, savedId, queue, partition, copiedTo: 0 });
-      }
-    });
+    await forEachConcurrently(
+      this.plan.queues,
+      async ({ saved, name, settings, paused, topic }) => {
+        const { growingFrom } = saved;
+        const growth = growingFrom === undefined ? {} : { growingFrom };
+        const subscriptions = this.plan.subscriptions.get(name);
+        const queue = await cluster.restoreQueue({
+          name,
+          settings,
+          paused,
+          ...growth,
+          restoration,
+          ...(topic && { topic }),
+          ...(subscriptions && { subscriptions }),
+        });
+        for (const { id: savedId, number, shard } of saved.partitions) {
+          const from = this.#shards[shard]!;
+          from.ensurePartition(saved, savedId);
+          const partition = queue.partitions[number]!;
+          this.#partitions[shard]!.set(savedId, { from, savedId, queue, partition, copiedTo: 0 });
+        }
+      },
+    );
     const scope = this.#begin();
     for await (const { shard, entries } of this.#backup.entries()) {
       this.#shards[shard]!.read(entries);

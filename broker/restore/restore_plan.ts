@@ -17,6 +17,8 @@ import {
   type Subscription,
 } from "../../queue/mod.ts";
 import { restoredKindProblem } from "../../queue/topics/entry_kinds.ts";
+import { type TopicSettings, topicSettings, topicTarget } from "../../queue/format/topic.ts";
+import { namesOf } from "./name_list.ts";
 import { restoredSubscriptions } from "./restored_subscriptions.ts";
 import { queueNameProblem } from "../../queue/format/queue_name.ts";
 import { queueSelector, unmatchedPatterns } from "../backup/queue_selection.ts";
@@ -31,7 +33,10 @@ import {
   renamedBatchHeaders,
   restoredJobHeaders,
 } from "../../wire/mod.ts";
-import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import {
+  missingDeadLetterTopicMessage,
+  routeTargetOf,
+} from "../../queue/routing/dead_letter_route.ts";
 import { renamedDeathHistory } from "../../queue/routing/death_history.ts";
 
 /** The selection and options of a restore. */
@@ -62,6 +67,7 @@ export interface PlannedQueue {
   readonly name: string;
   readonly settings: QueueSettings;
   readonly paused: boolean;
+  readonly topic?: TopicSettings;
 }
 
 export class RestorePlan {
@@ -106,18 +112,20 @@ export class RestorePlan {
     const kept = this.#sharedWithOthers(wanted, choice);
     const chosen = wanted.filter(({ name }) => !kept.includes(this.#renamed(name)));
     this.pausesSchedules = isPaused;
+    const names = new Map(chosen.map(({ name }) => [name, this.#renamed(name)]));
     this.queues = chosen.map((queue) => ({
       saved: queue,
       name: this.#renamed(queue.name),
       settings: this.#settingsOf(queue.settings),
       paused: queue.topic === undefined && (isPaused || queue.paused),
+      ...(queue.topic && { topic: restoredTopic(queue.name, queue.topic, names) }),
     }));
-    const names = new Map(this.queues.map(({ saved, name }) => [saved.name, name]));
     const links = restoredSubscriptions({ entries: saved, subscriptions }, names, choice.current);
     this.subscriptions = links.byEntry;
     const restored = new Set(this.queues.map(({ name }) => name));
     this.warnings = [
       ...links.warnings,
+      ...this.queues.flatMap((queue) => renamedTopicWarnings(queue, choice.current)),
       ...warningAbout(
         // In any state: closing the saved sessions has begun to delete their queues.
         saved.filter((queue) => isTemporary(queue) && isWanted(queue.name)),
@@ -145,17 +153,13 @@ export class RestorePlan {
           } is deleted when unused, even while paused. To keep it, run ` +
           "flowmq queue edit NAME --remove-unused 0"
         ),
-      ...this.queues.flatMap(({ name, settings }) =>
+      ...this.queues.flatMap((queue) =>
         [
-          ...settings.feeds.map(({ queue }) => queue),
-          routeTargetOf(settings) ?? settings.deadLetterQueue,
+          ...queue.settings.feeds.map((feed) => feed.queue),
+          routeTargetOf(queue.settings) ?? queue.settings.deadLetterQueue,
         ]
           .filter((target) => target !== "" && !restored.has(target) && !kept.includes(target))
-          .map((target) =>
-            `queue ${JSON.stringify(name)} sends messages to queue ${
-              JSON.stringify(target)
-            }, which is not part of this restore`
-          )
+          .map((target) => outsideTargetWarning(queue, target, choice.current))
       ),
     ];
   }
@@ -255,10 +259,57 @@ export class RestorePlan {
   }
 }
 
-/** Lists the first names, for a message. */
-function namesOf(queues: readonly { readonly name: string }[]): string {
-  const names = queues.slice(0, 10).map(({ name }) => JSON.stringify(name)).join(", ");
-  return (names || "none") + (queues.length > 10 ? ` and ${queues.length - 10} more` : "");
+/** A renamed topic keeps its fallback only if that is restored too, so that no live queue gets messages. */
+function restoredTopic(
+  savedName: string,
+  saved: TopicSettings,
+  names: ReadonlyMap<string, string>,
+): TopicSettings {
+  if (names.get(savedName) === savedName) return topicSettings(saved);
+  return topicSettings({ ...saved, fallback: names.get(saved.fallback ?? "") ?? "" });
+}
+
+/** Reports the fallback that a renamed topic loses, and the live subscriptions that it takes over. */
+function renamedTopicWarnings(
+  { saved, name, topic }: PlannedQueue,
+  current: readonly QueueInfo[] = [],
+): string[] {
+  if (topic === undefined || name === saved.name) return [];
+  const lost = topic.fallback === undefined ? saved.topic!.fallback : undefined;
+  return [
+    ...lost === undefined ? [] : [
+      `skipped the fallback of ${JSON.stringify(name)}, because it is renamed: ${
+        JSON.stringify(lost)
+      }`,
+    ],
+    ...hasTopic(current, name)
+      ? [
+        `${
+          JSON.stringify(name)
+        } keeps its current subscriptions, which also get the messages of restored schedules`,
+      ]
+      : [],
+  ];
+}
+
+function hasTopic(entries: readonly QueueInfo[], target: string): boolean {
+  return entries.some(({ name, topic, state }) => name === target && topic && state !== "deleting");
+}
+
+/** Warns that a queue sends messages to a queue or dead-letter topic that is not restored. */
+function outsideTargetWarning(
+  { name, settings: { deadLetterTopic } }: PlannedQueue,
+  target: string,
+  current: readonly QueueInfo[] | undefined,
+): string {
+  const queue = `queue ${JSON.stringify(name)}`;
+  const outside = "which is not part of this restore";
+  if (!deadLetterTopic || target !== topicTarget(deadLetterTopic)) {
+    return `${queue} sends messages to queue ${JSON.stringify(target)}, ${outside}`;
+  }
+  return current === undefined || hasTopic(current, target)
+    ? `${queue} sends dead letters to topic ${JSON.stringify(deadLetterTopic)}, ${outside}`
+    : `${queue}: ${missingDeadLetterTopicMessage(deadLetterTopic)}`;
 }
 
 /** One warning for all the queues, or none without queues. */

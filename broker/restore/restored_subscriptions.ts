@@ -2,11 +2,15 @@
  * Selects the subscriptions that a restore brings along: those from or to a restored queue or topic.
  * The commit drops the ones whose other end does not exist (`queue/topics/topics.ts`).
  *
+ * A renamed copy gets none. It is for inspection or reprocessing, so it must neither fill up with new
+ * messages nor deliver to live queues.
+ *
  * @module
  */
 
-import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import { isReplyQueue, type QueueInfo, type Subscription } from "../../queue/mod.ts";
+import { namesOf } from "./name_list.ts";
 
 export interface RestoredSubscriptions {
   /** By the new name of the queue or topic that stages them. */
@@ -30,15 +34,22 @@ export function restoredSubscriptions(
   const existing = new Set(current?.map(({ name }) => name));
   const byEntry = new Map<string, Subscription[]>();
   const warnings = new Set<string>();
+  /** The subscribers that each renamed topic loses, by its new name. */
+  const skipped = new Map<string, Set<string>>();
   for (const subscription of saved.subscriptions) {
     const { target } = subscription;
     const source = topicTarget(subscription.topic);
     const [from, to] = [names.get(source), names.get(target)];
     const entry = from ?? to;
     if (entry === undefined || temporary.has(target) || isReplyQueue(target)) continue;
-    // A renamed copy is for inspection or reprocessing, so it must not fill up with new messages.
+    if (from !== undefined && from !== source) {
+      skipped.getOrInsertComputed(from, () => new Set()).add(target);
+      continue;
+    }
     if (to !== undefined && to !== target) {
-      warnings.add(`${JSON.stringify(to)} gets no subscriptions, because it is renamed`);
+      warnings.add(
+        `${JSON.stringify(to)} gets no subscriptions, because it is renamed`,
+      );
       continue;
     }
     const other = from === undefined ? source : to === undefined ? target : undefined;
@@ -50,8 +61,13 @@ export function restoredSubscriptions(
       );
       continue;
     }
-    const topic = topicNameOf(from ?? source)!;
-    byEntry.getOrInsertComputed(entry, () => []).push({ ...subscription, topic });
+    byEntry.getOrInsertComputed(entry, () => []).push(subscription);
+  }
+  for (const [topic, targets] of skipped) {
+    warnings.add(
+      `skipped the saved subscribers of ${JSON.stringify(topic)}, because it is renamed: ` +
+        namesOf(Array.from(targets, (name) => ({ name }))),
+    );
   }
   return { byEntry, warnings: [...warnings] };
 }

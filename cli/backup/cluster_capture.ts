@@ -156,6 +156,10 @@ export class ClusterCapture {
     return this.#states[0]!.queues!;
   }
 
+  get topicCount(): number {
+    return this.#states[0]!.topics ?? 0;
+  }
+
   /** Number of waiting and leased messages. */
   get messageCount(): number {
     return this.#states.reduce((sum, { messages }) => sum + messages, 0);

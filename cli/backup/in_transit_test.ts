@@ -147,6 +147,39 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         assertEquals((await client.topic("e").info()).pendingCopies, 0);
       });
 
+      await t.step("a topic restored with --as delivers to no saved target", async () => {
+        const f = await (await fixture("topic", "f")).fill();
+        await client.ensureTopic("f", { fallback: f.target });
+        await client.createTopic("live");
+        await client.createQueue("own");
+        await client.topic("live").subscribe("own", { routingKey: "own" });
+        const { topics, inTransit } = await f.backup(f.source);
+        assertEquals([topics, inTransit], [1, COUNT]);
+        for (const flags of ["copy --dry-run", "copy", "live --replace"]) {
+          const { skippedMessages, notes } = await f.restore(`--as topic:${flags}`);
+          assertEquals(skippedMessages, COUNT);
+          assertMatch(notes, /skipped the saved subscribers of "topic:\w+", .*: "topic-f"/);
+          assertMatch(notes, /skipped the fallback of "topic:\w+", .*: "topic-f"/);
+          assertEquals(notes.includes("keeps its current subscriptions"), flags.includes("live"));
+        }
+        for (const [name, targets] of [["copy", []], ["live", ["own"]]] as const) {
+          const topic = client.topic(name);
+          assertEquals((await topic.subscriptions()).map(({ target }) => target), [...targets]);
+          await topic.publish("stray");
+        }
+        assertEquals(await f.arrived(), all);
+      });
+
+      await t.step("a restore warns of a missing dead-letter topic", async () => {
+        const f = await fixture("feeds", "g");
+        await client.editQueue(f.target, { deadLetterTopic: "g" });
+        await f.backup(f.target);
+        const notes = async () => (await f.restore("--replace --dry-run")).notes;
+        assertMatch(await notes(), /dead-letter topic "g" not found: dead letters are dropped/);
+        await client.createTopic("g");
+        assertMatch(await notes(), /sends dead letters to topic "g", which is not part/);
+      });
+
       await t.step("backup --queue selects topics by pattern", async () => {
         const f = await fixture("topic", "selected");
         assertEquals((await f.backup("topic:sel*")).queues, 0);

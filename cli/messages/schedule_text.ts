@@ -21,10 +21,13 @@ export function formatTiming(timing: ScheduleTiming): string {
 }
 
 /** Formats a schedule's delay and deduplication key: `, delay 5 s, deduplication key index`. */
-export function formatScheduleOptions({ delayMs = 0, unique, uniqueUntil }: ScheduleInfo): string {
+export function formatScheduleOptions(
+  { routingKey, delayMs = 0, unique, uniqueUntil }: ScheduleInfo,
+): string {
+  const routed = routingKey === undefined ? "" : `, routing key ${oneLine(routingKey, 48)}`;
   const later = delayMs === 0 ? "" : `, delay ${formatMs(delayMs)}`;
-  if (unique === undefined) return later;
-  return `${later}, deduplication key ` +
+  if (unique === undefined) return routed + later;
+  return `${routed}${later}, deduplication key ` +
     `${oneLine(unique, 24)}${uniqueUntil ? " until delivery" : ""}`;
 }
 

@@ -14,7 +14,10 @@ import {
 } from "../../mod.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import { formatMs } from "../terminal/format.ts";
-import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import {
+  missingDeadLetterTopicMessage,
+  routeTargetOf,
+} from "../../queue/routing/dead_letter_route.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
 export async function settingsWarnings(
@@ -60,8 +63,7 @@ async function missingTopicWarning(
   if (!topic) return undefined;
   const error = await client.topic(topic).info().then(() => undefined, (error) => error);
   if (!(error instanceof TopicNotFoundError)) return undefined;
-  return `dead-letter topic ${JSON.stringify(topic)} not found: dead letters are dropped until ` +
-    "you create it with flowmq topic add";
+  return missingDeadLetterTopicMessage(topic);
 }
 
 function backoffWarning({ backoffFirstMs, backoffMaxMs }: QueueSettings): string | undefined {

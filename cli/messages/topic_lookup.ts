@@ -4,6 +4,7 @@
  * @module
  */
 
+import { coreOf } from "../../client/client.ts";
 import { hasCode } from "../../client/common/errors.ts";
 import {
   type Client,
@@ -49,6 +50,11 @@ export async function intendedTopic(client: Client, name: string): Promise<Topic
   } catch {
     return undefined;
   }
+}
+
+/** The topic that a name selects, as of the client's last lookup; `undefined` for a queue. */
+export function knownTopic(client: Client, target: string): string | undefined {
+  return coreOf(client).queues.cached(target)?.topic && topicNameOf(target);
 }
 
 /** Points from a queue command to the commands for a topic. */

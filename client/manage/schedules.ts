@@ -28,7 +28,7 @@ import {
 import { warnOnce } from "../common/warnings.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
-import { findDestination } from "../topics/routing_key.ts";
+import { findDestination, isForTopic } from "../topics/routing_key.ts";
 
 /** The result of `Schedules.add()` or `Schedules.ensure()`. */
 export interface AddedSchedule {
@@ -159,6 +159,9 @@ export class Schedules<Body = string | Uint8Array> {
     replace: boolean,
     options: WaitOptions,
   ): Promise<AddedSchedule> {
+    if (isForTopic(this.#queue, message)) {
+      await findDestination(this.#core, this.#queue, message, false, waitOf(options));
+    }
     const isRoutable = message.key === undefined || (await this.#list(waitOf(options))).routesKeys;
     const { schedule, created, sameAs } = await this.#request(
       `${replace ? "declare" : "add"} schedule ${JSON.stringify(id)}`,

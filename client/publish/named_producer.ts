@@ -25,6 +25,7 @@ import {
   asFlowMQError,
   ClientClosedError,
   FlowMQError,
+  QueueNotFoundError,
   RequestTimeoutError,
   withMaybeApplied,
 } from "../common/errors.ts";
@@ -34,7 +35,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
-import { withoutRoutingKey } from "../topics/routing_key.ts";
+import { asTopicError, isForTopic, withoutRoutingKey } from "../topics/routing_key.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
@@ -92,6 +93,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   readonly #schema: MessageSchema<unknown> | undefined;
   /** The size limit of the queue when the producer was opened. */
   readonly #messageBytesMax: number;
+  readonly #isTopic: boolean;
   readonly #producer: PartitionProducer;
   readonly #opened = withResolvers<void>();
   readonly #member: SessionMember = {
@@ -144,6 +146,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     timeoutMs: number,
     schema?: MessageSchema<unknown>,
     messageBytesMax = 0,
+    isTopic = false,
   ) {
     this.name = name;
     this.#core = core;
@@ -151,6 +154,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#timeoutMs = timeoutMs;
     this.#schema = schema;
     this.#messageBytesMax = messageBytesMax;
+    this.#isTopic = isTopic;
     this.#progressMs = core.nowMs;
     // Producer names are per shard, so prefix the partition id to scope the name.
     this.#session = core.sessions.open(partition.shard, `${partition.partitionId}/${name}`);
@@ -206,6 +210,9 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       if (this.#ended !== undefined) throw this.#asUnsent(this.#ended);
       if (this.#isClosing) throw new ClientClosedError();
       checkOptionNames("publish as a named producer", properties, knownNames, strictNames);
+      if (!this.#isTopic && isForTopic(this.#partition.queue, properties)) {
+        throw asTopicError(new QueueNotFoundError(this.#partition.queue));
+      }
       const checked = fitted(checkMessage(this.#core, body, properties), this.#messageBytesMax);
       const message = assertNoDedupWindow(checked, "as a named producer");
       if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));

@@ -45,7 +45,7 @@ export async function openProducer<Body>(
   const wait = { signal, timeoutMs: positiveMs("timeoutMs", timeoutMs) };
   // Bypass the cache. If the cached queue was deleted, only the first publish would notice.
   core.queues.evict(queue);
-  const { partitions, settings: { messageBytesMax } } = create
+  const { partitions, settings: { messageBytesMax }, topic } = create
     ? await core.queues.findOrCreate(queue, wait)
     : await core.queues.find(queue, wait);
   const partition = partitions.find((one) => one.number === number);
@@ -57,7 +57,15 @@ export async function openProducer<Body>(
   }
   const { id: partitionId, shard } = partition;
   const where = { queue, partitionId, number, shard };
-  const producer = new NamedProducer<Body>(name, core, where, timeoutMs, schema, messageBytesMax);
+  const producer = new NamedProducer<Body>(
+    name,
+    core,
+    where,
+    timeoutMs,
+    schema,
+    messageBytesMax,
+    topic !== undefined,
+  );
   try {
     await untilAborted(producer.opened(), signal);
     return producer;

@@ -102,6 +102,8 @@ interface Waiting {
   readonly messages: readonly CheckedMessage[] | Batch;
   readonly call: Pick<Completion, "timeoutMs" | "create" | "failed">;
   readonly deadlineMs: number;
+  /** Set if the messages must fail when the name belongs to a plain queue. */
+  readonly needsTopic?: true;
 }
 
 function checkFailWhenFull({ isBatchMember }: CheckedMessage): void {
@@ -199,13 +201,15 @@ export class Publisher implements ProducerEvents, ClientPart {
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
     let { create = true } = options;
-    if (isForTopic(this.#queue, options)) [create, failed] = [false, withTopicError(failed)];
+    const needsTopic = isForTopic(this.#queue, options);
+    if (needsTopic) [create, failed] = [false, withTopicError(failed)];
     const fails = options.failWhenFull === true;
     if (fails) checkFailWhenFull(message);
     const order = this.#nextOrder++;
     const single = new SingleCompletion(order, timeoutMs, create, stored, failed, fails);
     const call = this.#abortable(single, 1, options.signal);
-    if (this.#hasCapacity()) this.#put(message, call);
+    if (needsTopic && !(this.isTopic && this.#hasCapacity())) this.#waitForTopic([message], call);
+    else if (this.#hasCapacity()) this.#put(message, call);
     else this.#wait([message], call);
   }
 
@@ -250,9 +254,8 @@ export class Publisher implements ProducerEvents, ClientPart {
         return checkMessage(this.#core, message.body, message);
       });
       let { create = true } = options;
-      if (messages.some((message) => isForTopic(this.#queue, message))) {
-        [create, reject] = [false, withTopicError(reject)];
-      }
+      const needsTopic = messages.some((message) => isForTopic(this.#queue, message));
+      if (needsTopic) [create, reject] = [false, withTopicError(reject)];
       const fails = options.failWhenFull === true;
       if (fails) checked.forEach(checkFailWhenFull);
       const { length } = checked;
@@ -268,7 +271,8 @@ export class Publisher implements ProducerEvents, ClientPart {
         fails,
       );
       const call = this.#abortable(receipts, length, options.signal);
-      if (this.#hasCapacity()) this.#place(checked, call);
+      if (needsTopic && !(this.isTopic && this.#hasCapacity())) this.#waitForTopic(checked, call);
+      else if (this.#hasCapacity()) this.#place(checked, call);
       else this.#wait(checked, call);
     });
   }
@@ -353,9 +357,13 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#isInUse) return;
     this.#reportBlocked();
     this.#core.parts.delete(this);
+    this.#unbind();
+    this.#onLeft();
+  }
+
+  #unbind(): void {
     for (const producer of this.#producers.splice(0)) producer.leave();
     this.#core.queues.evict(this.#queue);
-    this.#onLeft();
   }
 
   released(bytes: number): void {
@@ -561,13 +569,26 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#producers.length === 0) void this.#resolve();
   }
 
+  /** Like `#wait`, for messages that must not go to a plain queue named `topic:NAME`. */
+  #waitForTopic(messages: readonly CheckedMessage[], call: Completion): void {
+    // A topic may have replaced the plain queue since the last lookup.
+    if (!this.isTopic && !this.#isInUse) this.#unbind();
+    const deadlineMs = this.#core.nowMs + call.timeoutMs;
+    this.#waiting.push({ messages, call, deadlineMs, needsTopic: true });
+    this.#drain();
+  }
+
   /** Sends queued messages while the window has space. */
   #drain(): void {
     const { nowMs } = this.#core;
     const { sweepIntervalMs: stepMs } = clientLimits;
     let count = 0;
     while (count < this.#waiting.length && this.#canPlace) {
-      const { messages, call, deadlineMs } = this.#waiting[count++]!;
+      const { messages, call, deadlineMs, needsTopic } = this.#waiting[count++]!;
+      if (needsTopic && !this.isTopic) {
+        call.failed(new QueueNotFoundError(this.#queue));
+        continue;
+      }
       if (messages instanceof Batch) {
         this.#distribute([{ batch: messages, partition: this.#nextPartition }]);
         continue;
@@ -595,7 +616,9 @@ export class Publisher implements ProducerEvents, ClientPart {
       const info = first.call.create
         ? await this.#core.queues.findOrCreate(this.#queue, options)
         : await this.#core.queues.find(this.#queue, options);
-      if (this.expectsTopic && !first.call.create && info.topic === undefined) {
+      // A batch that is left over from a deleted topic may have routing keys.
+      const expectsTopic = this.expectsTopic || this.isTopic && first.messages instanceof Batch;
+      if (expectsTopic && !first.call.create && info.topic === undefined) {
         this.#core.queues.evict(this.#queue);
         throw new QueueNotFoundError(this.#queue);
       }

@@ -45,8 +45,8 @@ export function withoutRoutingKey<Name extends string>(names: readonly Name[]): 
 }
 
 /**
- * Whether a message is certainly meant for a topic, and so must not create a queue. The prefix alone
- * does not show that: programs from before topics may use plain queues with such names.
+ * Whether a message is certainly meant for a topic, and so must not go to a plain queue. The prefix
+ * alone does not show that: programs from before topics may use plain queues with such names.
  */
 export function isForTopic(queue: string, { routingKey, headers }: Routed): boolean {
   return typeof (routingKey ?? headers?.[ROUTING_KEY_HEADER]) === "string" &&
@@ -72,5 +72,17 @@ export function findDestination(
   if (!isForTopic(name, message)) {
     return create ? queues.findOrCreate(name, wait) : queues.find(name, wait);
   }
-  return queues.find(name, wait).catch((error) => Promise.reject(asTopicError(error)));
+  return findTopic(queues, name, wait).catch((error) => Promise.reject(asTopicError(error)));
+}
+
+async function findTopic(
+  queues: ClientCore["queues"],
+  name: string,
+  wait?: WaitOptions,
+): Promise<QueueInfo> {
+  // A topic may have replaced the plain queue in the cache.
+  if (queues.cached(name)?.topic === undefined) queues.evict(name);
+  const info = await queues.find(name, wait);
+  if (info.topic === undefined) throw new QueueNotFoundError(name);
+  return info;
 }

@@ -8,7 +8,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Subscription, SubscriptionPage, Topic } from "../../http/common/topic_shapes.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
-import { describeFilter, parseHeaderFilter } from "../../text/subscriptions.ts";
+import { describeFilter, looksLikePattern, parseHeaderFilter } from "../../text/subscriptions.ts";
 import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";
 import { Card, ErrorMessage, WideTable } from "../components/common.tsx";
@@ -207,7 +207,10 @@ function Subscribe({ topic, onAdded }: { topic: string; onAdded: () => Promise<v
       json: { target, ...Object.fromEntries(filled), ...headerFilter(field) },
     });
     await onAdded();
-    return `Subscribed ${target} to ${topic}`;
+    const hint = looksLikePattern(field("routingKey").trim())
+      ? ". An exact routing key matches * and # literally: for wildcards, use a pattern"
+      : "";
+    return `Subscribed ${target} to ${topic}${hint}`;
   };
   return (
     <FormButton label="New subscription" submitLabel="Subscribe" run={subscribe}>

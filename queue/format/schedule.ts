@@ -76,6 +76,8 @@ export interface ScheduleInfo {
   readonly timing: ScheduleTiming;
   /** The message key, if any. */
   readonly key?: string;
+  /** The routing key of the messages, if any. */
+  readonly routingKey?: string;
   /** The size of the message body, in bytes. */
   readonly bodyBytes: number;
   /** The TTL of each message, if the schedule sets one. */

@@ -70,7 +70,13 @@ Deno.test("a token signs in to one tab, which offers only the actions that its u
   await page.getByLabel("Or a pattern").fill("<b>.#");
   await button("Subscribe").click();
   await page.getByRole("cell", { name: 'pattern "<b>.#"' }).waitFor();
-  await page.getByLabel("Routing key").fill("<b>.paid");
+  await button("New subscription").click();
+  await page.getByLabel("Target").fill("orders");
+  await page.getByLabel("Exact routing key").fill("x.*");
+  await button("Subscribe").click();
+  await page.getByText("matches * and # literally").waitFor();
+  await page.getByLabel("Exact routing key").waitFor({ state: "detached" });
+  await page.getByRole("textbox", { name: "Routing key" }).fill("<b>.paid");
   await button("Test").click();
   await page.getByText("Routed to 2 queues: orders, …").waitFor();
   await button("Next").click();

@@ -142,10 +142,20 @@ Deno.test("routing keys and warnings, on the command line and over HTTP", async 
     });
   });
 
+  await t.step("schedule commands show the routing key, and call a topic a topic", async () => {
+    assertMatch(await call("queue schedule ls topic:t"), /routing key a\.cli/);
+    assertMatch(await call("queue schedule ls topic:t --json"), /"routingKey": ?"a\.http"/);
+    for (const command of ["add topic:t --every 1h --id x", "pause topic:t x", "rm topic:t x"]) {
+      assertMatch(await call(`queue schedule ${command}`), /schedule x of topic t\b/);
+    }
+    assertMatch(await call("import topic:t"), /confirmed by topic t\b/);
+  });
+
   await t.step("a missing topic is an error with a routing key, and else a warning", async () => {
     const publish = "POST /v1/queues/topic:no/messages";
     assertMatch(await ask(`${publish}?routing-key=a`, { body: "x" }), /^404/);
     assertMatch(await ask(publish, { body: "x" }), /^201 not-a-topic;/);
+    assertMatch(await ask(`${publish}?routing-key=a`, { body: "x" }), /^404/);
   });
 });
 

@@ -150,8 +150,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         assertEquals(await queuesFor(client, "orders", "paid.us"), ["rest"]);
 
         await run("restore", all, "--queue", orders.target, "--as", "topic:again");
-        const again = saved.map((one) => ({ ...one, topic: "again" }));
-        assertEquals(await client.topic("again").subscriptions(), again);
+        assertEquals(await client.topic("again").subscriptions(), []);
         assertEquals((await client.topic("again").info()).tags, { a: "1" });
       }),
   );
@@ -291,6 +290,38 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
     ) await assertRejects(call as () => Promise<unknown>, TopicNotFoundError);
     await assertRejects(() => missing.info(), QueueNotFoundError);
     await assertRejects(() => topic.publish("x", { routingKey: "k".repeat(256) }), TypeError);
+  });
+
+  await t.step("a message with a routing key fails for a plain queue with the prefix", async () => {
+    const plain = client.queue("topic:plain");
+    await using producer = await plain.producer("p");
+    const publish = [{ queue: plain.name, ...routed }];
+    const { leaseId } = await lease();
+    for (
+      const call of [
+        () => plain.publish("x", { routingKey: "r" }),
+        () => plain.publishBatch([routed]),
+        () => producer.publish("x", { routingKey: "r" }),
+        () => plain.schedules.add({ everyMs: 1_000, ...routed }),
+        () => source.settle([{ leaseId, operation: "ack", publish }]),
+      ]
+    ) {
+      await assertRejects(call as () => Promise<unknown>, TopicNotFoundError);
+      const unrouted = plain.publish("kept");
+      await assertRejects(call as () => Promise<unknown>, TopicNotFoundError);
+      await unrouted;
+    }
+    await producer.publish("kept");
+    assertEquals((await plain.info()).ready, 6);
+
+    // The publisher notices when another client swaps the queue and the topic.
+    await using other = await cluster.connect();
+    await other.deleteQueue(plain.name);
+    await other.createTopic("plain");
+    await plain.publish("x", { routingKey: "r" });
+    await other.deleteTopic("plain");
+    await other.createQueue(plain.name);
+    await assertRejects(() => plain.publish("x", { routingKey: "r" }), TopicNotFoundError);
   });
 
   await t.step("the prefix is rejected where a topic's bare name belongs", async () => {

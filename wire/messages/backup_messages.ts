@@ -48,12 +48,17 @@ export const backupReplies = {
     level: uint,
     /** Waiting or leased messages in the selected queues. */
     messages: uint,
-    /** Messages in transit from this shard to the selected queues. A few may have just arrived. */
+    /**
+     * Messages in transit from this shard to the selected queues, or from the selected topics.
+     * A few may have just arrived.
+     */
     "inTransit?": uint,
     /** Shard 0 only: the shard count; 0 means the initial count. */
     "shards?": uint,
     /** Shard 0 only: the number of selected queues. */
     "queues?": uint,
+    /** Shard 0 only: the number of selected topics, if there are any. */
+    "topics?": uint,
     /**
      * A queue whose captured state is incomplete, because it is switching shards or its restore is
      * being committed.

@@ -48,6 +48,7 @@ export const scheduleInfo: Reader<ScheduleInfo> = record({
   id: text,
   timing: scheduleTiming,
   "key?": text,
+  "routingKey?": text,
   bodyBytes: uint,
   "ttlMs?": uint,
   "priority?": uint,

@@ -34,6 +34,8 @@ interface BackupSummary {
   readonly takenAt: string;
   readonly shards: number;
   readonly queues: number;
+  /** Absent if there are none. */
+  readonly topics?: number;
   readonly messages: number;
   /** Absent if there are none. */
   readonly inTransit?: number;
@@ -99,11 +101,12 @@ export const backup = clusterCommand({
       return written;
     });
     const ms = Math.round(performance.now() - startMs);
-    const { messages, inTransit, bytes } = written;
+    const { messages, topics, inTransit, bytes } = written;
     const place = isPiped ? "stdout" : path;
     const answer = {
       json: { file: isPiped ? null : path, ...written, ms },
       text: `${formatMany(messages, "message")} of ${formatMany(written.queues, "queue")}` +
+        (topics === undefined ? "" : ` and ${formatMany(topics, "topic")}`) +
         (inTransit === undefined ? "" : `, and up to ${formatCount(inTransit)} in transit,`) +
         ` in ${place}: ` +
         `${formatBytes(bytes)}, ${formatMs(ms)}`,
@@ -203,6 +206,7 @@ async function write(
     takenAt: new Date(takenMs).toISOString(),
     shards,
     queues: capture.queueCount,
+    ...(capture.topicCount > 0 && { topics: capture.topicCount }),
     messages,
     ...(capture.inTransitCount > 0 && { inTransit: capture.inTransitCount }),
     heldMs: Math.round(heldMs),

@@ -15,6 +15,7 @@ import { encodeUtf8, partitionOfKey } from "../../../wire/mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { jsonSource } from "../../messages/message_source.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
+import { knownTopic } from "../../messages/topic_lookup.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { switchFlag, textFlag } from "../../flags/flags.ts";
 
@@ -77,6 +78,7 @@ export const importQueue = clusterCommand({
       const publishing = new PublishRun({
         client,
         queue: name!,
+        topic: knownTopic(client, name!),
         source,
         publish: ({ body, properties = {} }) => {
           const isTimed = properties.delayMs !== undefined || properties.at !== undefined;

@@ -6,7 +6,7 @@
 
 import { ScheduleTimes } from "../../../broker/time/schedule_times.ts";
 import { scheduleJson } from "../../../http/common/json_forms.ts";
-import type { ScheduleInfo } from "../../../mod.ts";
+import type { Client, Queue, ScheduleInfo } from "../../../mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../wire/format/limits.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
@@ -35,6 +35,7 @@ import {
   formatTiming,
   legacyCronWarning,
 } from "../../messages/schedule_text.ts";
+import { knownTopic } from "../../messages/topic_lookup.ts";
 
 /** The number of upcoming due times to print, so that the user can verify the schedule. */
 const DUE_TIMES_SHOWN = 3;
@@ -128,19 +129,22 @@ const queueScheduleAdd = clusterCommand({
       headers: collectHeaders(flags.header, terminal),
       body: file === undefined ? body ?? "" : await readBody(file),
     };
-    const { schedule, created, sameAs } = await withCluster((client) => {
-      const { schedules } = client.queue(name!);
-      return replace
-        ? schedules.ensure(id!, { ...options, create: false })
-        : schedules.add({ id, ...options });
-    });
+    const [{ schedule, created, sameAs }, owner] = await withCluster(
+      onSchedules(
+        name!,
+        (schedules) =>
+          replace
+            ? schedules.ensure(id!, { ...options, create: false })
+            : schedules.add({ id, ...options }),
+      ),
+    );
     const duplicateNote = `schedule ${sameAs} is identical, so it publishes the same messages. ` +
       `Remove it with flowmq queue schedule rm ${name} ${sameAs}, and use --id to avoid ` +
       "duplicates";
     return {
       json: { ...scheduleJson(name!, schedule), created, sameAs },
       text:
-        `schedule ${schedule.id} of queue ${name} ${
+        `schedule ${schedule.id} of ${owner} ${
           created ? "created" : replace ? "is up to date" : "already exists"
         }: ` +
         `${formatTiming(schedule.timing)}, due ${dueTimes(schedule).join(", ")}`,
@@ -175,8 +179,8 @@ const queueScheduleLs = clusterCommand({
   },
 
   async answer({ positionals: [name] }, withCluster, { stdout }) {
-    const schedules = await withCluster((client) => client.queue(name!).schedules.list());
-    const none = `queue ${name} has no schedules. Create one with: flowmq queue schedule add`;
+    const [schedules, owner] = await withCluster(onSchedules(name!, (all) => all.list()));
+    const none = `${owner} has no schedules. Create one with: flowmq queue schedule add`;
     const nowMs = Date.now();
     const table = formatTable(
       ["id", "when", "next", "last", ...right("fired", "body")],
@@ -211,7 +215,7 @@ const queueSchedulePause = clusterCommand({
   async answer({ positionals: [name, id] }, withCluster) {
     return nextDueOutput(
       name!,
-      await withCluster((client) => client.queue(name!).schedules.pause(id!)),
+      await withCluster(onSchedules(name!, (all) => all.pause(id!))),
     );
   },
 });
@@ -229,7 +233,7 @@ const queueScheduleResume = clusterCommand({
   async answer({ positionals: [name, id] }, withCluster) {
     return nextDueOutput(
       name!,
-      await withCluster((client) => client.queue(name!).schedules.resume(id!)),
+      await withCluster(onSchedules(name!, (all) => all.resume(id!))),
     );
   },
 });
@@ -245,19 +249,31 @@ const queueScheduleRm = clusterCommand({
   },
 
   async answer({ positionals: [name, id] }, withCluster) {
-    await withCluster((client) => client.queue(name!).schedules.remove(id!));
+    const [, owner] = await withCluster(onSchedules(name!, (all) => all.remove(id!)));
     return {
       json: { queue: name, id, removed: true },
-      text: `removed schedule ${id} of queue ${name}`,
+      text: `removed schedule ${id} of ${owner}`,
     };
   },
 });
 
+/** Wraps a request, so that it also returns the owner of the schedules: "queue NAME" or "topic NAME". */
+function onSchedules<T>(
+  name: string,
+  request: (schedules: Queue["schedules"]) => Promise<T>,
+): (client: Client) => Promise<[T, string]> {
+  return async (client) => {
+    const result = await request(client.queue(name).schedules);
+    const topic = knownTopic(client, name);
+    return [result, topic === undefined ? `queue ${name}` : `topic ${topic}`];
+  };
+}
+
 /** Reports the next due time of a schedule. */
-function nextDueOutput(name: string, schedule: ScheduleInfo): CommandOutput {
+function nextDueOutput(name: string, [schedule, owner]: [ScheduleInfo, string]): CommandOutput {
   return {
     json: scheduleJson(name, schedule),
-    text: `schedule ${schedule.id} of queue ${name}: next ${formatNext(schedule, Date.now())}`,
+    text: `schedule ${schedule.id} of ${owner}: next ${formatNext(schedule, Date.now())}`,
   };
 }
 

@@ -6,7 +6,11 @@
 
 import { routeJson } from "../../../http/common/json_forms.ts";
 import type { SubscriptionFilter } from "../../../mod.ts";
-import { describeFilter, parseHeaderFilter } from "../../../text/subscriptions.ts";
+import {
+  describeFilter,
+  looksLikePattern,
+  parseHeaderFilter,
+} from "../../../text/subscriptions.ts";
 import { checkMutuallyExclusive, collectHeaders } from "../../flags/common_arguments.ts";
 import {
   choiceFlag,
@@ -76,7 +80,7 @@ function wildcardWarning(
     return `--pattern matches ${JSON.stringify(literal)} literally: a wildcard is a whole word ` +
       "between dots, * for one word or # for any number, as in order.#";
   }
-  if (!routingKey.split(".").some((word) => word === "*" || word === "#")) return undefined;
+  if (!looksLikePattern(routingKey)) return undefined;
   return "--routing-key matches * and # literally: for wildcards, use --pattern";
 }
 
