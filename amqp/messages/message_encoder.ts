@@ -95,9 +95,8 @@ function encode(
     ? [...routingKeysIn(table, "CC"), ...routingKeysIn(table, "BCC")]
     : NO_KEYS;
   if (table?.has("BCC")) {
-    const others = splitTable(encodedPropertyOf(properties, "headers")!);
-    others.delete("BCC");
-    properties = editProperties(properties, { headers: table = others });
+    properties = withoutBcc(properties);
+    table = propertyOf(properties, "headers");
   }
   const headers = viewsOf(properties, table);
   headers[PROPERTIES_HEADER] = properties.toBase64({ omitPadding: true });
@@ -111,6 +110,13 @@ function encode(
     userId: propertyOf(properties, "userId"),
     extraRoutingKeys,
   };
+}
+
+/** Removes the header `BCC`, and keeps the encoding of the others. */
+export function withoutBcc(properties: Uint8Array): Uint8Array {
+  const encoded = encodedPropertyOf(properties, "headers");
+  const headers = encoded && splitTable(encoded);
+  return headers?.delete("BCC") ? editProperties(properties, { headers }) : properties;
 }
 
 function routingKeysIn(table: FieldTable, name: "CC" | "BCC"): readonly string[] {

@@ -14,9 +14,9 @@ import { soon } from "../../runtime/soon.ts";
 import { isRetryable } from "../../wire/mod.ts";
 import { type MethodOf, propertyOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
-import { REPLY_TO, ReplyAddress } from "../common/direct_reply.ts";
+import { REPLY_TO, ReplyAddress, replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
-import { type EncodedMessage, MessageEncoder } from "../messages/mod.ts";
+import { type EncodedMessage, MessageEncoder, withoutBcc } from "../messages/mod.ts";
 import { Confirms } from "./confirms.ts";
 import { CopySender } from "./copy_sender.ts";
 import type { Publication, Target } from "./publication.ts";
@@ -242,10 +242,12 @@ export class ChannelPublisher {
 
   #return(publication: Publication): void {
     const { method: { exchange, routingKey }, properties, body } = publication;
+    // RabbitMQ treats a direct reply as routed, even if its caller has disconnected.
+    if (exchange === "" && replyTargetOf(routingKey) !== undefined) return;
     const reply = { replyCode: ReplyCode.NO_ROUTE, replyText: "NO_ROUTE" };
     try {
       const method = { kind: "basic.return", ...reply, exchange, routingKey } as const;
-      this.#channel.sendContent(method, properties, body);
+      this.#channel.sendContent(method, withoutBcc(properties), body);
     } catch (error) {
       this.#abort(publication, error);
     }

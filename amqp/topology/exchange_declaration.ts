@@ -53,18 +53,25 @@ export function declarationOf(
       `unknown exchange type '${method.type}': FlowMQ has ${TYPES.join(", ")}, and no plug-ins`,
     );
   }
-  const alternate = method.arguments.get("alternate-exchange") ?? undefined;
-  if (alternate !== undefined && (typeof alternate !== "string" || alternate === "")) {
+  const alternate = method.arguments.get("alternate-exchange") ?? "";
+  if (typeof alternate !== "string") {
     throw new AmqpError(
       "PRECONDITION_FAILED",
       `invalid arg 'alternate-exchange' for ${
         virtualHost.describe("exchange", method.exchange)
       }: ` +
-        "it must name an exchange other than the default one",
+        "it must be a string that names an exchange",
     );
   }
   const { durable, autoDelete, internal } = method;
-  return { type, durable, auto_delete: autoDelete, internal, "alternate-exchange": alternate };
+  // An empty name means none: the default exchange has no bindings to fall back to.
+  return {
+    type,
+    durable,
+    auto_delete: autoDelete,
+    internal,
+    "alternate-exchange": alternate || undefined,
+  };
 }
 
 export function tagsOf(declaration: ExchangeDeclaration): Tags {

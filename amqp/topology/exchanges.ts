@@ -7,7 +7,7 @@
 import { hasCode } from "../../client/common/errors.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../client/mod.ts";
 import { sleep } from "../../runtime/waiting.ts";
-import { topicTarget } from "../../queue/format/topic.ts";
+import { subscriptionKey, topicTarget } from "../../queue/format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
@@ -23,7 +23,7 @@ import {
   noExchange,
   tagsOf,
 } from "./exchange_declaration.ts";
-import { findQueue } from "./queue_lookup.ts";
+import { findQueue, queueNameOf } from "./queue_lookup.ts";
 import { coreOf } from "../../client/client.ts";
 import { putTopic } from "../../client/topics/topic_requests.ts";
 
@@ -154,15 +154,30 @@ export async function unbindQueue(
   method: MethodOf<"queue.unbind">,
 ): Promise<void> {
   checkNotDefault(method.exchange);
-  const queue = await findQueue(channel, method.queue).catch((error) => {
+  const queue = await findQueue(channel, method.queue).catch(async (error) => {
+    const code = error instanceof AmqpError ? error.code : undefined;
     // A deleted queue has no bindings.
-    const isMissing = error instanceof AmqpError && error.code === ReplyCode.NOT_FOUND;
-    if (!isMissing || method.queue === "") throw error;
+    if (code === ReplyCode.NOT_FOUND && method.queue !== "") return;
+    // Another connection's exclusive queue only protects the bindings that it has.
+    if (code !== ReplyCode.RESOURCE_LOCKED || await isBound(channel, method)) throw error;
   });
   if (queue) {
     await unsubscribe(channel, method.exchange, queue.name, withDefaultKey(channel, method));
   }
   channel.send({ kind: "queue.unbind-ok" });
+}
+
+async function isBound(
+  channel: ChannelContext,
+  method: MethodOf<"queue.unbind">,
+): Promise<boolean> {
+  const topic = await findTopic(channel, method.exchange);
+  if (topic === undefined) return false;
+  const target = channel.virtualHost.toNative(queueNameOf(channel, method.queue));
+  const filter = filterOf(channel, topic, withDefaultKey(channel, method));
+  const key = subscriptionKey({ topic: topic.name, target, ...filter });
+  const subscriptions = await channel.client.queue(target).subscriptions();
+  return subscriptions.some((one) => subscriptionKey(one) === key);
 }
 
 interface Binding {

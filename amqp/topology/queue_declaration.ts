@@ -104,14 +104,19 @@ export function declarationOf(method: MethodOf<"queue.declare">, what: string): 
 
 /**
  * Throws 406 unless a declaration equals the one that created a queue. Any declaration fits a queue
- * that was created through another interface.
+ * that was created through another interface. As in RabbitMQ, an exclusive queue ignores `durable`.
  */
-export function checkEquivalence(current: Tagged, tags: Tags, what: string): void {
+export function checkEquivalence(
+  current: Tagged,
+  tags: Tags,
+  isExclusive: boolean,
+  what: string,
+): void {
   if (!isDeclaredByAmqp(current)) return;
   const show = (value: string | undefined) => value === undefined ? "none" : `'${value}'`;
   for (const name of COMPARED) {
     const [received, stored] = [declaredArgument({ tags }, name), declaredArgument(current, name)];
-    if (received === stored) continue;
+    if (received === stored || (isExclusive && name === "durable")) continue;
     throw new AmqpError(
       "PRECONDITION_FAILED",
       `inequivalent arg '${name}' for ${what}: received ${show(received)} but current is ` +

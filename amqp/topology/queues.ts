@@ -112,7 +112,7 @@ function declare(channel: ChannelContext, name: string, method: Declare): Promis
     const queue = method.queue === "" ? undefined : await lookUpQueue(channel, name, { use: true });
     if (queue === undefined) return await create(channel, name, tags, method.exclusive);
     if (method.exclusive !== (queue.owner !== undefined)) throw queueLocked(channel, name);
-    checkEquivalence(queue.settings, tags, what);
+    checkEquivalence(queue.settings, tags, method.exclusive, what);
     return await countsOf(channel, queue);
   });
 }

@@ -114,6 +114,31 @@ Deno.test("AMQP publishing", async (t) => {
     await assertRejects(() => client.queue("gone").info(), Error, "not found");
   });
 
+  await t.step("an empty alternate exchange is none", async () => {
+    const own = (await connection.createConfirmChannel()).on("error", () => {});
+    const keys: string[] = [];
+    own.on("return", ({ fields }) => keys.push(fields.routingKey));
+    for (let i = 0; i < 2; i++) {
+      await own.assertExchange("bare", "direct", { alternateExchange: "" });
+    }
+    await publish(own, "bare", "a", "back", { mandatory: true });
+    assertEquals([keys, await take(client, "a")], [["a"], ""]);
+  });
+
+  await t.step("a returned message keeps CC, and loses BCC", async () => {
+    const headers: unknown[] = [];
+    channel.once("return", ({ properties }) => headers.push(properties.headers));
+    await publish(channel, "", "none", "back", { mandatory: true, CC: ["y"], BCC: ["z"] });
+    assertEquals([returned.splice(0), headers], [["back"], [{ CC: ["y"] }]]);
+  });
+
+  await t.step("a mandatory reply to a caller that has left is not returned", async () => {
+    const address = `amq.rabbitmq.reply-to.caller.${"0".repeat(32)}`;
+    assertEquals(await publish(channel, "", address, "late", { mandatory: true }), "ack");
+    await publish(channel, "amq.match", address, "no reply", { mandatory: true });
+    assertEquals(returned.splice(0), ["no reply"]);
+  });
+
   await t.step("treats an invalid name like one that does not exist", async () => {
     const before = returned.length;
     for (const key of ["", "a\nb"]) {

@@ -96,6 +96,27 @@ Deno.test("AMQP queues", async (t) => {
     },
   );
 
+  await t.step("durable is not compared for an exclusive queue", async () => {
+    const own = (await connection.createChannel()).on("error", () => {});
+    for (const durable of [true, false]) await own.assertQueue("own", { exclusive: true, durable });
+    await fails(
+      "'auto_delete'",
+      (one) => one.assertQueue("own", { exclusive: true, autoDelete: true }),
+    );
+    await channel.assertQueue("shared");
+    await fails("'durable'", (one) => one.assertQueue("shared", { durable: false }));
+  });
+
+  await t.step("unbinding another's exclusive queue fails only if the binding exists", async () => {
+    await channel.assertQueue("held", { exclusive: true });
+    await channel.bindQueue("held", "amq.direct", "k");
+    const other = (await connection.createChannel()).on("error", () => {});
+    await other.unbindQueue("held", "amq.direct", "other");
+    await other.unbindQueue("held", "none", "k");
+    await fails("RESOURCE_LOCKED", (one) => one.unbindQueue("held", "amq.direct", "k"));
+    assertEquals((await client.queue("held").subscriptions()).length, 1);
+  });
+
   await t.step(
     "an auto-delete queue ends with its last consumer, and its name is free",
     async () => {
