@@ -43,6 +43,8 @@ const SUGGESTED_FIXES: {
   empty: () => null,
   gone: () => null,
   unpublished: () => null,
+  noSubscription: () => null,
+  copiesBlocked: () => null,
 };
 
 function seeConsumers(queue: string) {

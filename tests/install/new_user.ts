@@ -13,13 +13,16 @@ import { Shell } from "../process/shell.ts";
 /** A PATH with the real Deno first, because npm's wrapper script does not forward signals. */
 const path = `${Deno.execPath().replace(/\/[^/]*$/, "")}:${Deno.env.get("PATH")}`;
 
+/** An installation takes up to three minutes, and CI runs it at a low priority beside other tests. */
+const TEST_TIMEOUT_MS = 15 * 60_000;
+
 /** Registers a test with a shell in an empty home directory, with or without Deno. */
 export function newUserTest(
   name: string,
   body: (shell: Shell, home: string) => Promise<void>,
   { hasDeno = true } = {},
 ): void {
-  Deno.test(name, async () => {
+  Deno.test(name, { timeout: TEST_TIMEOUT_MS }, async () => {
     const home = await Deno.makeTempDir({ prefix: "flowmq-new-user-" });
     const places = hasDeno ? path : await pathWithoutDeno(`${home}/programs`);
     const shell = Shell.withoutProgram(home, {

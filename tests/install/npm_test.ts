@@ -93,7 +93,7 @@ newUserTest(
 );
 
 newUserTest("npm install of a git repository", async (shell, home) => {
-  await shell.output(`npm install --allow-git=root "git+file://${repositoryRoot}"`, 300);
+  await shell.output(`npm install --allow-git=root "git+file://${repositoryRoot}"`, 600);
   await useClient(shell, home);
   await tryProgram(shell, "node_modules/.bin/flowmq");
 });
