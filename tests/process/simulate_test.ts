@@ -17,8 +17,11 @@ processTest(
   },
 );
 
-processTest("flowmq simulate runs seeds on several threads", { nodes: 0 }, async ({ shell }) => {
-  const output = await shell.output("flowmq simulate --seed 51 --seeds 3 --threads 2");
+// The seeds take 30 s on two idle cores, and CI runs other suites beside this one.
+const busy = { nodes: 0, seconds: 240 };
+
+processTest("flowmq simulate runs seeds on several threads", busy, async ({ shell }) => {
+  const output = await shell.output("flowmq simulate --seed 51 --seeds 3 --threads 2", 180);
   assertMatch(output, /\n3 seeds in .*\nnone failed\n$/);
   const { code, stderr } = await shell.run("flowmq simulate --seeds many");
   assertEquals(code, 2);
