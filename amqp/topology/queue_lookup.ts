@@ -10,7 +10,7 @@ import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
 
-/** What a method does with the queue that it looks up. */
+/** The purpose of a queue lookup. */
 export interface QueuePurpose {
   /** Restarts the timer of `x-expires`. */
   readonly use?: boolean;

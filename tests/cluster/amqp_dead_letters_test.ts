@@ -25,7 +25,7 @@ Deno.test("AMQP dead-letter exchanges", async (t) => {
   const channel = await (await cluster.connect(1, { vhost: "shop" })).createConfirmChannel();
   const body = Buffer.from("job");
 
-  await t.step("a retry loop counts in x-death, and starts anew when republished", async () => {
+  await t.step("a retry loop counts in x-death, and resets when republished", async () => {
     for (const name of ["in", "retry", "back"]) await channel.assertExchange(name, "direct");
     await channel.assertQueue("work", { deadLetterExchange: "retry", deadLetterRoutingKey: "r" });
     await channel.assertQueue("wait", { deadLetterExchange: "back", messageTtl: 5 });
