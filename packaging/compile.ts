@@ -4,8 +4,7 @@
  * The modules are bundled first. Otherwise the executable would contain whole packages for the sake
  * of one function, and would resolve and load each module at every start.
  *
- * `deno compile` downloads a base runtime from Deno's release server. If that is unreachable, a
- * script next to the checkout can supply its own base. It takes the same arguments.
+ * `compile_command.ts` selects the command that adds the runtime.
  *
  * @module
  */
@@ -13,11 +12,14 @@
 import { brotliCompressSync, constants } from "node:zlib";
 import { findCommit } from "../cli/terminal/commit.ts";
 import { v8Flags } from "../cli/node/memory.ts";
-import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "../tests/paths.ts";
+import {
+  type CompileCommand,
+  compileCommand,
+  exitOnCompileError,
+  runCompileCommand,
+} from "./compile_command.ts";
 import { runProgram } from "./run_program.ts";
-
-const substitute = `${repositoryRoot}../shared/deno-compile/deno-compile`;
 
 /**
  * Worker entry modules, keyed by their file names next to the program. No import refers to them, so
@@ -101,10 +103,13 @@ function escapeOf(unit: string): string {
  *
  * @param target The Deno target, such as `aarch64-apple-darwin`. Defaults to this machine's.
  */
-export async function compile(folder: string, output: string, target?: string): Promise<void> {
-  const hasSubstitute = exists(substitute);
-  await runProgram(hasSubstitute ? substitute : Deno.execPath(), [
-    ...(hasSubstitute ? [] : ["compile"]),
+export async function compile(
+  command: CompileCommand,
+  folder: string,
+  output: string,
+  target?: string,
+): Promise<void> {
+  const warnings = await runCompileCommand(command, [
     "--quiet",
     "--no-config",
     "--no-check",
@@ -118,12 +123,20 @@ export async function compile(folder: string, output: string, target?: string): 
     `--output=${output}`,
     `${folder}/main.js`,
   ]);
+  if (warnings !== "") console.error(warnings);
 }
 
-if (import.meta.main) {
+async function main(): Promise<void> {
+  const command = compileCommand();
+  console.error(`Compiling with ${command.description}`);
   const folder = await bundle();
-  await compile(folder, `${repositoryRoot}dist/flowmq`);
-  await Deno.remove(folder, { recursive: true });
+  try {
+    await compile(command, folder, `${repositoryRoot}dist/flowmq`);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
   const { size } = await Deno.stat(`${repositoryRoot}dist/flowmq`);
   console.log(`dist/flowmq is ready: ${(size / 2 ** 20).toFixed(0)} MiB`);
 }
+
+if (import.meta.main) await main().catch(exitOnCompileError);

@@ -11,6 +11,7 @@ import { commands } from "../cli/commands/mod.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import { toolFlags } from "../tests/tool_flags.ts";
 import { bundle, compile } from "./compile.ts";
+import { compileCommand, exitOnCompileError } from "./compile_command.ts";
 import { licenses } from "./licenses.ts";
 import { makeDebianPackage } from "./debian_package.ts";
 import { runProgram } from "./run_program.ts";
@@ -37,7 +38,9 @@ deno task release [flags]
   --repository URL      the project's repository; install.sh downloads from its releases
   --maintainer TEXT     name and email address of the Debian package maintainer
   --keep-client         only save this version's client module to http/module/released,
-                        which all later versions keep serving. Commit it before tagging`;
+                        which all later versions keep serving. Commit it before tagging
+
+FLOWMQ_COMPILE_COMMAND names a program to run instead of deno compile, with the same arguments.`;
 
 interface Settings {
   readonly names: readonly string[];
@@ -81,8 +84,10 @@ const release = `${repositoryRoot}dist/release`;
 async function pack(name: string, modules: string, settings: Settings): Promise<void> {
   const { target, debian } = platforms[name]!;
   const folder = await Deno.makeTempDir({ prefix: `flowmq-${name}-` });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => Deno.remove(folder, { recursive: true }));
   const executable = name.startsWith("windows") ? "flowmq.exe" : "flowmq";
-  await compile(modules, `${folder}/${executable}`, target);
+  await compile(compileCommand(), modules, `${folder}/${executable}`, target);
   await Deno.writeTextFile(`${folder}/LICENSE`, await licenses());
   if (name.startsWith("windows")) {
     await runProgram("zip", ["-qr", `${release}/flowmq-${name}.zip`, "."], folder);
@@ -111,7 +116,20 @@ async function pack(name: string, modules: string, settings: Settings): Promise<
       homepage: settings.repository,
     }, `${release}/flowmq_${debian}.deb`);
   }
-  await Deno.remove(folder, { recursive: true });
+}
+
+async function packPlatforms(settings: Settings): Promise<void> {
+  console.error(`Compiling with ${compileCommand().description}`);
+  console.error("Bundling the sources");
+  const modules = await bundle();
+  try {
+    for (const [at, name] of settings.names.entries()) {
+      console.error(`Building ${name} (${at + 1} of ${settings.names.length})`);
+      await pack(name, modules, settings);
+    }
+  } finally {
+    await Deno.remove(modules, { recursive: true });
+  }
 }
 
 /** Writes `install.sh` with this version's download URL filled in. */
@@ -149,13 +167,7 @@ if (import.meta.main) {
   }
   await Deno.remove(release, { recursive: true }).catch(() => {});
   await Deno.mkdir(release, { recursive: true });
-  console.error("Bundling the sources");
-  const modules = await bundle();
-  for (const [at, name] of settings.names.entries()) {
-    console.error(`Building ${name} (${at + 1} of ${settings.names.length})`);
-    await pack(name, modules, settings);
-  }
-  await Deno.remove(modules, { recursive: true });
+  await packPlatforms(settings).catch(exitOnCompileError);
   console.error("Building the npm package");
   await packForNpm();
   await writeInstallScript(settings);

@@ -10,6 +10,7 @@
 
 import { exists } from "../../cli/terminal/paths.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
+import { COMPILE_COMMAND_VARIABLE, compileCommand } from "../../packaging/compile_command.ts";
 import { repositoryRoot } from "../paths.ts";
 
 /** Long enough for a slow machine that must download its tools first. */
@@ -67,7 +68,7 @@ function isUpToDate(): boolean {
 
 /** Whether `deno task compile` would find the runtime base that it needs. */
 async function canBuild(): Promise<boolean> {
-  if (exists(`${repositoryRoot}../shared/deno-compile/deno-compile`)) return true;
+  if (compileCommand().isCustom) return true;
   try {
     const response = await fetch("https://dl.deno.land/release-latest.txt", {
       signal: AbortSignal.timeout(releaseServerMs),
@@ -109,7 +110,9 @@ async function choose(): Promise<Choice> {
   const standalone: SelfCommand = { path: executable, args: [] };
   if (isUpToDate()) return { program: standalone, reason: "newer than its sources" };
   if (!await canBuild()) {
-    return { program: selfCommand(false), reason: "no runtime base to build an executable with" };
+    const reason =
+      `Deno's runtime cannot be downloaded, and ${COMPILE_COMMAND_VARIABLE} is not set`;
+    return { program: selfCommand(false), reason };
   }
   const failure = await build();
   return failure === undefined
