@@ -19,23 +19,30 @@ const node = `data listen advertise http httpOrigin noHttp peer node cluster joi
   joinTokenFile shards threads messageBytesMax segmentBytes snapshotBytes
   diskReserveBytes holdUpgrade noAutoCreate secureDir tlsCert tlsKey
   tlsClientCa peerTlsCert peerTlsKey peerTlsCa peerSecretFile adminTokenFile
-  logFormat logLevel raftTrace stopWithStdin config`;
+  logFormat logLevel raftTrace stopWithStdin config httpBufferBytes
+  httpAccessLog amqp amqpBufferBytes trustPeers`;
 
 const queueSettings = `partitions lease maxMessages maxBytes overflow maxDeliveries backoff
   backoffMax backoffFactor backoffJitter ttl deadLetterExpired starvationLimit
   order keyConcurrency keyRate fairKeys history deadLetterQueue forDeadLetters
-  feeds feedsOnly removeUnused maxMessageBytes receiveWait tag`;
+  feeds feedsOnly removeUnused maxMessageBytes receiveWait tag maxReady
+  maxReadyBytes maxPriority resultTtl maxResultBytes rateBurst maxConcurrency
+  singleActiveConsumer deadLetterTopic deadLetterForward deadLetterRoutingKey
+  discardDeadLetters deadLetterOverflow autoDelete retroactiveTtl
+  retroactiveDelay purgeDeduplication`;
 
 /** For each released command, the keys of the flags that have a variable. */
 const released = keysByCommand({
   "serve": node,
-  "dev": "nodes data basePort shards secure config json",
+  "dev": "nodes data basePort shards secure config amqp json",
   "config check": "config json",
   "config print": `${node} json`,
   "pub": `${cluster} key header delay at ttl priority unique uniqueFor uniqueUntil
-    lines whole fromJson producer sequence partition noCreate`,
+    lines whole fromJson producer sequence partition noCreate routingKey debounce
+    debounceMax failWhenFull`,
   "sub": `${cluster} exec concurrency count noWait failEmpty raw prefetch partitions
-    noAck reject nack release delay lease`,
+    noAck reject nack release delay lease postSecret postSecretFile postHeader
+    postHeaderFile postCa grace reply exclusive`,
   "request": cluster,
   "export": cluster,
   "import": cluster,
@@ -48,22 +55,40 @@ const released = keysByCommand({
   "queue resume": cluster,
   "queue purge": `${cluster} leased`,
   "queue dlq ls": `${cluster} limit`,
-  "queue dlq redrive": `${cluster} limit to background`,
+  "queue dlq redrive": `${cluster} limit to background reason`,
   "queue dlq redrives": cluster,
   "queue dlq cancel": cluster,
   "queue dlq purge": cluster,
   "queue peek": `${cluster} count state key partition offset from to long`,
   "queue replay": `${cluster} since`,
-  "queue rm": cluster,
+  "queue rm": `${cluster} ifEmpty ifUnused`,
   "queue schedule add": `${cluster} cron every tz id replace body file key header ttl priority
-    uniqueUntil`,
+    uniqueUntil routingKey`,
   "queue schedule ls": cluster,
   "queue schedule pause": cluster,
   "queue schedule resume": cluster,
   "queue schedule rm": cluster,
+  "topic add": `${cluster} fallback autoDelete`,
+  "topic ls": cluster,
+  "topic info": cluster,
+  "topic edit": `${cluster} fallback autoDelete`,
+  "topic rm": `${cluster} ifUnused force`,
+  "topic subscribe": `${cluster} routingKey pattern match name`,
+  "topic unsubscribe": `${cluster} routingKey pattern match name`,
+  "topic route": `${cluster} routingKey`,
   "msg get": `${cluster} raw`,
   "msg history": cluster,
   "msg rm": cluster,
+  "msg promote": cluster,
+  "job get": cluster,
+  "job wait": `${cluster} maxWait`,
+  "job cancel": cluster,
+  "batch create": `${cluster} onFailure expiresIn`,
+  "batch seal": cluster,
+  "batch get": cluster,
+  "batch ls": `${cluster} unfinished`,
+  "batch wait": cluster,
+  "batch cancel": cluster,
   "explain": cluster,
   "top": cluster,
   "cluster status": cluster,
@@ -75,7 +100,8 @@ const released = keysByCommand({
   "cluster upgrade check": cluster,
   "cluster upgrade finish": cluster,
   "cluster recover": "survivor lost cluster json",
-  "restore": `${cluster} as paused replace users`,
+  "cluster fork": "name json",
+  "restore": `${cluster} as paused replace users force usersOnly`,
   "ping": cluster,
   "verify": cluster,
   "backup": cluster,

@@ -162,7 +162,7 @@ spec:
       containers:
         - name: flowmq
           # The image of a release: docs/INSTALL.md, "Docker".
-          image: ghcr.io/OWNER/NAME:0.4.0
+          image: ghcr.io/OWNER/NAME:0.5.0
           command: [sh, /scripts/start.sh]
           env:
             - name: POD_NAME

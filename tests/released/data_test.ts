@@ -8,7 +8,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Client, Delivery, PeekedMessage, QueueReport } from "../../mod.ts";
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
-import { releases } from "./released_version.ts";
+import { isAtLeast, type Release, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
 const dayMs = 86_400_000;
@@ -73,6 +73,46 @@ async function fill(client: Client): Promise<Delivery> {
   return value!;
 }
 
+/**
+ * Creates the state that 0.4.0 introduced: a topic, a job record, an open batch, and a debounced
+ * message with a high priority. Does nothing for an earlier release.
+ *
+ * @returns A function that reads this state.
+ */
+async function fillTopicsAndJobs(
+  release: Release,
+  client: Client,
+): Promise<(client: Client) => Promise<unknown>> {
+  if (!isAtLeast(release, "0.4.0")) return () => Promise.resolve(undefined);
+  await client.createTopic("orders");
+  await client.createQueue("invoices");
+  await client.topic("orders").subscribe("invoices", { pattern: "order.paid.*" });
+  await client.topic("orders").publish("one coffee", { routingKey: "order.paid.eu" });
+  const invoices = client.queue("invoices");
+  await until("the copy has arrived", async () => (await invoices.info()).ready === 1);
+  await invoices.publish("reindex", { unique: "doc", debounceMs: dayMs, priority: 15 });
+
+  await client.createQueue("thumbnails", { resultTtlMs: dayMs });
+  await client.createQueue("albums");
+  const thumbnails = client.queue("thumbnails");
+  const { id: jobId } = await thumbnails.publish("cat.jpg");
+  await thumbnails.work(() => ({ url: "/cat.jpg" }), { maxJobs: 1 });
+  const batch = await client.createBatch({ completion: { queue: "albums", body: "album" } });
+  await batch.add("thumbnails", "beach.jpg");
+  await batch.seal();
+
+  return async (client) => {
+    const { state, attempts, result } = await client.job(jobId);
+    const { state: batchState, total, pending } = await client.batch(batch.id);
+    const { routes } = await client.topic("orders").route([{ routingKey: "order.paid.eu" }]);
+    return {
+      job: { state, attempts, result },
+      batch: { state: batchState, total, pending },
+      routedTo: routes[0]!.queues.map(({ name }) => name),
+    };
+  };
+}
+
 /** All observable state that does not change by itself. */
 async function contentsOf(client: Client): Promise<Record<string, unknown>> {
   const contents: Record<string, unknown> = {};
@@ -133,14 +173,17 @@ for (const release of releases) {
       const { connect } = await release.client();
       const client = await test.connect("released", { sessionTimeoutMs: dayMs }, connect);
       const held = await fill(client);
+      const topicsAndJobsOf = await fillTopicsAndJobs(release, client);
       await untilRewritten(test, client);
       const before = await contentsOf(client);
+      const topicsAndJobs = await topicsAndJobsOf(client);
 
       const node = test.cluster.node(1);
       await node.kill();
       versions.set(1, "today");
       await node.start();
       assertEquals(await contentsOf(client), before);
+      assertEquals(await topicsAndJobsOf(client), topicsAndJobs);
 
       // Adding shards changes no existing data, and a released client discovers them.
       await test.shell.output("flowmq cluster edit --shards 4");
@@ -196,7 +239,7 @@ async function restorableContentsOf(client: Client): Promise<Record<string, unkn
 }
 
 // Backups were introduced in 0.3.0.
-for (const release of releases.slice(2)) {
+for (const release of releases.filter((release) => isAtLeast(release, "0.3.0"))) {
   const versions = new Versions(release);
   processTest(
     `a backup made by ${release.version} restores every queue, message, schedule and user`,
@@ -205,6 +248,8 @@ for (const release of releases.slice(2)) {
       const { connect } = await release.client();
       const source = await test.connect("released", { sessionTimeoutMs: dayMs }, connect);
       await fill(source);
+      const topicsAndJobsOf = await fillTopicsAndJobs(release, source);
+      const topicsAndJobs = await topicsAndJobsOf(source);
       const before = await restorableContentsOf(source);
       const { token } = await source.users.add("ann", ["admin"]);
       const { path, args } = release.program;
@@ -222,18 +267,20 @@ for (const release of releases.slice(2)) {
 
       const target = await test.connect("restored", { token }, connect);
       assertEquals(await restorableContentsOf(target), before);
+      assertEquals(await topicsAndJobsOf(target), topicsAndJobs);
       assertEquals((await target.users.list()).map(({ name }) => name), ["ann"]);
       const again = await target.queue("plain")
         .publish("another body", { key: "a key", unique: "only once" });
       assert(again.duplicate, "the deduplication key was restored");
 
-      // The released version refuses a backup with topics, instead of restoring them as queues.
       await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq topic add news`);
       await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq backup new.backup`);
-      assertMatch(
-        await test.shell.output(`! ${released} backup check new.backup 2>&1`),
-        /use that version, or a later one/i,
-      );
+      const check = `${released} backup check new.backup 2>&1`;
+      if (isAtLeast(release, "0.4.0")) await test.shell.output(check);
+      else {
+        // A version without topics rejects the backup, instead of restoring them as queues.
+        assertMatch(await test.shell.output(`! ${check}`), /use that version, or a later one/i);
+      }
     },
   );
 }

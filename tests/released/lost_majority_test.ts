@@ -7,7 +7,7 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { processTest } from "../process/process_test_case.ts";
-import { releases } from "./released_version.ts";
+import { isAtLeast, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
 for (const release of releases) {
@@ -32,7 +32,7 @@ for (const release of releases) {
 
       const recover = `flowmq cluster recover ${dataDirectory}`;
       // Since 0.3.0, the data directory has the member list.
-      const hasMemberList = !["0.1.0", "0.2.0"].includes(release.version);
+      const hasMemberList = isAtLeast(release, "0.3.0");
       if (!hasMemberList) {
         assertMatch(
           (await shell.run(recover)).stderr,
@@ -48,8 +48,13 @@ for (const release of releases) {
       assertEquals((await shell.run("flowmq cluster status")).code, 0);
 
       // A lost node that returns stops if it understands the removal notice, and is ignored otherwise.
-      if (hasMemberList) await assertRejects(() => lost[0]!.start(), Error, "was removed");
-      else await lost[0]!.start();
+      const returned = lost[0]!;
+      if (!hasMemberList) await returned.start();
+      else if (isAtLeast(release, "0.4.0")) {
+        // It may serve for a few seconds, while it looks for evidence that the recovery was a mistake.
+        await returned.start().then(() => returned.ended(), () => {});
+        assertMatch(await Deno.readTextFile(returned.settings.logPath), /was removed/);
+      } else await assertRejects(() => returned.start(), Error, "was removed");
       await publish();
       assertEquals((await shell.run(`flowmq verify --server ${last!.clientAddress}`)).code, 0);
     },

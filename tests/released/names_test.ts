@@ -17,10 +17,14 @@ import { importCli, releases } from "./released_version.ts";
 const prelude = `
 type Method = (...args: never[]) => unknown;
 type Arguments<C> = { [K in keyof C as C[K] extends Method ? K : never]: C[K] extends Method ? Parameters<C[K]> : never };
-// Private fields make each version's Delivery a distinct type. After an upgrade, callbacks receive the new one.
-type Deliveries<A> = { [I in keyof A]: A[I] extends R.Delivery ? T.Delivery : A[I] };
+// Private fields make each version's messages distinct types. After an upgrade, a program has the new ones.
+// Old releases do not export ReceivedMessage, so it is recognized by a member.
+type Received = { readValueWith: unknown };
+type Message<V> = V extends R.Delivery ? T.Delivery : V extends Received ? T.ReceivedMessage : V;
+type Messages<V> = V extends Received ? Message<V> : Iterable<never> extends V ? V extends Iterable<Received> ? Iterable<T.ReceivedMessage> : V : V;
+type Deliveries<A> = { [I in keyof A]: Message<A[I]> };
 type Callback<F> = F extends (...args: infer A) => infer Result ? (...args: Extract<Deliveries<A>, unknown[]>) => Result : F;
-type Upgraded<V> = V extends Method ? Callback<V> : "onFailure" extends keyof V ? { [K in keyof V]: Callback<V[K]> } : V;
+type Upgraded<V> = V extends Method ? Callback<V> : "onFailure" extends keyof V ? { [K in keyof V]: Callback<V[K]> } : Messages<V>;
 type EachUpgraded<A> = { [I in keyof A]: Upgraded<A[I]> };
 type UpgradedArguments<C> = { [K in keyof Arguments<C>]: EachUpgraded<Arguments<C>[K]> };
 type Lost<Old, New> = Exclude<keyof Old, keyof New>;

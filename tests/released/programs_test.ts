@@ -10,45 +10,47 @@ import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { commandLineOf, missingPaths } from "./command_line.ts";
 import { useQueue } from "./exercise_queue.ts";
-import { firstRelease } from "./released_version.ts";
+import { firstRelease, latestRelease } from "./released_version.ts";
 
-processTest("a program with the released client works with a current node", {
-  nodes: 1,
-  seconds: 300,
-}, async (test) => {
-  const released = await firstRelease.client();
-  const client = await test.connect("program", {}, released.connect);
-  await useQueue(client, "work");
+for (const release of [firstRelease, latestRelease]) {
+  processTest(`a program with the client of ${release.version} works with a current node`, {
+    nodes: 1,
+    seconds: 300,
+  }, async (test) => {
+    const released = await release.client();
+    const client = await test.connect("program", {}, released.connect);
+    await useQueue(client, "work");
 
-  const queue = client.queue("orders");
-  const bodies = Array.from({ length: 20 }, (_, i) => `order ${i}`);
-  const [first] = await queue.publishBatch(bodies.map((body) => ({ body })));
-  const peeked = [];
-  for await (const message of queue.peek({ state: "ready" })) peeked.push(message.text());
-  assertEquals(peeked, bodies);
-  const id = released.formatMessageId({ queue: "orders", ...first! });
-  assertEquals((await client.message(id)).message?.text(), "order 0");
-  assertEquals((await client.explain(id)).map(({ reason }) => reason), ["noConsumer"]);
-  assertEquals(await client.removeMessage(id), "removed");
-  assertEquals((await client.explain(id)).map(({ reason }) => reason), ["gone"]);
+    const queue = client.queue("orders");
+    const bodies = Array.from({ length: 20 }, (_, i) => `order ${i}`);
+    const [first] = await queue.publishBatch(bodies.map((body) => ({ body })));
+    const peeked = [];
+    for await (const message of queue.peek({ state: "ready" })) peeked.push(message.text());
+    assertEquals(peeked, bodies);
+    const id = released.formatMessageId({ queue: "orders", ...first! });
+    assertEquals((await client.message(id)).message?.text(), "order 0");
+    assertEquals((await client.explain(id)).map(({ reason }) => reason), ["noConsumer"]);
+    assertEquals(await client.removeMessage(id), "removed");
+    assertEquals((await client.explain(id)).map(({ reason }) => reason), ["gone"]);
 
-  await using consumer = queue.consume({ drain: true });
-  const taken: string[] = [];
-  for await (const batch of consumer.batches(5)) {
-    taken.push(...batch.deliveries.map((delivery) => delivery.text()));
-    await batch.ack();
-  }
-  assertEquals(taken, bodies.slice(1));
-  const { acked, purged, published } = await queue.info();
-  assertEquals({ acked, purged, published }, { acked: 19, purged: 1, published: 20 });
-  assertEquals((await queue.activity()).length, 1);
-  assertEquals((await queue.storage()).length, 1);
-  assertEquals((await client.nodeStatus()).nodeId, 1);
+    await using consumer = queue.consume({ drain: true });
+    const taken: string[] = [];
+    for await (const batch of consumer.batches(5)) {
+      taken.push(...batch.deliveries.map((delivery) => delivery.text()));
+      await batch.ack();
+    }
+    assertEquals(taken, bodies.slice(1));
+    const { acked, purged, published } = await queue.info();
+    assertEquals({ acked, purged, published }, { acked: 19, purged: 1, published: 20 });
+    assertEquals((await queue.activity()).length, 1);
+    assertEquals((await queue.storage()).length, 1);
+    assertEquals((await client.nodeStatus()).nodeId, 1);
 
-  const unknown = client.queue("unknown").publish("x", { create: false });
-  const error = await unknown.catch((error) => error);
-  assert(error instanceof released.QueueNotFoundError, `${error}`);
-});
+    const unknown = client.queue("unknown").publish("x", { create: false });
+    const error = await unknown.catch((error) => error);
+    assert(error instanceof released.QueueNotFoundError, `${error}`);
+  });
+}
 
 /** Runs a command line that must succeed. */
 type Script = (line: string, stdin?: string) => Promise<string>;
@@ -100,25 +102,27 @@ const questions = [
   "version",
 ];
 
-processTest(
-  "scripts for the released command line get the same results from current nodes and commands",
-  {
-    nodes: 1,
-    seconds: 300,
-  },
-  async ({ cluster }) => {
-    const [server] = cluster.servers as [string];
-    const released = await scriptOf(firstRelease.root, server);
-    const today = await scriptOf(repositoryRoot, server);
-    await useCommands(released);
-    for (const question of questions) {
-      const [before, after] = await Promise.all([released, today].map(async (flowmq) => {
-        const lines = (await flowmq(`${question} --json`)).trim().split("\n");
-        return lines.map((line) => line === "" ? {} : JSON.parse(line));
-      }));
-      assertEquals(missingPaths(before, after), [], question);
-    }
-    await released("queue rm jobs");
-    await useCommands(today);
-  },
-);
+for (const release of [firstRelease, latestRelease]) {
+  processTest(
+    `scripts for the command line of ${release.version} get the same results from current nodes and commands`,
+    {
+      nodes: 1,
+      seconds: 300,
+    },
+    async ({ cluster }) => {
+      const [server] = cluster.servers as [string];
+      const released = await scriptOf(release.root, server);
+      const today = await scriptOf(repositoryRoot, server);
+      await useCommands(released);
+      for (const question of questions) {
+        const [before, after] = await Promise.all([released, today].map(async (flowmq) => {
+          const lines = (await flowmq(`${question} --json`)).trim().split("\n");
+          return lines.map((line) => line === "" ? {} : JSON.parse(line));
+        }));
+        assertEquals(missingPaths(before, after), [], question);
+      }
+      await released("queue rm jobs");
+      await useCommands(today);
+    },
+  );
+}

@@ -6,6 +6,7 @@
  */
 
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
+import { compareVersions } from "../../cli/messages/cluster_versions.ts";
 import { v8Flags } from "../../cli/node/memory.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import type * as Today from "../../mod.ts";
@@ -29,10 +30,19 @@ export const releases: readonly Release[] = await Promise.all([
   release("0.1.0", "459fe32f8839"),
   release("0.2.0", "1a30228"),
   release("0.3.0", "6a51e9bc"),
+  release("0.4.0", "7233b5e9"),
 ]);
 
 /** The version that differs most from the current one. */
 export const firstRelease: Release = releases[0]!;
+
+/** The version that has the most features in common with the current one. */
+export const latestRelease: Release = releases.at(-1)!;
+
+/** Whether a release is `version` or a later one. */
+export function isAtLeast(release: Release, version: string): boolean {
+  return compareVersions(release.version, version) >= 0;
+}
 
 async function release(version: string, commit: string): Promise<Release> {
   const root = await checkOut(commit);

@@ -1,18 +1,21 @@
 /**
- * Rollback to the previous release: all nodes can roll back while finalization is deferred, and
- * none afterward.
+ * Rollback. Nodes can always return to a release with the current feature level. They can return to
+ * the previous level while finalization is deferred, and not afterward.
  *
  * @module
  */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { version as currentVersion } from "../../broker/common/version.ts";
 import type { LocalNode, LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
+import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
-import { releases } from "./released_version.ts";
+import { latestRelease, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
-const release = releases.at(-1)!;
+/** The release that introduced the previous feature level. */
+const release = releases.find(({ version }) => version === LEVEL_VERSIONS.at(-2))!;
 const versions = new Versions(release);
 
 /** Node 1 defers finalization. */
@@ -34,7 +37,7 @@ function adapt(settings: LocalNodeSettings): LocalNodeSettings {
 }
 
 processTest(
-  "all nodes can roll back before finalization, and afterward a downgraded node is rejected as too old",
+  `all nodes can roll back to ${release.version} before finalization, and afterward a downgraded node is rejected as too old`,
   { adapt, seconds: 120 },
   async (test) => {
     const nemesis = await test.nemesis();
@@ -49,9 +52,10 @@ processTest(
     };
     const check = await test.shell.run("flowmq cluster upgrade check");
     assertEquals(check.code, 0, check.stdout + check.stderr);
-    assertMatch(
+    assertStringIncludes(
       check.stdout,
-      /^version 0\.3\.0, feature level 2\nready to upgrade to 0\.4\.0\n\nOnce all nodes run 0\.4\.0, a downgrade /,
+      `version 0.3.0, feature level 2\nready to upgrade to ${currentVersion}\n\n` +
+        `Once all nodes run ${currentVersion}, a downgrade `,
     );
     for (const version of ["today", "released", "today"] as const) {
       for (const node of nodes) await move(node, version);
@@ -86,5 +90,40 @@ processTest(
     );
     await move(old, "today");
     assertEquals((await client.queues()).map(({ name }) => name), ["jobs"]);
+  },
+);
+
+const sameLevel = new Versions(latestRelease);
+
+processTest(
+  `all nodes can roll back to ${latestRelease.version} without --hold-upgrade`,
+  { adapt: sameLevel.adapt, seconds: 120 },
+  async (test) => {
+    const nemesis = await test.nemesis();
+    const client = await test.connect("worker");
+    const jobs = client.queue("jobs");
+    assertEquals(
+      await test.shell.output("flowmq cluster upgrade check"),
+      `version ${latestRelease.version}, feature level ${FEATURE_LEVEL}\n` +
+        `ready to upgrade to ${currentVersion}\n`,
+    );
+    const published: string[] = [];
+    for (const version of ["today", "released"] as const) {
+      for (const node of test.cluster.nodes) {
+        await node.stop();
+        sameLevel.set(node.id, version);
+        await nemesis.restart(node);
+        await nemesis.untilLevel(node);
+        assertEquals(
+          (await client.nodeStatus(node.clientAddress)).version,
+          version === "today" ? currentVersion : latestRelease.version,
+        );
+        published.push(`${version} ${node.id}`);
+        await jobs.publish(published.at(-1)!);
+      }
+      await client.finishUpgrade();
+    }
+    assertEquals(await Array.fromAsync(jobs.peek(), (message) => message.text()), published);
+    await test.shell.output("flowmq verify");
   },
 );

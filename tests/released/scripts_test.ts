@@ -10,7 +10,7 @@ import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
 import { type CommandInput, type CommandLine, commandLineOf } from "./command_line.ts";
-import { firstRelease } from "./released_version.ts";
+import { firstRelease, latestRelease } from "./released_version.ts";
 
 /** A command line and its input. */
 type Line = readonly [typed: string, input?: CommandInput];
@@ -162,7 +162,9 @@ const passing =
 /** Lists where a current value lacks or changes part of the released value. */
 function changes(before: unknown, after: unknown, path = ""): string[] {
   if (typeof before !== "object" || before === null) {
-    const isSame = passing.test(path.split(".").at(-1)!)
+    const name = path.split(".").at(-1)!;
+    // `published` is a time in a dead letter, and a count elsewhere.
+    const isSame = passing.test(name) || name === "published" && typeof before === "string"
       ? typeof before === typeof after
       : before === after;
     return isSame ? [] : [`${path} was ${JSON.stringify(before)}, is ${JSON.stringify(after)}`];
@@ -198,21 +200,23 @@ async function resultsOf(
   return results;
 }
 
-processTest("scripts for the released version get the same results, line by line", {
-  nodes: 1,
-  seconds: 300,
-}, async ({ cluster }) => {
-  const [server] = cluster.servers as [string];
-  const released = await commandLineOf(firstRelease.root, server);
-  const today = await commandLineOf(repositoryRoot, server);
-  for (const [subject, lines] of Object.entries(sameResults)) {
-    const before = await resultsOf(released, lines);
-    const after = await resultsOf(today, lines);
-    for (const [i, [typed]] of lines.entries()) {
-      assertEquals(changes(before[i], after[i]), [], `${subject}: flowmq ${typed}`);
+for (const release of [firstRelease, latestRelease]) {
+  processTest(`scripts for ${release.version} get the same results, line by line`, {
+    nodes: 1,
+    seconds: 300,
+  }, async ({ cluster }) => {
+    const [server] = cluster.servers as [string];
+    const released = await commandLineOf(release.root, server);
+    const today = await commandLineOf(repositoryRoot, server);
+    for (const [subject, lines] of Object.entries(sameResults)) {
+      const before = await resultsOf(released, lines);
+      const after = await resultsOf(today, lines);
+      for (const [i, [typed]] of lines.entries()) {
+        assertEquals(changes(before[i], after[i]), [], `${subject}: flowmq ${typed}`);
+      }
     }
-  }
-});
+  });
+}
 
 processTest("results that the released version got wrong are corrected, with an explanation", {
   nodes: 1,

@@ -1,5 +1,5 @@
 /**
- * Given the same log, the state machines of the latest release and of the current version reach the
+ * Given the same log, the state machines of a release and of the current version reach the
  * same state after every command. Both run during a rolling upgrade, and `flowmq verify` compares
  * them.
  *
@@ -22,7 +22,7 @@ import { settings } from "../../queue/_model/random_settings.ts";
 import { step } from "../../queue/_model/random_steps.ts";
 import { setUp } from "../../queue/_model/set_up.ts";
 import { commandOf, type Step } from "../../queue/_model/step_commands.ts";
-import { releases } from "./released_version.ts";
+import { isAtLeast, type Release, releases } from "./released_version.ts";
 
 const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? 100);
 const LIMITS = {
@@ -36,35 +36,42 @@ const LIMITS = {
   topicCopies: 8,
 };
 const OPTIONS = { shard: 0, limits: LIMITS };
-const { root, version } = releases.at(-1)!;
-const released: { ShardMachine: typeof ShardMachine } = await import(
-  `${root}queue/machine/machine.ts`
-);
-const { FEATURE_LEVEL: level }: { FEATURE_LEVEL: number } = await import(
-  `${root}queue/format/feature_level.ts`
-);
-const { queueSettings: releasedSettings }: { queueSettings: Fill } = await import(
-  `${root}queue/format/settings.ts`
-);
-const releasedNames = new Set(Object.keys(releasedSettings({})));
-const laterNames = new Set(Object.keys(queueSettings())).difference(releasedNames);
+
+type Fill = (settings: Partial<QueueSettings>) => QueueSettings;
+
+/** The state machine of a release, and the limits of what it understands. */
+interface ReleasedRules {
+  readonly ShardMachine: typeof ShardMachine;
+  readonly level: number;
+  readonly fill: Fill;
+  /** The queue settings that were added after the release. */
+  readonly laterNames: ReadonlySet<string>;
+}
+
+async function rulesOf({ root }: Release): Promise<ReleasedRules> {
+  const { ShardMachine } = await import(`${root}queue/machine/machine.ts`);
+  const { FEATURE_LEVEL: level } = await import(`${root}queue/format/feature_level.ts`);
+  const { queueSettings: fill } = await import(`${root}queue/format/settings.ts`);
+  const laterNames = new Set(Object.keys(queueSettings())).difference(
+    new Set(Object.keys(fill({}))),
+  );
+  return { ShardMachine, level, fill, laterNames };
+}
 
 /** Whether a command can be logged only after all nodes run a later version. */
-function isLater(command: Command): boolean {
+function isLater(command: Command, { level }: ReleasedRules): boolean {
   const { level: needed = 0 }: CommandDeclaration = COMMANDS[command.kind];
   return needed > level || "owner" in command && FEATURES.queueLifetimes > level;
 }
-
-type Fill = (settings: Partial<QueueSettings>) => QueueSettings;
 
 /**
  * A command as it is logged before the upgrade is complete. `fill` adds one version's default
  * settings.
  */
-function withSettings(command: Command, fill: Fill): Command {
+function withSettings(command: Command, fill: Fill, { level, laterNames }: ReleasedRules): Command {
   if (!("settings" in command)) return command;
   const known = Object.entries(command.settings).filter(([name, value]) =>
-    releasedNames.has(name) && levelOfSettings({ [name]: value }) <= level
+    !laterNames.has(name) && levelOfSettings({ [name]: value }) <= level
   );
   const settings = Object.fromEntries(known);
   // An edit contains only the changed settings.
@@ -75,7 +82,8 @@ function withSettings(command: Command, fill: Fill): Command {
 }
 
 /** A command without debounce options or priorities over 9, which the leader rejects before the upgrade is complete. */
-function withoutDebounce(command: Command): Command {
+function withoutDebounce(command: Command, { level }: ReleasedRules): Command {
+  if (level >= FEATURES.debounce) return command;
   if (!("details" in command) || command.details === undefined) return command;
   const { details } = command;
   const at = (position: number) => {
@@ -101,7 +109,7 @@ function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
  * Formats an outcome for comparison. Omits the settings that the released version does not have,
  * and the wording of errors, which is not state.
  */
-function textOf(outcome: unknown): string {
+function textOf(outcome: unknown, { laterNames }: ReleasedRules): string {
   return JSON.stringify(
     outcome,
     (name, value) =>
@@ -116,12 +124,18 @@ function pick(effects: object, kinds: readonly string[]): object {
 
 /** One state machine of each version. */
 class Versions {
-  #before = new released.ShardMachine(OPTIONS);
+  readonly #rules: ReleasedRules;
+  #before: ShardMachine;
   #today = new ShardMachine(OPTIONS);
   /** Only tracks what exists, so that generated commands can refer to it. */
   readonly #model = new Model(LIMITS);
   #index = 0;
   #nowMs = 1_000;
+
+  constructor(rules: ReleasedRules) {
+    this.#rules = rules;
+    this.#before = new rules.ShardMachine(OPTIONS);
+  }
 
   take(step: Step): void {
     if (step.kind === "failover") return this.#restart();
@@ -132,21 +146,24 @@ class Versions {
     }
     this.#nowMs += step.passMs;
     const command = commandOf(step, this.#model, this.#index);
-    if (command !== undefined && !isLater(command)) this.apply(withoutDebounce(command));
+    if (command !== undefined && !isLater(command, this.#rules)) {
+      this.apply(withoutDebounce(command, this.#rules));
+    }
   }
 
   apply(command: Command): void {
-    if (command.kind === "raiseLevel") command = { ...command, level };
+    const rules = this.#rules;
+    if (command.kind === "raiseLevel") command = { ...command, level: rules.level };
     const meta: CommandMeta = { index: ++this.#index, term: 1, timestampMs: this.#nowMs };
-    this.#model.apply(meta, withSettings(command, queueSettings));
-    const machines = [[this.#before, releasedSettings], [this.#today, queueSettings]] as const;
+    this.#model.apply(meta, withSettings(command, queueSettings, rules));
+    const machines = [[this.#before, rules.fill], [this.#today, queueSettings]] as const;
     const [before, today] = machines.map(([machine, fill]) => ({
-      reply: machine.apply(meta, withSettings(command, fill)),
+      reply: machine.apply(meta, withSettings(command, fill, rules)),
       effects: pick(machine.effects, Object.keys(this.#before.effects)),
       nextDeadlineMs: machine.nextDeadlineMs(),
-      stateHash: hashAll(readBy(releasedSettings, machine.capture().parts())),
+      stateHash: hashAll(readBy(rules.fill, machine.capture().parts())),
     }));
-    if (textOf(today) !== textOf(before)) {
+    if (textOf(today, rules) !== textOf(before, rules)) {
       assertEquals(today, before, `After ${command.kind}`);
     }
   }
@@ -154,9 +171,9 @@ class Versions {
   /** Restarts each version from the other's snapshot. */
   #restart(): void {
     const [before, today] = [this.#before, this.#today].map((machine) => machine.capture().parts());
-    this.#before = released.ShardMachine.restore(
+    this.#before = this.#rules.ShardMachine.restore(
       OPTIONS,
-      readBy(releasedSettings, structuredClone([...today!])),
+      readBy(this.#rules.fill, structuredClone([...today!])),
     );
     this.#today = ShardMachine.restore(
       OPTIONS,
@@ -165,13 +182,20 @@ class Versions {
   }
 }
 
-Deno.test(`the same log gives the same state as in version ${version}`, () => {
-  fc.assert(
-    fc.property(settings, fc.array(step, { minLength: 60, maxLength: 120 }), (settings, steps) => {
-      const versions = new Versions();
-      for (const command of setUp(settings)) versions.apply(command);
-      for (const step of steps) versions.take(step);
-    }),
-    { numRuns: RUNS },
-  );
-});
+for (const release of releases.filter((release) => isAtLeast(release, "0.3.0"))) {
+  Deno.test(`the same log gives the same state as in version ${release.version}`, async () => {
+    const rules = await rulesOf(release);
+    fc.assert(
+      fc.property(
+        settings,
+        fc.array(step, { minLength: 60, maxLength: 120 }),
+        (settings, steps) => {
+          const versions = new Versions(rules);
+          for (const command of setUp(settings)) versions.apply(command);
+          for (const step of steps) versions.take(step);
+        },
+      ),
+      { numRuns: RUNS },
+    );
+  });
+}
