@@ -1,10 +1,10 @@
 /** Runs the recorded scenarios, the quorum tables and our own scripts against the Raft core. */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
+import { testWithData } from "../external_data.ts";
 import { runQuorumTable } from "./quorum_table.ts";
 import { compareRecording, record, runScript } from "./scenario.ts";
 
-const SHARED = new URL("../../../shared/raft-scenarios/", import.meta.url);
 const SCRIPTS = new URL("./testdata/", import.meta.url);
 
 /**
@@ -17,50 +17,40 @@ const EXPLAINED: Readonly<Record<string, string>> = {
     "so the change is proposed again in the next Ready",
 };
 
-function filesIn(directory: URL, extension: string): string[] {
-  try {
-    return [...Deno.readDirSync(directory)].map(({ name }) => name)
-      .filter((name) => name.endsWith(extension)).sort();
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw error;
-  }
+/** The sorted names of a directory's files. Fails if there are none, because a test would check nothing. */
+function filesIn(directory: string | URL, extension: string): string[] {
+  const names = [...Deno.readDirSync(directory)].map(({ name }) => name)
+    .filter((name) => name.endsWith(extension)).sort();
+  assert(names.length > 0, `${directory} has no ${extension} files. Restore the test data there.`);
+  return names;
 }
 
 for (const [folder, what] of [["transcripts", "transcripts"], ["random", "random schedules"]]) {
-  const directory = new URL(`${folder}/`, SHARED);
-  const files = filesIn(directory, ".ndjson");
-  Deno.test({
-    name: `The recorded ${what} agree with ours`,
-    ignore: files.length === 0,
-    async fn(t) {
-      for (const name of files) {
+  testWithData(
+    `The recorded ${what} agree with ours`,
+    `raft-scenarios/${folder}`,
+    async (directory, t) => {
+      for (const name of filesIn(directory, ".ndjson")) {
         const reason = EXPLAINED[name];
         await t.step(reason === undefined ? name : `${name} (${reason})`, () => {
-          const text = Deno.readTextFileSync(new URL(name, directory));
+          const text = Deno.readTextFileSync(`${directory}/${name}`);
           const { difference, otherDifferences } = compareRecording(text);
           assertEquals(difference, undefined);
           assertEquals(otherDifferences.length > 0, reason !== undefined);
         });
       }
     },
-  });
+  );
 }
 
-const tables = filesIn(new URL("quorum/", SHARED), ".txt");
-Deno.test({
-  name: "The quorum tables agree with ours",
-  ignore: tables.length === 0,
-  fn() {
-    let total = 0;
-    for (const name of tables) {
-      const text = Deno.readTextFileSync(new URL(`quorum/${name}`, SHARED));
-      const { cases, differences } = runQuorumTable(text);
-      assertEquals(differences, [], name);
-      total += cases;
-    }
-    assertEquals(total, 127);
-  },
+testWithData("The quorum tables agree with ours", "raft-scenarios/quorum", (directory) => {
+  let total = 0;
+  for (const name of filesIn(directory, ".txt")) {
+    const { cases, differences } = runQuorumTable(Deno.readTextFileSync(`${directory}/${name}`));
+    assertEquals(differences, [], name);
+    total += cases;
+  }
+  assertEquals(total, 127);
 });
 
 Deno.test("Our own scenarios produce their expected output", async (t) => {

@@ -15,19 +15,10 @@ import {
   uint8Array,
 } from "fast-check";
 import { runInNewContext } from "node:vm";
+import { testWithData } from "../../tests/external_data.ts";
 import { checkTextMap, decodeCbor, decodeCborMap, encodeCbor } from "./cbor.ts";
 import { MalformedFrameError } from "./errors.ts";
 import { cborDepthMax } from "./limits.ts";
-
-const vectorsUrl = new URL("../../../shared/cbor-vectors/cbor_appendix_a.json", import.meta.url);
-
-function hasVectors(): boolean {
-  try {
-    return Deno.statSync(vectorsUrl).isFile;
-  } catch {
-    return false;
-  }
-}
 
 function bytesOf(hex: string): Uint8Array {
   return Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));
@@ -67,11 +58,11 @@ interface Vector {
   readonly diagnostic?: string;
 }
 
-Deno.test({
-  name: "decodeCbor() agrees with RFC 8949 Appendix A, or refuses what is outside the subset",
-  ignore: !hasVectors(),
-  fn() {
-    const vectors: Vector[] = JSON.parse(Deno.readTextFileSync(vectorsUrl));
+testWithData(
+  "decodeCbor() agrees with RFC 8949 Appendix A, or refuses what is outside the subset",
+  "cbor-vectors/cbor_appendix_a.json",
+  (path) => {
+    const vectors: Vector[] = JSON.parse(Deno.readTextFileSync(path));
     assertEquals(vectors.length, 82);
     for (const { hex, decoded, diagnostic } of vectors) {
       // Major types 2 to 5 with the length 31: indefinite.
@@ -85,7 +76,7 @@ Deno.test({
       }
     }
   },
-});
+);
 
 function normalized(value: unknown): unknown {
   return value instanceof Uint8Array ? [...value] : value;

@@ -216,6 +216,8 @@ Deno.test("a misspelled variable causes a warning, but unrelated variables do no
     FLOWMQ_HOME: "/opt/flowmq",
     FLOWMQ_BIN: "flowmq",
     FLOWMQ_PROGRAM: "main.ts",
+    FLOWMQ_COMPILE_COMMAND: "/opt/compile",
+    FLOWMQ_TEST_DATA: "/opt/test-data",
     FLOWMQ_VERSION: "0.2.0",
     FLOWMQ_INSTALL_DIR: "/opt",
     FLOWMQ_DOWNLOADS: "http://localhost",
