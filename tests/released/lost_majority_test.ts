@@ -53,7 +53,7 @@ for (const release of releases) {
       else if (isAtLeast(release, "0.4.0")) {
         // It may serve for a few seconds, while it looks for evidence that the recovery was a mistake.
         await returned.start().then(() => returned.ended(), () => {});
-        assertMatch(await Deno.readTextFile(returned.settings.logPath), /was removed/);
+        assertMatch(await Deno.readTextFile(returned.settings.logPath), /node 2 was excluded/);
       } else await assertRejects(() => returned.start(), Error, "was removed");
       await publish();
       assertEquals((await shell.run(`flowmq verify --server ${last!.clientAddress}`)).code, 0);
