@@ -5,12 +5,16 @@
  * The guarded call throws, and the test fails even if the code under test catches that error. Child processes and
  * workers are not guarded; `.ci/run` covers them by running a node beside the tests.
  *
+ * Deno reports this file as the location of every test, and the test runner loads many files into
+ * one isolate. The name of each test therefore starts with its file.
+ *
  * @module
  */
 
 import { Server, Socket } from "node:net";
 import { resolve, sep } from "node:path";
-import { fromFileUrl } from "./paths.ts";
+import { canCallLibc, giveBackMemory } from "../runtime/platforms/deno_libc.ts";
+import { fromFileUrl, repositoryRoot } from "./paths.ts";
 
 const DEFAULT_PORTS: ReadonlySet<number> = new Set([7400, 7401, 7402]);
 const DEFAULT_DATA = resolve("flowmq-data");
@@ -18,6 +22,10 @@ const DEFAULT_DATA = resolve("flowmq-data");
 /** Tests in these folders build or install programs first. */
 const isSlow = /\/tests\/(process|released|faults|browser|runtimes|sqs)\//.test(Deno.mainModule);
 const TIMEOUT_MS = (isSlow ? 20 : 5) * 60_000;
+
+// A node loads the C library once, and never closes it. If that happened during a test, the resource
+// sanitizer would report a leak.
+if (canCallLibc()) giveBackMemory();
 
 const violations: Error[] = [];
 
@@ -72,6 +80,12 @@ guard(globalThis, ["fetch", "WebSocket"], checkUrl);
 const fileCalls = "open mkdir readDir readFile readTextFile writeFile writeTextFile remove rename";
 guard(Deno, fileCalls.split(" ").flatMap((name) => [name, `${name}Sync`]), checkPath);
 
+/** The test file that is registering a test, as a prefix for the test's name. */
+function filePrefix(): string {
+  const url = /file:\S+_test\.[jt]sx?(?=:\d)/.exec(new Error().stack ?? "")?.[0];
+  return url === undefined ? "" : `${fromFileUrl(new URL(url)).replace(repositoryRoot, "")}: `;
+}
+
 /** Merges the overloads of `Deno.test()`: a name, options and a function, each of them optional. */
 function definitionOf(args: readonly unknown[]): Deno.TestDefinition {
   const parts = args.map((arg) => {
@@ -81,7 +95,7 @@ function definitionOf(args: readonly unknown[]): Deno.TestDefinition {
   const { fn, name = fn.name, timeout } = definition;
   return {
     ...definition,
-    name,
+    name: filePrefix() + name,
     timeout: timeout || TIMEOUT_MS,
     async fn(context: Deno.TestContext): Promise<void> {
       let violation: Error | undefined;

@@ -10,23 +10,27 @@ import { sleep } from "../cli/terminal/waiting.ts";
 /** Sized for a slow, busy machine. A successful wait takes a fraction of this. */
 export const waitSeconds = 45;
 
+const POLL_MS_MAX = 50;
+
 /**
  * Polls until a condition is true.
  *
  * @param what For the failure: "Timed out after 45 s waiting until …".
- * @param condition Polled every few milliseconds. It may throw to end the wait at once.
+ * @param condition Polled at growing intervals. It may throw to end the wait at once.
  */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,
   seconds: number = waitSeconds,
 ): Promise<void> {
-  const deadline = performance.now() + seconds * 1_000;
+  const startMs = performance.now();
   while (!await condition()) {
-    if (performance.now() > deadline) {
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs > seconds * 1_000) {
       throw new Error(`Timed out after ${seconds} s waiting until ${what}`);
     }
-    await sleep(5);
+    // A condition can be expensive, and its polling competes with the work that it waits for.
+    await sleep(Math.min(POLL_MS_MAX, 2 + waitedMs / 10));
   }
 }
 

@@ -38,7 +38,7 @@ function publish(sessionId: number, partitionId: number, baseSequence: number, t
 }
 
 Deno.test("a single node leads immediately, and stores and delivers messages", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnDisk(1);
   using client = await TestClient.connect(cluster.address(1));
   const partitionId = await makeQueue(client, "jobs");
   const sessionId = await openSession(client);
@@ -65,7 +65,7 @@ Deno.test("a single node leads immediately, and stores and delivers messages", a
 });
 
 Deno.test("a consumer that reattaches gets only the deliveries that it lacks", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnDisk(1);
   using client = await TestClient.connect(cluster.address(1));
   const partitionId = await makeQueue(client, "jobs");
   const sessionId = await openSession(client);
@@ -102,7 +102,7 @@ Deno.test("a consumer that reattaches gets only the deliveries that it lacks", a
 });
 
 Deno.test("any node serves any client", async () => {
-  await using cluster = await TestCluster.start(3, { shards: 2 });
+  await using cluster = await TestCluster.startOnDisk(3, { shards: 2 });
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
   using client = await TestClient.connect(cluster.address(other));
@@ -126,7 +126,7 @@ Deno.test("any node serves any client", async () => {
 });
 
 Deno.test("a cluster survives the stop of its leader, and the node catches up", async () => {
-  await using cluster = await TestCluster.start(3);
+  await using cluster = await TestCluster.startOnDisk(3);
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
   using client = await TestClient.connect(cluster.address(other));
@@ -150,7 +150,7 @@ Deno.test("a cluster survives the stop of its leader, and the node catches up", 
 });
 
 Deno.test("a malformed or oversized frame closes only its own connection", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnDisk(1);
   using good = await TestClient.connect(cluster.address(1));
   await makeQueue(good, "jobs");
   const oversized = new Uint8Array([0xff, 0xff, 0xff, 0x7f, 2, 0, 0, 0, 0, 0, 0, 0]);
@@ -171,7 +171,7 @@ Deno.test("a malformed or oversized frame closes only its own connection", async
 });
 
 Deno.test("a connection must begin with a hello of a supported protocol", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnDisk(1);
   using silent = await TestClient.connectSilently(cluster.address(1));
   void silent.request({ kind: "metadata" });
   await silent.ended;
@@ -184,7 +184,7 @@ Deno.test("a connection must begin with a hello of a supported protocol", async 
 });
 
 Deno.test("a liveness ping needs no login, and reveals nothing else", async () => {
-  await using cluster = await TestCluster.start(1, { adminTokenHash: "somebody's" });
+  await using cluster = await TestCluster.startOnDisk(1, { adminTokenHash: "somebody's" });
   using stranger = await TestClient.connectSilently(cluster.address(1));
   assertEquals((await stranger.request({ kind: "ping" })).kind, "pong");
   void stranger.request({ kind: "hello", protocol: 1, clientName: "test" }).then(() => {
@@ -197,7 +197,7 @@ Deno.test("a liveness ping needs no login, and reveals nothing else", async () =
 });
 
 Deno.test("requests that cannot be served get an error and keep their connection", async () => {
-  await using cluster = await TestCluster.start(1, { messageBytesMax: 100 });
+  await using cluster = await TestCluster.startOnDisk(1, { messageBytesMax: 100 });
   using client = await TestClient.connect(cluster.address(1));
   const partitionId = await makeQueue(client, "jobs");
   const sessionId = await openSession(client);
@@ -218,7 +218,7 @@ Deno.test("requests that cannot be served get an error and keep their connection
 });
 
 Deno.test("a stopped node releases its addresses", async () => {
-  await using cluster = await TestCluster.start(2);
+  await using cluster = await TestCluster.startOnDisk(2);
   for (let i = 0; i < 20; i++) {
     await cluster.stopNode(2);
     await cluster.startNode(2);
@@ -283,7 +283,7 @@ Deno.test("a node that finds its log corrupt during a peek reports that, and sto
 });
 
 Deno.test("a schedule that is due beyond the maximum date is rejected without stopping the node", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnDisk(1);
   using client = await TestClient.connect(cluster.address(1));
   const { failed } = cluster.nodes.get(1)!;
   const partitionId = await makeQueue(client, "jobs");
@@ -301,7 +301,7 @@ Deno.test("a schedule that is due beyond the maximum date is rejected without st
 });
 
 Deno.test("an oversized structured request is rejected without closing the connection", async () => {
-  await using cluster = await TestCluster.start(1);
+  await using cluster = await TestCluster.startOnDisk(1);
   using client = await TestClient.connect(cluster.address(1));
   const answer = async (payload: Uint8Array) => {
     const reply = await client.requestBytes(RequestType.ping, payload);
@@ -321,7 +321,9 @@ Deno.test("an oversized structured request is rejected without closing the conne
 });
 
 Deno.test("a node on a wildcard address advertises the address that the client connected to", async () => {
-  await using cluster = await TestCluster.start(1, { listen: { hostname: "0.0.0.0", port: 0 } });
+  await using cluster = await TestCluster.startOnDisk(1, {
+    listen: { hostname: "0.0.0.0", port: 0 },
+  });
   const address = { hostname: "127.0.0.1", port: cluster.address(1).port };
   using client = await TestClient.connect(address);
   const { nodes } = await client.ask({ kind: "metadata" }, "metadataReply");
@@ -329,7 +331,7 @@ Deno.test("a node on a wildcard address advertises the address that the client c
 });
 
 Deno.test("a node relays status requests for a node that the client cannot reach", async () => {
-  await using cluster = await TestCluster.start(3);
+  await using cluster = await TestCluster.startOnDisk(3);
   using client = await TestClient.connect(cluster.address(1));
   for (const nodeId of [1, 2, 3]) {
     const status = await client.request({ kind: "nodeStatus", nodeId });

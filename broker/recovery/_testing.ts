@@ -43,7 +43,7 @@ export class Machines implements AsyncDisposable {
   static async start(count: number): Promise<Machines> {
     const directory = Deno.makeTempDirSync({ prefix: "flowmq-recovery-" });
     let id = 0;
-    const cluster = await TestCluster.start(count, settings, () => {
+    const cluster = await TestCluster.startOnDisk(count, settings, () => {
       return Promise.resolve({ dataDirectory: `${directory}/${++id}` });
     });
     return new Machines(cluster, directory);

@@ -1,5 +1,5 @@
 /**
- * Test fixtures: a cluster on loopback addresses, and a client that speaks the raw protocol.
+ * Test fixtures: an in-process cluster, and a client that speaks the raw protocol.
  *
  * @module
  */
@@ -18,8 +18,12 @@ import {
 } from "../../wire/mod.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { formatAddress } from "../../runtime/address.ts";
-import type { Address } from "../../runtime/runtime.ts";
-import { type Client, connect } from "../../mod.ts";
+import { localStreams } from "../../runtime/local_streams.ts";
+import { SimulatedDisk } from "../../runtime/memory/disk.ts";
+import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../runtime/runtime.ts";
+import { TestClock } from "../../testing/test_clock.ts";
+import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";
 import { until } from "../waiting.ts";
 
@@ -29,15 +33,38 @@ import { until } from "../waiting.ts";
  */
 const CLUSTER_SECONDS_MAX = 300;
 
-/** An in-process cluster. Each node has its own data directory. */
+/** When a disk is full, publishes are rejected as on a real node. */
+const DISK_BYTES = 64 * 2 ** 30;
+
+/** The data directory on each in-memory disk. */
+const MEMORY_PATH = "/data";
+
+/** Well below the election timeout. */
+const STEP_MS = 50;
+
+/** Returns a node's additional settings, given its host. */
+type SettingsFor = (host: string) => Promise<Partial<NodeConfig>>;
+
+function needsDisk({ threads = 1, dataDirectory = MEMORY_PATH }: Partial<NodeConfig>): boolean {
+  return threads > 1 || dataDirectory !== MEMORY_PATH;
+}
+
+/**
+ * An in-process cluster. Like the test broker, its nodes have in-memory disks and a clock that can
+ * jump. They also listen on loopback addresses, for commands and for the clients of other protocols.
+ */
 export class TestCluster implements AsyncDisposable {
   readonly nodes = new Map<number, RunningNode>();
   readonly #configs = new Map<number, NodeConfig>();
-  readonly #directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
+  readonly #clock = new TestClock(Date.now());
+  readonly #disks = new Map<number, SimulatedDisk>();
+  /** The parent of the data directories; `undefined` if the disks are in memory. */
+  readonly #directory: string | undefined;
   /** Fails a test that hangs, for example while waiting for a message. */
   readonly #deadline: ReturnType<typeof setTimeout>;
 
-  private constructor() {
+  private constructor(directory: string | undefined) {
+    this.#directory = directory;
     // Created here so that the stack trace names the test that started the cluster.
     const error = new Error(`A test has used its cluster for more than ${CLUSTER_SECONDS_MAX} s`);
     this.#deadline = setTimeout(() => {
@@ -46,41 +73,86 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts `count` nodes, numbered from 1.
-   *
-   * @param settingsFor Returns a node's additional settings, given its host.
+   * Starts `count` nodes, numbered from 1. They are in memory, unless `settings` names a data
+   * directory or several threads, which cannot share a disk in memory.
    */
-  static async start(
+  static start(
     count: number,
     settings: Partial<NodeConfig> = {},
-    settingsFor: (host: string) => Promise<Partial<NodeConfig>> = () => Promise.resolve({}),
+    settingsFor?: SettingsFor,
   ): Promise<TestCluster> {
-    const cluster = new TestCluster();
+    if (needsDisk(settings)) return TestCluster.startOnDisk(count, settings, settingsFor);
+    return new TestCluster(undefined).#start(count, settings, settingsFor);
+  }
+
+  /**
+   * Starts nodes with real files and the system clock, which `connect()` reaches through sockets.
+   * For tests of storage or sockets, and for benchmarks.
+   */
+  static startOnDisk(
+    count: number,
+    settings: Partial<NodeConfig> = {},
+    settingsFor?: SettingsFor,
+  ): Promise<TestCluster> {
+    const directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
+    return new TestCluster(directory).#start(count, settings, settingsFor);
+  }
+
+  async #start(
+    count: number,
+    settings: Partial<NodeConfig>,
+    settingsFor: SettingsFor | undefined,
+  ): Promise<TestCluster> {
     const { hosts, ports } = allocateAddresses(count);
     const members = hosts.map((hostname, i) => ({
       id: i + 1,
       peerAddress: { hostname, port: ports[i]!.peer },
     }));
-    for (const { id, peerAddress } of members) {
-      cluster.#configs.set(id, {
-        nodeId: id,
-        cluster: members,
-        dataDirectory: `${cluster.#directory}/node-${id}`,
-        listen: { hostname: peerAddress.hostname, port: 0 },
-        peerListen: peerAddress,
-        ...settings,
-        ...await settingsFor(peerAddress.hostname),
-      });
+    try {
+      for (const { id, peerAddress } of members) {
+        this.#configs.set(id, {
+          nodeId: id,
+          cluster: members,
+          dataDirectory: this.#directory === undefined
+            ? MEMORY_PATH
+            : `${this.#directory}/node-${id}`,
+          listen: { hostname: peerAddress.hostname, port: 0 },
+          peerListen: peerAddress,
+          ...settings,
+          ...await settingsFor?.(peerAddress.hostname),
+        });
+      }
+      await Promise.all(members.map(({ id }) => this.startNode(id)));
+      return this;
+    } catch (error) {
+      await this[Symbol.asyncDispose]();
+      throw error;
     }
-    await Promise.all(members.map(({ id }) => cluster.startNode(id)));
-    return cluster;
   }
 
   /** Starts a node. `settings` overrides its previous settings. */
   async startNode(id: number, settings: Partial<NodeConfig> = {}): Promise<RunningNode> {
-    const node = await startNode({ ...this.#configs.get(id)!, ...settings });
+    const config = { ...this.#configs.get(id)!, ...settings };
+    const node = await startNode(config, this.#runtimeOf(id, config));
     this.nodes.set(id, node);
     return node;
+  }
+
+  #runtimeOf(id: number, config: NodeConfig): NodeRuntime {
+    if (this.#directory !== undefined) return denoNodeRuntime();
+    if (needsDisk(config)) {
+      throw new Error(`Node ${id} sets threads or dataDirectory: use TestCluster.startOnDisk()`);
+    }
+    const clock = this.#clock.forNode;
+    const files = this.#disks.get(id) ?? new SimulatedDisk({
+      clock,
+      random: Math.random,
+      syncMsMin: 0,
+      syncMsMax: 0,
+      capacityBytes: DISK_BYTES,
+    });
+    this.#disks.set(id, files);
+    return { ...denoNodeRuntime(), clock, files };
   }
 
   async stopNode(id: number): Promise<void> {
@@ -89,12 +161,32 @@ export class TestCluster implements AsyncDisposable {
     await node?.stop();
   }
 
-  /** Restarts a node at the same addresses with an empty data directory. */
+  /** Restarts a node at the same addresses with an empty disk. */
   async recreateNode(id: number): Promise<void> {
     const listen = this.address(id);
     await this.stopNode(id);
-    await Deno.remove(this.#configs.get(id)!.dataDirectory, { recursive: true });
+    if (!this.#disks.delete(id)) {
+      await Deno.remove(this.#configs.get(id)!.dataDirectory, { recursive: true });
+    }
     await this.startNode(id, { listen });
+  }
+
+  /** The nodes' time, in milliseconds since the epoch. */
+  now(): number {
+    return this.#clock.now();
+  }
+
+  /**
+   * Moves the clock of the nodes, and of the clients from `connect()`, forward. Resolves when the
+   * timers that became due have run.
+   */
+  async advance(ms: number): Promise<void> {
+    if (this.#directory !== undefined) throw new Error("Nodes on disk use the system clock");
+    // Small steps let heartbeats through, so that the jump is not mistaken for an outage.
+    for (let leftMs = ms; leftMs > 0; leftMs -= STEP_MS) {
+      this.#clock.jump(Math.min(leftMs, STEP_MS));
+      await this.#clock.whenQuiet();
+    }
   }
 
   /** A node's client address. */
@@ -108,8 +200,27 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Connects a client to a node. */
-  connect(id = 1, name = "test"): Promise<Client> {
-    return connect(this.server(id), { name, requestTimeoutMs: 20_000 });
+  connect(id = 1, name = "test", options: ConnectOptions = {}): Promise<Client> {
+    const runtime: ClientRuntime = {
+      clock: this.#clock.forClients,
+      dialer: { connect: (address) => this.#dial(address) },
+      random: Math.random,
+    };
+    return connect(this.server(id), {
+      name,
+      requestTimeoutMs: 20_000,
+      ...(this.#directory === undefined && { runtime }),
+      ...options,
+    });
+  }
+
+  #dial(address: Address): Promise<ByteStream> {
+    const server = formatAddress(address);
+    const node = this.nodes.values().find((node) => formatAddress(node.clientAddress) === server);
+    if (node === undefined) return Promise.reject(new Error("Connection refused"));
+    const [clientEnd, nodeEnd] = localStreams(server);
+    void node.serveClient(nodeEnd);
+    return Promise.resolve(clientEnd);
   }
 
   /** Waits until all nodes know the leader of shard 0. @returns The leader's node ID. */
@@ -130,7 +241,8 @@ export class TestCluster implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.nodes.keys()].map((id) => this.stopNode(id)));
     clearTimeout(this.#deadline);
-    Deno.removeSync(this.#directory, { recursive: true });
+    await this.#clock.close();
+    if (this.#directory !== undefined) Deno.removeSync(this.#directory, { recursive: true });
   }
 }
 

@@ -11,7 +11,7 @@ const QUEUES = Array.from({ length: 8 }, (_, i) => `queue-${i}`);
 
 Deno.test("single-threaded and multithreaded nodes serve all queues together", async () => {
   let threads = 0;
-  await using cluster = await TestCluster.start(
+  await using cluster = await TestCluster.startOnDisk(
     3,
     { shards: 4 },
     () => Promise.resolve({ threads: ++threads }),
@@ -45,7 +45,7 @@ Deno.test("single-threaded and multithreaded nodes serve all queues together", a
 });
 
 Deno.test("every thread enforces the same permissions", async () => {
-  await using cluster = await TestCluster.start(1, { shards: 4, threads: 2 });
+  await using cluster = await TestCluster.startOnDisk(1, { shards: 4, threads: 2 });
   await using anonymous = await cluster.connect();
   for (const queue of QUEUES) await anonymous.queue(queue).publish("first");
   const { token } = await anonymous.users.add("ann", ["admin"]);
@@ -75,7 +75,7 @@ async function portsOf(cluster: TestCluster, node: number): Promise<readonly num
 }
 
 Deno.test("each thread serves any request, and requires authentication", async () => {
-  await using cluster = await TestCluster.start(3, { shards: 4, threads: 2 });
+  await using cluster = await TestCluster.startOnDisk(3, { shards: 4, threads: 2 });
   const { hostname } = cluster.address(2);
   const ports = await portsOf(cluster, 2);
   assertEquals([ports.length, ports[0]], [2, 0]);

@@ -16,23 +16,15 @@ import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
+/** The cluster of the running test. */
 let cluster: TestCluster;
-Deno.test.beforeAll(async () => {
-  cluster = await TestCluster.start(1);
-});
-Deno.test.afterAll(() => cluster[Symbol.asyncDispose]());
 
 function test(name: string, run: (client: Client, telemetry: RecordingTelemetry) => Promise<void>) {
-  Deno.test({
-    name,
-    // The node is shared, and outlives each test.
-    sanitizeOps: false,
-    sanitizeResources: false,
-    async fn() {
-      const telemetry = new RecordingTelemetry();
-      await using client = await connect(cluster.server(), { telemetry, name: "shop" });
-      await run(client, telemetry);
-    },
+  Deno.test(name, async () => {
+    await using _ = cluster = await TestCluster.start(1);
+    const telemetry = new RecordingTelemetry();
+    await using client = await connect(cluster.server(), { telemetry, name: "shop" });
+    await run(client, telemetry);
   });
 }
 

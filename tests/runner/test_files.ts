@@ -1,0 +1,60 @@
+/**
+ * Finds the test files, and decides which task runs each of them.
+ *
+ * @module
+ */
+
+import { repositoryRoot } from "../paths.ts";
+
+/** Suites that need other programs. Each has its own task in `deno.json`. */
+export const SEPARATE_SUITES: readonly string[] = [
+  "tests/amqp",
+  "tests/browser",
+  "tests/faults",
+  "tests/install",
+  "tests/outbox",
+  "tests/process",
+  "tests/released",
+  "tests/runtimes",
+  "tests/sqs",
+];
+
+/** The files of `deno task test:slow`. `deno task test` runs all others. */
+export const SLOW_TESTS: readonly string[] = [
+  // These start compilers, servers or the program from its sources.
+  "cli/process_test.ts",
+  "deploy/deploy_test.ts",
+  "http/module/mod_test.ts",
+  "tests/doc_samples_test.ts",
+  // These search at random for many seconds.
+  "queue/machine/model_test.ts",
+  "tests/simulation/simulation_test.ts",
+];
+
+/** Build output, frozen clients, and the data of `deno task start`. */
+const NOT_SOURCES = ["dist", "flowmq-data", "http/module/released", "node_modules"];
+
+/** Whether `path` is one of `parents`, or inside one of them. */
+export function isWithin(path: string, parents: readonly string[]): boolean {
+  return parents.some((parent) => `${path}/`.startsWith(`${parent}/`));
+}
+
+/** The paths of all files outside the separate suites, relative to the repository and sorted. */
+export function listFiles(folder = ""): string[] {
+  return [...Deno.readDirSync(repositoryRoot + folder)].flatMap(({ name, isDirectory }) => {
+    const path = folder + name;
+    if (name.startsWith(".") || isWithin(path, [...NOT_SOURCES, ...SEPARATE_SUITES])) return [];
+    return isDirectory ? listFiles(`${path}/`) : [path];
+  }).sort();
+}
+
+/** The same rule as in `deno test`. */
+export function isTestFile(path: string): boolean {
+  return /(^|[/_.])test\.[cm]?[jt]sx?$/.test(path);
+}
+
+/** Whether a module or a Markdown page has a code block that `deno test --doc` runs. */
+export function hasExamples(path: string): boolean {
+  return /\.(tsx?|md)$/.test(path) && !isTestFile(path) &&
+    /^[ *]*```[jt]sx?\b(?!.*\bignore\b)/m.test(Deno.readTextFileSync(repositoryRoot + path));
+}
