@@ -8,7 +8,6 @@ import * as amqplib from "npm:amqplib@2.4.4";
 import { type AmqpOptions, type AmqpServer, serveAmqp } from "../../amqp/mod.ts";
 import { type NodeConfig, silentLogger } from "../../broker/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 export type AmqpConnection = amqplib.ChannelModel;
@@ -41,7 +40,7 @@ export class AmqpCluster implements AsyncDisposable {
 
   /** Opens the AMQP port of a node that was restarted. */
   open(id: number): void {
-    const server = serveAmqp(this.cluster.nodes.get(id)!, denoNodeRuntime(), {
+    const server = serveAmqp(this.cluster.nodes.get(id)!, this.cluster.portRuntime, {
       listen: { hostname: "127.0.0.1", port: 0 },
       log: { ...silentLogger, error: (...line) => void this.errors.push(line) },
       ...this.#options,

@@ -7,7 +7,6 @@
 import type { NodeConfig } from "../../broker/mod.ts";
 import { type HttpOptions, type HttpServer, serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 /** Request options. An object body is sent as JSON. */
@@ -23,6 +22,7 @@ export class HttpNode implements AsyncDisposable {
   readonly errors: unknown[] = [];
   readonly #options: Partial<HttpOptions>;
   readonly #servers: HttpServer[] = [];
+  readonly #responses: Response[] = [];
 
   private constructor(cluster: TestCluster, options: Partial<HttpOptions>) {
     this.cluster = cluster;
@@ -41,7 +41,7 @@ export class HttpNode implements AsyncDisposable {
   /** Opens a node's HTTP port and returns its URL. The port of node 1 is already open. */
   open(id: number): string {
     const ignore = () => {};
-    const server = serveHttp(this.cluster.nodes.get(id)!, denoNodeRuntime(), {
+    const server = serveHttp(this.cluster.nodes.get(id)!, this.cluster.portRuntime, {
       listen: { hostname: "127.0.0.1", port: 0 },
       log: {
         debug: ignore,
@@ -55,16 +55,18 @@ export class HttpNode implements AsyncDisposable {
     return `http://${formatAddress(server.address)}`;
   }
 
-  /** Sends a request such as `POST /v1/queues`. */
-  ask(what: string, { body, ...init }: HttpRequestOptions = {}): Promise<Response> {
+  /** Sends a request such as `POST /v1/queues`. The caller need not read the response body. */
+  async ask(what: string, { body, ...init }: HttpRequestOptions = {}): Promise<Response> {
     const [method, path] = what.split(" ") as [string, string];
     const isPlain = typeof body !== "object" || body instanceof Uint8Array ||
       body instanceof ReadableStream;
-    return fetch(this.url + path, {
+    const response = await fetch(this.url + path, {
       method,
       ...init,
       ...(body === undefined ? {} : { body: isPlain ? body : JSON.stringify(body) }),
     });
+    this.#responses.push(response);
+    return response;
   }
 
   /** Sends a request and parses the response as JSON. */
@@ -78,6 +80,8 @@ export class HttpNode implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    const unread = this.#responses.filter(({ bodyUsed }) => !bodyUsed);
+    await Promise.allSettled(unread.map(({ body }) => body?.cancel()));
     await this.closePorts();
     await this.cluster[Symbol.asyncDispose]();
   }

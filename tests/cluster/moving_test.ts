@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { ConsumerReport, PartitionActivity } from "../../mod.ts";
+import { connect, type ConsumerReport, type PartitionActivity } from "../../mod.ts";
 import { useMovingQueue } from "./moving_queue.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
@@ -41,7 +41,8 @@ Deno.test("a canceled move leaves the queue in place with its messages and lease
 
 Deno.test("a consumer talks directly to the new shard of its partition", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
-  await using client = await cluster.connect();
+  // The test recognizes the consumer by the address of its socket.
+  await using client = await connect(cluster.server());
   const queue = client.queue("jobs");
   await queue.publish("first");
   const consumer = queue.consume();

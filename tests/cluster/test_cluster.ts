@@ -22,6 +22,7 @@ import { localStreams } from "../../runtime/local_streams.ts";
 import { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../runtime/runtime.ts";
+import { realSleep } from "../../testing/real_time.ts";
 import { TestClock } from "../../testing/test_clock.ts";
 import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";
@@ -39,8 +40,11 @@ const DISK_BYTES = 64 * 2 ** 30;
 /** The data directory on each in-memory disk. */
 const MEMORY_PATH = "/data";
 
-/** Well below the election timeout. */
+/** The step of `advance()`, which is well below the election timeout. */
 const STEP_MS = 50;
+
+/** A single node has no elections. Its clients only have to keep their sessions. */
+const SINGLE_NODE_STEP_MS = 500;
 
 /** Returns a node's additional settings, given its host. */
 type SettingsFor = (host: string) => Promise<Partial<NodeConfig>>;
@@ -171,6 +175,12 @@ export class TestCluster implements AsyncDisposable {
     await this.startNode(id, { listen });
   }
 
+  /** The runtime for a node's HTTP or AMQP port, with the nodes' clock. */
+  get portRuntime(): Pick<NodeRuntime, "clock" | "random" | "secureRandom"> {
+    const runtime = denoNodeRuntime();
+    return this.#directory === undefined ? { ...runtime, clock: this.#clock.forNode } : runtime;
+  }
+
   /** The nodes' time, in milliseconds since the epoch. */
   now(): number {
     return this.#clock.now();
@@ -183,10 +193,25 @@ export class TestCluster implements AsyncDisposable {
   async advance(ms: number): Promise<void> {
     if (this.#directory !== undefined) throw new Error("Nodes on disk use the system clock");
     // Small steps let heartbeats through, so that the jump is not mistaken for an outage.
-    for (let leftMs = ms; leftMs > 0; leftMs -= STEP_MS) {
-      this.#clock.jump(Math.min(leftMs, STEP_MS));
+    const stepMs = this.#configs.size === 1 ? SINGLE_NODE_STEP_MS : STEP_MS;
+    for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
+      this.#clock.jump(Math.min(leftMs, stepMs));
       await this.#clock.whenQuiet();
+      // Deno polls sockets when it waits for a timer, but rarely between calls of setImmediate().
+      await realSleep(0);
     }
+  }
+
+  /** Advances the clock until a promise settles. For operations that end by a timeout or a delay. */
+  async advanceUntil<T>(what: string, promise: Promise<T>, stepMs = STEP_MS): Promise<T> {
+    let isSettled = false;
+    const settle = () => isSettled = true;
+    promise.then(settle, settle);
+    await until(what, async () => {
+      await this.advance(stepMs);
+      return isSettled;
+    });
+    return await promise;
   }
 
   /** A node's client address. */

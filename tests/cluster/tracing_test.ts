@@ -368,5 +368,5 @@ Deno.test("an HTTP retry with another traceparent keeps the first one", async ()
 
 Deno.test("connect() rejects a telemetry option that is not the API", async () => {
   const telemetry = new RecordingTelemetry().trace as never;
-  await assertRejects(() => connect(cluster.server(), { telemetry }), TypeError, "import * as");
+  await assertRejects(() => connect("127.0.0.1:1", { telemetry }), TypeError, "import * as");
 });
