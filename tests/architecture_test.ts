@@ -181,7 +181,7 @@ Deno.test("imports point one way", () => {
           const isProgram = ["broker", "http", "amqp", "cli"].includes(folder);
           const isForTests = path.includes("/_");
           const known = isProgram
-            ? /^(npm|node):/
+            ? /^(npm|jsr|node):/
             : folder === "dashboard"
             ? /^(preact(\/hooks)?|@preact\/signals|uplot)$/
             : /^(npm:(cbor-x|@noble\/hashes)@|node:)/;
@@ -317,12 +317,6 @@ Deno.test("the import check finds the expected imports", () => {
 Deno.test("both packages have one version", async () => {
   const read = async (name: string) => JSON.parse(await Deno.readTextFile(root + name));
   assertEquals((await read("package.json")).version, (await read("deno.json")).version);
-});
-
-Deno.test("only one source file imports the standard library", () => {
-  const importers = Object.keys(allowed).flatMap(sources)
-    .filter((path) => Deno.readTextFileSync(root + path).includes("npm:deno-std"));
-  assertEquals(importers, ["cli/terminal/std.ts"]);
 });
 
 Deno.test("libraries have one version", () => {

@@ -1,24 +1,13 @@
 /**
- * The parts of Deno's standard library that the program uses, with types.
- *
- * They come from `deno-std`, a third party's untyped repackaging of `@std/*` on npm. To use JSR
- * instead, replace this file's contents with re-exports from `jsr:@std/*`. The specifiers are
- * written in full because a program that is run by URL has no import map.
+ * The parts of Deno's standard library that the program uses, with types. Their source, which the
+ * import map in `deno.json` selects, may have none.
  *
  * @module
  */
 
-import { concat as untypedConcat } from "npm:deno-std@1.4.0/bytes/concat.js";
-import { parseArgs as untypedParseArgs } from "npm:deno-std@1.4.0/cli/parse_args.js";
-import { dirname as untypedPosixDirname } from "npm:deno-std@1.4.0/path/posix/dirname.js";
-import { resolve as untypedPosixResolve } from "npm:deno-std@1.4.0/path/posix/resolve.js";
-import { dirname as untypedWindowsDirname } from "npm:deno-std@1.4.0/path/windows/dirname.js";
-import { resolve as untypedWindowsResolve } from "npm:deno-std@1.4.0/path/windows/resolve.js";
-import { DelimiterStream as UntypedDelimiterStream } from "npm:deno-std@1.4.0/streams/delimiter_stream.js";
-import { TextLineStream as UntypedTextLineStream } from "npm:deno-std@1.4.0/streams/text_line_stream.js";
-import { parse as untypedParseToml } from "npm:deno-std@1.4.0/toml/parse.js";
+import * as std from "./std_imports.ts";
 
-export const concat: (chunks: readonly Uint8Array[]) => Uint8Array<ArrayBuffer> = untypedConcat;
+export const concat: (chunks: readonly Uint8Array[]) => Uint8Array<ArrayBuffer> = std.concat;
 
 interface ParseArgsOptions {
   readonly string: readonly string[];
@@ -28,20 +17,20 @@ interface ParseArgsOptions {
 }
 
 /** The result type assumes that every flag is listed in both `string` and `collect`. */
-export const parseArgs = untypedParseArgs as (
+export const parseArgs = std.parseArgs as (
   words: readonly string[],
   options: ParseArgsOptions,
 ) => { _: string[] } & Record<string, string[]>;
 
-export const posixDirname: (path: string) => string = untypedPosixDirname;
-export const posixResolve: (...paths: string[]) => string = untypedPosixResolve;
-export const windowsDirname: (path: string) => string = untypedWindowsDirname;
-export const windowsResolve: (...paths: string[]) => string = untypedWindowsResolve;
+export const posixDirname: (path: string) => string = std.posixDirname;
+export const posixResolve: (...paths: string[]) => string = std.posixResolve;
+export const windowsDirname: (path: string) => string = std.windowsDirname;
+export const windowsResolve: (...paths: string[]) => string = std.windowsResolve;
 
 export const DelimiterStream: new (
   delimiter: Uint8Array,
-) => TransformStream<Uint8Array, Uint8Array> = UntypedDelimiterStream;
+) => TransformStream<Uint8Array, Uint8Array> = std.DelimiterStream;
 
-export const TextLineStream: new () => TransformStream<string, string> = UntypedTextLineStream;
+export const TextLineStream: new () => TransformStream<string, string> = std.TextLineStream;
 
-export const parseToml: (text: string) => Record<string, unknown> = untypedParseToml;
+export const parseToml: (text: string) => Record<string, unknown> = std.parseToml;
