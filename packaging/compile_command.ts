@@ -13,8 +13,11 @@ import { repositoryRoot } from "../tests/paths.ts";
 /** Names a program that takes the arguments of `deno compile`. */
 export const COMPILE_COMMAND_VARIABLE = "FLOWMQ_COMPILE_COMMAND";
 
-/** Installs the `flowmq` command with the Deno that is already there. The README has the same line. */
-export const INSTALL_FROM_SOURCES = "npx -y deno@2.9.6 install -g -A -n flowmq ./main.ts";
+/**
+ * Defines a `flowmq` command that needs only npm. The README has the same line. A command from
+ * `deno install` would need Deno on the `PATH`.
+ */
+export const RUN_FROM_SOURCES = 'alias flowmq="npx -y deno@2.9.6 run -A $PWD/main.ts"';
 
 export interface CompileCommand {
   readonly path: string;
@@ -94,9 +97,9 @@ function describeFailure({ path, isCustom }: CompileCommand, code: number, stder
   const url = RUNTIME_URL.exec(stderr)?.[0];
   if (url === undefined) return `deno compile failed with exit code ${code}.`;
   return `Cannot download Deno's runtime from ${url}.
-To get the flowmq command without that download, install it from the sources:
+To get the flowmq command without that download, run it from the sources. In the checkout:
 
-  ${INSTALL_FROM_SOURCES}
+  ${RUN_FROM_SOURCES}
 
 Or set ${COMPILE_COMMAND_VARIABLE} to a program that takes the arguments of deno compile and has
 its own runtime. Deno reported:`;
