@@ -123,7 +123,7 @@ export class SimulatedDisk implements FileSystem {
   flipBit(path: string, offset: number, bit: number): void {
     const node = this.#file(path);
     if (offset >= node.size) throw new RangeError(`Cannot flip a bit past the end of ${path}`);
-    node.bytes[offset]! ^= 1 << bit;
+    node.write(Uint8Array.of(node.bytes[offset]! ^ 1 << bit), offset);
   }
 
   /**
@@ -291,8 +291,7 @@ export class SimulatedDisk implements FileSystem {
       )),
       lost: false,
     });
-    node.resize(Math.max(sizeBefore, position + length));
-    node.bytes.set(bytes.subarray(0, length), position);
+    node.write(bytes.subarray(0, length), position);
     this.#state.usedBytes += node.size - sizeBefore;
     this.#state.counts.writes++;
     this.#state.counts.bytesWritten += length;

@@ -47,9 +47,19 @@ export interface Change {
   lost: boolean;
 }
 
+function isZero(bytes: Uint8Array): boolean {
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
+  return true;
+}
+
 export class FileNode {
   bytes = new Uint8Array(0);
   size = 0;
+  /**
+   * Set while all bytes are zero, as in a journal that is being preallocated. They are then neither
+   * written nor copied, so that the system does not have to back them with memory.
+   */
+  isBlank = true;
   changes: Change[] = [];
   /** Whether it was taken from the trash, so that it may have stale bytes. */
   isRecycled = false;
@@ -67,7 +77,7 @@ export class FileNode {
     if (size <= this.bytes.length) return;
     const length = Math.max(size, this.bytes.length * 2, fileBytesFirst);
     const bytes = new Uint8Array(length);
-    bytes.set(this.bytes);
+    if (!this.isBlank) bytes.set(this.bytes);
     this.bytes = bytes;
   }
 
@@ -75,6 +85,12 @@ export class FileNode {
     this.reserve(size);
     if (size < this.size) this.bytes.fill(0, size, this.size);
     this.size = size;
+  }
+
+  write(bytes: Uint8Array, position: number): void {
+    this.resize(Math.max(this.size, position + bytes.length));
+    this.isBlank &&= isZero(bytes);
+    if (!this.isBlank) this.bytes.set(bytes, position);
   }
 
   undo(change: Change): void {
