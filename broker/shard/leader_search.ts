@@ -6,6 +6,7 @@
  */
 
 import type { NodeId, Raft } from "../../raft/mod.ts";
+import type { TimerId } from "../../runtime/runtime.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -29,8 +30,8 @@ export class LeaderSearch {
   readonly #shard: RunningShard;
   readonly #raft: Raft;
   readonly #host: ShardHost;
-  /** The number of searches with a campaign scheduled. */
-  #scheduled = 0;
+  /** The timers of the scheduled campaigns, one per search. */
+  readonly #scheduled = new Set<TimerId>();
 
   constructor(
     shard: RunningShard,
@@ -50,12 +51,18 @@ export class LeaderSearch {
     this.connected();
   }
 
+  /** Call when the shard closes. */
+  stop(): void {
+    for (const timer of this.#scheduled) this.#host.clock.clearTimeout(timer);
+    this.#scheduled.clear();
+  }
+
   /**
    * Call on startup and when a peer connects. Campaigning lets a restarted cluster elect a leader
    * without a timeout. If there already is a leader, the peers reject the pre-vote.
    */
   connected(): void {
-    if (this.#shard.leader === 0 && this.#scheduled === 0) this.#campaignStaggered(0);
+    if (this.#shard.leader === 0 && this.#scheduled.size === 0) this.#campaignStaggered(0);
   }
 
   /** Starts an election if the disconnected node was the leader. */
@@ -93,11 +100,11 @@ export class LeaderSearch {
    * real vote takes two syncs and two hops, and campaigning again too soon would depose its winner.
    */
   #campaign(attempts: number, term: number, pauseMs: number): void {
+    if (this.#shard.isClosed) return;
     const { clock, random } = this.#host;
     const votingSeen = this.#raft.term > term;
-    this.#scheduled++;
-    clock.setTimeout(() => {
-      this.#scheduled--;
+    const timer = clock.setTimeout(() => {
+      this.#scheduled.delete(timer);
       if (this.#shard.isClosed || this.#raft.leader !== 0) return;
       // Do not interrupt a vote that began during a short pause, or one that is waiting for a slow
       // disk.
@@ -108,6 +115,7 @@ export class LeaderSearch {
         : random() * CAMPAIGN_PAUSE_MS_MAX;
       this.#campaign(attempts - 1, votingSeen ? this.#raft.term : term, nextPauseMs);
     }, pauseMs);
+    this.#scheduled.add(timer);
   }
 
   #campaignNow(): void {

@@ -409,6 +409,7 @@ export class Shard implements RunningShard {
   /** Stops the loop, waits for the disk, and closes the log. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.leaderSearch.stop();
     this.installer.close();
     this.hashes.close();
     this.backups.close();

@@ -8,6 +8,8 @@ import { until } from "../../tests/waiting.ts";
 
 const lastIndex = 200;
 
+const eagerClock = { ...denoClock, setTimeout: (run: () => void) => (queueMicrotask(run), 0) };
+
 /** A leader with 20 intervals of log, 100 bytes per entry, and one follower. */
 class Rig {
   /** The last index of each compaction. */
@@ -78,13 +80,13 @@ Deno.test("a snapshot that is abandoned for another node's is due again immediat
       throw error;
     },
   };
-  const manager = new SnapshotManager(store, raft, denoClock, 1_000, events);
+  const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events);
   manager.applied(1, 1_000);
   const machine = new ShardMachine({ shard: 0 });
   await until("a third snapshot is begun", () => {
     manager.check(machine, false);
     return begun === 3;
-  }, 5);
+  });
 });
 
 /** Whether a snapshot is due after one of `parts` parts, with an interval of 1,000 bytes. */
@@ -99,9 +101,8 @@ async function isDueAfter(parts: number, entries: number, bytes: number): Promis
     rewriteSegments: () => {},
   } as unknown as ShardStore;
   const raft = { appliedIndex: lastIndex, configuration: {} } as unknown as Raft;
-  const clock = { ...denoClock, setTimeout: (run: () => void) => (queueMicrotask(run), 0) };
   const events = { taken() {}, compacted() {}, rewritten() {}, failed() {} };
-  const manager = new SnapshotManager(store, raft, clock, 1_000, events);
+  const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events);
   const machine = {
     lowestLiveEntryIndex: () => undefined,
     capture: () => ({ parts: () => new Array(begun === 1 ? parts : 0).fill({ kind: "outbox" }) }),

@@ -26,7 +26,8 @@ export class ClosedSockets {
   readonly #countMax: number;
   /** The shutdown deadline of each connection by remote address, oldest first. */
   readonly #deadlines = new Map<string, number>();
-  #hasTimer = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #isStopped = false;
 
   private constructor(port: number, graceMs: number, countMax: number) {
     this.#port = port;
@@ -62,14 +63,20 @@ export class ClosedSockets {
     this.#sweepLater();
   }
 
+  /** Ends the periodic sweeps. A closed listener accepts no sockets that could accumulate. */
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+  }
+
   #sweepLater(): void {
-    if (this.#hasTimer || this.#deadlines.size === 0) return;
-    this.#hasTimer = true;
-    Deno.unrefTimer(setTimeout(() => {
-      this.#hasTimer = false;
+    if (this.#isStopped || this.#timer !== undefined || this.#deadlines.size === 0) return;
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
       if (this.#deadlines.size > 0) this.#sweep();
       this.#sweepLater();
-    }, SWEEP_MS));
+    }, SWEEP_MS);
+    Deno.unrefTimer(this.#timer);
   }
 
   #sweep(): void {

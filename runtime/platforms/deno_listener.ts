@@ -85,6 +85,7 @@ export function denoListen(
       if (isClosed) return;
       isClosed = true;
       unwatch?.();
+      closed?.stop();
       listener?.close();
       listener = undefined;
     },

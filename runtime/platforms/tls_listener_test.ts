@@ -89,10 +89,16 @@ Deno.test({
     const authority = await createAuthority();
     await using server = await serve(authority);
     const stream = await server.dial({ caCerts: [authority.cert] });
-    const startMs = performance.now();
+    // The first segments of a connection are acknowledged at once, which hides the delay.
     for (let i = 0; i < 20; i++) await ask(stream);
-    // With Nagle's delay, each takes 40 ms.
-    assert(performance.now() - startMs < 400);
+    // With Nagle's delay, every round trip takes 40 ms, so one fast one disproves it.
+    let fastestMs = Infinity;
+    for (let i = 0; i < 200 && fastestMs >= 20; i++) {
+      const startMs = performance.now();
+      await ask(stream);
+      fastestMs = Math.min(fastestMs, performance.now() - startMs);
+    }
+    assert(fastestMs < 20, `The fastest round trip took ${fastestMs} ms`);
     stream.close();
   },
 });
