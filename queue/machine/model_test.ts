@@ -15,6 +15,7 @@ import type { Effects } from "../messages/effects.ts";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { HistoryEventKind } from "../partition/history_events.ts";
 import { LiveEntries } from "../messages/live_entries.ts";
+import { searchSize } from "../../tests/search_size.ts";
 import { ShardMachine } from "./machine.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import type { MessagePage, MessageView } from "../partition/message_view.ts";
@@ -48,7 +49,7 @@ const anyStep = fc.oneof(
   { weight: 1, arbitrary: redriveStep },
 );
 
-const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? 500);
+const RUNS = Number(Deno.env.get("FLOWMQ_MODEL_RUNS") ?? searchSize(500));
 const LIMITS = {
   windowBatches: 3,
   producerRetentionMs: 1_500,

@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { searchSize } from "../../tests/search_size.ts";
 import { InvariantError } from "./invariant.ts";
 import { OffsetSet } from "./offset_set.ts";
 
@@ -56,7 +57,7 @@ Deno.test("OffsetSet and its captures match a Set, and it is restored from its r
         }
       },
     ),
-    { numRuns: 300 },
+    { numRuns: searchSize(300) },
   );
 });
 

@@ -3,6 +3,7 @@ import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import { entriesFrom, newDisk, plain, randomFrom, type TestClock } from "../_testing.ts";
 import { afterSends } from "../../runtime/soon.ts";
 import { CorruptFileError } from "../files/errors.ts";
+import { searchSize } from "../../tests/search_size.ts";
 import { Journal } from "./journal.ts";
 import { isJournal, readJournal, removeJournals, replayJournals } from "./journal_recovery.ts";
 import { SegmentedLog } from "./segmented_log.ts";
@@ -158,7 +159,7 @@ Deno.test("A journal stays valid after a crash at any point", async () => {
 
 Deno.test("Writes synced through the journal survive power cuts under random log operations", async () => {
   let completed = 0;
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= searchSize(60); seed++) {
     const random = randomFrom(seed);
     const { disk: first, clock } = newDisk({ random });
     let disk = first;
@@ -230,5 +231,5 @@ Deno.test("Writes synced through the journal survive power cuts under random log
       disk = random() < 0.2 ? disk.kill() : disk.crash();
     }
   }
-  assert(completed > 60, `${completed}`);
+  assert(completed > searchSize(60), `${completed}`);
 });

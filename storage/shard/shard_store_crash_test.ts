@@ -26,6 +26,7 @@ import { Journal } from "../log/journal.ts";
 import type { LogWrite } from "../segments/log_options.ts";
 import { isJournal, removeJournals, replayJournals } from "../log/journal_recovery.ts";
 import { decodeRecords, encodeMark, encodeRecords, groupOf, markBytes } from "../files/record.ts";
+import { searchSize } from "../../tests/search_size.ts";
 import { ShardStore } from "./shard_store.ts";
 
 /** The state after a call of `persist()`, or of `installSnapshot()`. */
@@ -483,7 +484,7 @@ Deno.test("ShardStore loses no acknowledged data in any crash", async () => {
     leftInTrash: 0,
     filesReused: 0,
   };
-  for (let seed = 0; seed < 400; seed++) {
+  for (let seed = 0; seed < searchSize(400); seed++) {
     try {
       const history = await live(seed);
       const { crashes, interrupted, failedStores, disk: { counts } } = history;
@@ -508,5 +509,7 @@ Deno.test("ShardStore loses no acknowledged data in any crash", async () => {
     }
   }
   // Every scenario under test must actually have occurred.
-  for (const [name, count] of Object.entries(totals)) assert(count > 50, `${name}: ${count}`);
+  for (const [name, count] of Object.entries(totals)) {
+    assert(count > searchSize(50), `${name}: ${count}`);
+  }
 });

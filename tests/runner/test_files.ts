@@ -19,15 +19,15 @@ export const SEPARATE_SUITES: readonly string[] = [
   "tests/sqs",
 ];
 
-/** The files of `deno task test:slow`. `deno task test` runs all others. */
+/** Test files that take too long for `deno task test`. */
 export const SLOW_TESTS: readonly string[] = [
   // These start compilers, servers or the program from its sources.
   "cli/process_test.ts",
   "deploy/deploy_test.ts",
   "http/module/mod_test.ts",
   "tests/doc_samples_test.ts",
-  // These search at random for many seconds.
-  "queue/machine/model_test.ts",
+  // These simulate whole clusters under random faults, as `test:sim` does.
+  "tests/simulation/scenarios/amqp_faults_test.ts",
   "tests/simulation/simulation_test.ts",
 ];
 
@@ -57,4 +57,18 @@ export function isTestFile(path: string): boolean {
 export function hasExamples(path: string): boolean {
   return /\.(tsx?|md)$/.test(path) && !isTestFile(path) &&
     /^[ *]*```[jt]sx?\b(?!.*\bignore\b)/m.test(Deno.readTextFileSync(repositoryRoot + path));
+}
+
+/**
+ * Whether `deno task test` runs a file. It omits the examples in comments, because Deno starts an
+ * isolate for each.
+ */
+export function isInQuickRun(path: string): boolean {
+  return isTestFile(path) && !SLOW_TESTS.includes(path);
+}
+
+/** Whether `deno task test:slow` runs a file, or the full version of a search in it. */
+export function isInSlowRun(path: string): boolean {
+  return !isInQuickRun(path) ||
+    /^import .*\/search_size\.ts";$/m.test(Deno.readTextFileSync(repositoryRoot + path));
 }

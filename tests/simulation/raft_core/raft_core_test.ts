@@ -1,9 +1,10 @@
 /** Runs the simulation of the bare core over a number of seeds. */
 
 import { assert } from "@std/assert";
+import { searchSize } from "../../search_size.ts";
 import { type Counters, simulateRaftCore } from "./raft_core.ts";
 
-const SEEDS = 1000;
+const SEEDS = searchSize(1000);
 const STEPS = 4000;
 
 /** Events that must occur, or the simulation is too gentle to be meaningful. */
@@ -29,6 +30,9 @@ Deno.test("The core stays safe under loss, reordering, crashes and membership ch
   const counters: Counters = new Map();
   for (let seed = 1; seed <= SEEDS; seed++) simulateRaftCore(seed, STEPS, counters);
   for (const what of MUST_HAPPEN) {
-    assert((counters.get(what) ?? 0) >= 100, `${what}: ${counters.get(what) ?? 0} times only`);
+    assert(
+      (counters.get(what) ?? 0) >= searchSize(100),
+      `${what}: ${counters.get(what) ?? 0} times only`,
+    );
   }
 });

@@ -1,6 +1,5 @@
 /**
- * The AMQP front end on three nodes, under crashes, partitions and leader changes.
- * `FLOWMQ_AMQP_SEEDS=50` runs more seeds.
+ * The AMQP port on three nodes, in scripted failures.
  *
  * @module
  */
@@ -9,26 +8,6 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { EMPTY_TABLE } from "../../../amqp/codec/mod.ts";
 import type { AmqpClient } from "./amqp/amqp_client.ts";
 import { AmqpStage } from "./amqp/amqp_stage.ts";
-import { runAmqpScenario } from "./amqp/scenario.ts";
-
-const SEEDS = Number(Deno.env.get("FLOWMQ_AMQP_SEEDS") ?? 1);
-
-for (let seed = 1; seed <= SEEDS; seed++) {
-  Deno.test(`AMQP programs lose, repeat and reorder nothing under faults (seed ${seed})`, async () => {
-    const counters = await runAmqpScenario(seed);
-    for (
-      const what of [
-        "deliveries",
-        "redeliveries",
-        "retries",
-        "replies",
-        "messages for temporary queues",
-      ]
-    ) {
-      assert(counters.get(`amqp: ${what}`) > 0, `The run had no ${what}`);
-    }
-  });
-}
 
 /** What a connection can hold through a session. The queue `name` exists, and has one message. */
 const HOLDINGS: Record<string, (client: AmqpClient, name: string) => Promise<unknown>> = {

@@ -5,6 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
+import { searchSize } from "../../search_size.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /** A cluster and a client that is connected to the leader and has published one message. */
@@ -19,7 +20,7 @@ async function publisher(seed: number) {
 }
 
 Deno.test("a publish after a timeout does not overtake earlier publishes", async () => {
-  const seeds = 100;
+  const seeds = searchSize(100);
   let confirmed = 0;
   for (let seed = 1; seed <= seeds; seed++) {
     const { stage, network, leader, client, machine } = await publisher(seed);

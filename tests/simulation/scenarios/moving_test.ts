@@ -7,6 +7,7 @@
 import { assertEquals } from "@std/assert";
 import type { Delivery } from "../../../client/mod.ts";
 import { HEALTHY_NETWORK } from "../world/network.ts";
+import { searchSize } from "../../search_size.ts";
 import { type ScenarioClient, ScenarioHarness } from "./harness.ts";
 
 /**
@@ -105,17 +106,17 @@ async function useMovingQueue(
 }
 
 Deno.test("every settle on a moving queue gets a response, and every message is delivered", async () => {
-  for (let seed = 1; seed <= 6; seed++) await useMovingQueue(seed, () => {});
+  for (let seed = 1; seed <= searchSize(6); seed++) await useMovingQueue(seed, () => {});
 });
 
 Deno.test("settles and deliveries on a moving queue survive connection resets", async () => {
-  for (let seed = 1; seed <= 3; seed++) {
+  for (let seed = 1; seed <= searchSize(3); seed++) {
     await useMovingQueue(seed, (stage, { machine }) => stage.reset(machine));
   }
 });
 
 Deno.test("settles and deliveries on a moving queue survive failovers", async () => {
-  for (let seed = 1; seed <= 3; seed++) {
+  for (let seed = 1; seed <= searchSize(3); seed++) {
     await useMovingQueue(seed, (stage) => {
       const node = stage.world.random.pick(stage.cluster.nodes);
       node.kill();

@@ -6,12 +6,13 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { FlowMQError } from "../../../client/mod.ts";
+import { searchSize } from "../../search_size.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 Deno.test("messages published to a repeatedly deleted queue are stored once and in order", async () => {
   let taken = 0;
   let doubts = 0;
-  for (let seed = 1; seed <= 5; seed++) {
+  for (let seed = 1; seed <= searchSize(5); seed++) {
     const stage = new ScenarioHarness(seed);
     await stage.start();
     const { nodes } = stage.cluster;
