@@ -132,6 +132,7 @@ class Server implements HttpServer, Transport {
     const exchangeOf = (request: HttpRequest) => request as Exchange;
     this.#handler = createHandler({
       node,
+      clock,
       log,
       messageBytesMax,
       closed: this.#closing.signal,

@@ -116,13 +116,16 @@ class MessageStream {
 
   async #run(): Promise<void> {
     let seen = 0;
-    const pauseTimer = setInterval(() => {
+    const { clock } = this.host;
+    const checkPause = (): void => {
+      pauseTimer = clock.setTimeout(checkPause, PAUSE_MS);
       const isPaused = seen === this.#lineCount && this.#pending.length === 0;
       seen = this.#lineCount;
       if (isPaused && this.#mayRespondEarly && (this.#isChunked || this.#stored > 0)) {
         this.#startResults();
       }
-    }, PAUSE_MS);
+    };
+    let pauseTimer = clock.setTimeout(checkPause, PAUSE_MS);
     try {
       await this.#publishAll();
     } catch (error) {
@@ -132,7 +135,7 @@ class MessageStream {
       this.#reject(line, error);
       line.error = { ...line.error!, detail: `${line.error!.detail}. No later line was read` };
     }
-    clearInterval(pauseTimer);
+    clock.clearTimeout(pauseTimer);
     this.#isUploaded = true;
     while (this.#pending.length > 0) await this.#progress();
     if (this.#stored + this.#rejected === 0) this.warn("nothing-stored", "The body has no lines");

@@ -7,12 +7,13 @@
 import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
 import type { Client } from "../../client/mod.ts";
 import { type Feature, hasFeature } from "../../queue/format/feature_level.ts";
-import type { AcceptedStream } from "../../runtime/runtime.ts";
+import type { AcceptedStream, Clock } from "../../runtime/runtime.ts";
 import type { HttpStats } from "./stats.ts";
 
 /** The node that the port belongs to. */
 export interface HttpHost {
   readonly node: RunningNode;
+  readonly clock: Clock;
   readonly log: Logger;
   /** The maximum total size of a message's key, headers and body. */
   readonly messageBytesMax: number;
