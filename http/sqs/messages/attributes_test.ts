@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { withCpuTime } from "../../../tests/cpu_time.ts";
 import { SqsError } from "../protocol/errors.ts";
 import type { MessageAttributes } from "./attributes.ts";
 import {
@@ -103,13 +104,15 @@ Deno.test("receivers choose attributes by names and prefixes", () => {
   for (const name of ["All", ".*", "*"]) assertEquals(chosen(name), all);
 });
 
-Deno.test("filtering many headers by many attribute names is fast", () => {
-  const names = Array.from({ length: 100_000 }, (_, i) => `none-${i}.*`);
+Deno.test("filtering many headers by many attribute names takes linear time", () => {
+  const [filter, buildMs] = withCpuTime(() =>
+    attributeFilter(Array.from({ length: 100_000 }, (_, i) => `none-${i}.*`))!
+  );
   const headers = Object.fromEntries(Array.from({ length: 2_000 }, (_, i) => [`header-${i}`, ""]));
-  const startMs = performance.now();
-  assertEquals(toResponseAttributes(headers, attributeFilter(names)!), undefined);
-  // Comparing every name with every header would take seconds.
-  assert(performance.now() - startMs < 2_500);
+  const [attributes, filterMs] = withCpuTime(() => toResponseAttributes(headers, filter));
+  assertEquals(attributes, undefined);
+  // Comparing every name with every header would take 2,000 passes over the names.
+  assert(filterMs < 10 * buildMs, `${filterMs} ms to filter, ${buildMs} ms to build the filter`);
 });
 
 Deno.test("headers from non-SQS publishers become attributes where valid", () => {

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { withCpuTime } from "../../../tests/cpu_time.ts";
 import { SqsError } from "./errors.ts";
 import { readJsonInput } from "./json_protocol.ts";
 import { readForm, readQueryInput, xmlResponse } from "./query_protocol.ts";
@@ -77,17 +78,16 @@ Deno.test("a form preserves its characters or is rejected", () => {
 });
 
 Deno.test("a large form is parsed in linear time", () => {
-  const others = Array.from({ length: 100_000 }, (_, i) => [`other-${i}`, ""]);
+  const others = Array.from({ length: 30_000 }, (_, i) => [`other-${i}`, ""]);
   const entries = Array.from(
     { length: 1_000 },
     (_, i) => [`SendMessageBatchRequestEntry.${i + 1}.Id`, `${i}`],
   );
-  const form = formOf(Object.fromEntries([...others, ...entries]));
-  const startMs = performance.now();
-  const { Entries } = readQueryInput("SendMessageBatch", form);
+  const [form, parseMs] = withCpuTime(() => formOf(Object.fromEntries([...others, ...entries])));
+  const [{ Entries }, readMs] = withCpuTime(() => readQueryInput("SendMessageBatch", form));
   assertEquals((Entries as unknown[]).length, 1_000);
-  // This takes a few milliseconds. A quadratic scan takes 20 seconds.
-  assert(performance.now() - startMs < 2_000);
+  // Scanning the form for each field would cost as much as parsing it dozens of times.
+  assert(readMs < 3 * parseMs, `${readMs} ms to read, ${parseMs} ms to parse`);
 });
 
 Deno.test("user input is escaped in XML", async () => {
