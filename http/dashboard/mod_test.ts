@@ -33,6 +33,9 @@ Deno.test("/ serves the dashboard to browsers and a hint to other clients", asyn
 
   const missing = await node.ask("GET /dashboard/other.js");
   assertEquals([missing.status, (await missing.json()).name], [404, "unknownRequest"]);
+  const headers = { "x-amz-target": "AmazonSQS.ListQueues" };
+  const notSqs = await node.ask("GET /dashboard/", { headers });
+  assertEquals(notSqs.headers.has("x-amzn-requestid"), false);
   const changed = await node.ask("PUT /", { body: "x" });
   assertEquals(changed.status, 405);
   await changed.body?.cancel();

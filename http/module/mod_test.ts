@@ -66,6 +66,8 @@ Deno.test("a script imports the typed client from a node and connects to that no
     assertEquals(unknown.response.status, 404);
     assertStringIncludes(unknown.text, `/client/${version}.js`);
     assertEquals((await ask("/client.js", { method: "POST" })).response.status, 405);
+    const notSqs = await ask("/client.js", { headers: { "x-amz-target": "AmazonSQS.ListQueues" } });
+    assertEquals(notSqs.response.headers.has("x-amzn-requestid"), false);
     const newest = await ask("/client.js");
     assertEquals(newest.response.headers.get("location"), `client/${version}.js`);
     assertEquals(newest.response.headers.get("cache-control"), "no-store");
