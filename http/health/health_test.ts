@@ -8,7 +8,6 @@ import {
 import { type RunningNode, silentLogger } from "../../broker/mod.ts";
 import { type Client, connect } from "../../mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { repositoryRoot } from "../../tests/paths.ts";
 import { until } from "../../tests/waiting.ts";
@@ -27,9 +26,10 @@ interface Answer {
 class Port implements AsyncDisposable {
   readonly #server: HttpServer;
 
-  constructor(node: RunningNode) {
+  constructor(cluster: TestCluster, id = 1) {
+    const node = cluster.nodes.get(id)!;
     const listen = { hostname: node.clientAddress.hostname, port: 0 };
-    this.#server = serveHttp(node, denoNodeRuntime(), { listen, log: silentLogger });
+    this.#server = serveHttp(node, cluster.portRuntime, { listen, log: silentLogger });
     node.announceHttpPort(this.#server.address.port);
   }
 
@@ -90,7 +90,7 @@ Deno.test("the metrics of a node with two threads agree with flowmq queue info",
   await client.createQueue("gone");
   await client.queue("gone").publish("hello");
   await client.deleteQueue("gone");
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   const reports = [await client.queue("jobs").info(), await client.queue("mails").info()];
   const total = (count: "ready" | "leased" | "delayed" | "consumers" | "redelivered") =>
     reports.reduce((sum, report) => sum + report[count], 0);
@@ -131,7 +131,7 @@ Deno.test("each message is counted by one node", async () => {
   await client.createQueue("jobs", { partitions: 2 });
   await client.queue("jobs").publishBatch(Array.from({ length: 9 }, (_, i) => ({ body: `${i}` })));
   await using ports = new AsyncDisposableStack();
-  const open = Array.from(cluster.nodes.values(), (node) => ports.use(new Port(node)));
+  const open = Array.from(cluster.nodes.keys(), (id) => ports.use(new Port(cluster, id)));
   // While leaders change, messages may count twice or not at all.
   await until("the nodes agree", async () => {
     const all = await Promise.all(open.map((port) => port.metrics()));
@@ -166,7 +166,7 @@ Deno.test("docs/MONITORING.md has all metrics", async () => {
 Deno.test("a node is ready while it has a leader, and reports why it is not", async () => {
   await using cluster = await TestCluster.start(3);
   await cluster.leader();
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   await until("the node is ready", async () => (await port.get("/readyz")).status === 200);
   assertMatch((await port.get("/readyz?verbose")).text, /^ready\n\[\+\] shard 0 is led by /);
   await cluster.stopNode(2);
@@ -203,7 +203,7 @@ Deno.test("on a cluster with users, health details and metrics require the monit
   const { token: watcher } = await admin.users.add("prometheus", ["monitor=jobs"]);
   const { token: worker } = await admin.users.add("worker", ["consume=jobs"]);
   for (const name of ["jobs", "salaries"]) await admin.createQueue(name);
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
 
   assertEquals(await port.get("/readyz?verbose"), { status: 200, text: "ready\n" });
   assertEquals(await port.get("/readyz?verbose", worker), { status: 200, text: "ready\n" });
@@ -234,7 +234,7 @@ Deno.test("on a cluster with users, health details and metrics require the monit
 
 Deno.test("an invalid request gets an error with the reason", async () => {
   await using cluster = await TestCluster.start(1);
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   await using client = await cluster.connect();
   await client.createQueue("wide", { partitions: 1_000 });
   await client.createQueue("wider");
@@ -248,7 +248,7 @@ Deno.test("an invalid request gets an error with the reason", async () => {
 
 Deno.test("a queue that does not exist yet has no metrics, and is no error", async () => {
   await using cluster = await TestCluster.start(1);
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   for (const queue of ["jobs", "mail.*"]) {
     assertEquals(await port.get(`/metrics/detailed?queue=${queue}`), { status: 200, text: "" });
   }
@@ -257,10 +257,11 @@ Deno.test("a queue that does not exist yet has no metrics, and is no error", asy
 Deno.test("a delay does not count as waiting for a consumer", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   await client.createQueue("jobs");
-  const startMs = performance.now();
-  await client.queue("jobs").publish("later", { delayMs: 600 });
+  const startMs = cluster.now();
+  await client.queue("jobs").publish("later", { delayMs: 20_000 });
+  await cluster.advance(20_000);
   await until(
     "the message has waited",
     async () => (await port.metrics()).get("flowmq_oldest_message_age_seconds")! > 0,
@@ -271,7 +272,7 @@ Deno.test("a delay does not count as waiting for a consumer", async () => {
       'flowmq_queue_oldest_message_age_seconds{queue="jobs",partition="0"}',
     )!,
   ];
-  const sinceDue = (performance.now() - startMs - 590) / 1_000;
+  const sinceDue = (cluster.now() - startMs - 19_990) / 1_000;
   assert(ages.every((age) => age > 0 && age <= sinceDue), `${ages} within ${sinceDue}`);
 });
 
@@ -280,7 +281,7 @@ Deno.test("per-queue counters count each message once when leaders move and retu
   await using client = await cluster.connect();
   await client.createQueue("jobs");
   await using ports = new AsyncDisposableStack();
-  const open = new Map(Array.from(cluster.nodes, ([id, node]) => [id, ports.use(new Port(node))]));
+  const open = new Map(Array.from(cluster.nodes, ([id]) => [id, ports.use(new Port(cluster, id))]));
   const name = 'flowmq_queue_messages_published_total{queue="jobs",partition="0"}';
   const leader = () =>
     cluster.nodes.values().find((node) => node.status().shards[0]!.role === "leader")?.nodeId;
@@ -309,7 +310,7 @@ Deno.test("per-queue counters count each message once when leaders move and retu
 Deno.test("every node reports the fault tolerance and the targets of the whole cluster", async () => {
   await using cluster = await TestCluster.start(5);
   await using ports = new AsyncDisposableStack();
-  const open = [1, 2, 3, 4, 5].map((id) => ports.use(new Port(cluster.nodes.get(id)!)));
+  const open = [1, 2, 3, 4, 5].map((id) => ports.use(new Port(cluster, id)));
   const targets = async () => {
     const groups: { targets: string[] }[] = JSON.parse(
       (await open[0]!.get("/metrics/targets")).text,
@@ -332,7 +333,7 @@ Deno.test("every node reports the fault tolerance and the targets of the whole c
 Deno.test("an HTTP receiver counts as a consumer in the overview, the API, explain and the metrics", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   await client.createQueue("idle");
   await client.createQueue("jobs", { partitions: 2 });
   for (let i = 0; i < 8; i++) await client.queue("jobs").publish("job", { key: String(i) });
@@ -363,7 +364,7 @@ Deno.test("an HTTP receiver counts as a consumer in the overview, the API, expla
 Deno.test("paused queues are counted", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   for (const name of ["jobs", "mails"]) await client.createQueue(name);
   await client.queue("jobs").pause();
   assertEquals((await port.metrics()).get("flowmq_queues_paused"), 1);
@@ -394,8 +395,9 @@ Deno.test("the time of the last backup is reported by scope", async () => {
 
 Deno.test("publishes are timed when confirmed, and counted by reason when rejected", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
-  await using port = new Port(cluster.nodes.get(1)!);
+  await using port = new Port(cluster);
   await client.createQueue("jobs", { maxMessages: 2, messageBytesMax: 1_024 });
   const queue = client.queue("jobs");
   await assertRejects(() => queue.publish("x".repeat(2_000)));

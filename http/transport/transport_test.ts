@@ -104,6 +104,7 @@ Deno.test("Expect: 100-continue is answered only if the body is wanted", async (
 
 Deno.test("silent connections, heads, bodies and lines time out, but not a pause between lines", async () => {
   await using node = await HttpNode.start({}, QUICK);
+  node.cluster.ignoreStalls();
   const lines = `${PUBLISH}Content-Type: application/jsonl\r\nTransfer-Encoding: chunked\r\n\r\n`;
   using paused = await RawHttp.open(node.url);
   await paused.send(`${lines}d\r\n{"body":"a"}\n\r\n`);
@@ -136,7 +137,7 @@ Deno.test("a proxy that pauses a bulk publish gets no response before the last l
       `Content-Length: ${line.length + 3}\r\n\r\n${line}`,
   );
   await until("the line is stored", async () => (await node.json("GET /v1/queues/q")).ready === 1);
-  await new Promise((resolve) => setTimeout(resolve, 2_200));
+  await node.cluster.advance(2_200);
   await raw.send("{}\n");
   assertMatch(await raw.readHead(), /^HTTP\/1.1 200 [^]*1 of 2 lines were rejected/);
 });
@@ -162,6 +163,7 @@ Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", 
 
 Deno.test("unread lists count against the memory limit, and time out", async () => {
   await using node = await HttpNode.start({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
+  node.cluster.ignoreStalls();
   for (let i = 0; i < 10; i++) {
     await node.json("POST /v1/queues/q/messages", { body: "x".repeat(1e6) });
   }
@@ -173,8 +175,9 @@ Deno.test("unread lists count against the memory limit, and time out", async () 
   }
   await until("some are refused", async () => await rejections(node, "memory") > 0);
   assert(await metric(node, "http_buffered_bytes") <= 16 * MIB);
-  await until("the others time out", async () => await rejections(node, "write_timeout") > 0);
-  await until(
+  const hasTimedOut = async () => await rejections(node, "write_timeout") > 0;
+  await node.cluster.advanceUntil("the others time out", hasTimedOut, 500);
+  await node.cluster.advanceUntil(
     "all memory is released",
     async () => await metric(node, "http_buffered_bytes") === 0,
   );
@@ -183,6 +186,7 @@ Deno.test("unread lists count against the memory limit, and time out", async () 
 
 Deno.test("one user's unfinished uploads and wrong tokens do not lock out another user", async () => {
   await using node = await HttpNode.start({}, SMALL);
+  node.cluster.ignoreStalls();
   await using admin = await node.cluster.connect();
   const { token } = await admin.users.add("boss", ["admin"]);
   const greedy = await admin.users.add("greedy", ["publish=q"]);
@@ -204,6 +208,7 @@ Deno.test("one user's unfinished uploads and wrong tokens do not lock out anothe
 
 Deno.test("a burst of uploads beyond the memory limit is stored, and a refused receive uses up no attempt", async () => {
   await using node = await HttpNode.start({}, SMALL);
+  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
   const body = "x".repeat(1e6);
   const receipts = await Promise.all(
@@ -234,6 +239,7 @@ Deno.test("a burst of uploads beyond the memory limit is stored, and a refused r
 
 Deno.test("SQS uploads leave memory for receives, and a refused response has the SQS error format", async () => {
   await using node = await HttpNode.start({}, SMALL);
+  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/q");
   const body = "x".repeat(1e6);
   for (let i = 0; i < 4; i++) await node.json("POST /v1/queues/q/messages", { body });
@@ -295,9 +301,9 @@ Deno.test("a WebSocket message without end, and unread pongs, close the connecti
   await using node = await HttpNode.start({}, SMALL);
   const part = new Uint8Array(14 + MIB);
   part.set([0, 255, 0, 0, 0, 0, 0, 16]);
-  const ping = new Uint8Array(131);
-  ping.set([0x89, 128 + 125]);
-  const pings = new Uint8Array(Array.from({ length: 8_000 }, () => [...ping]).flat());
+  const pingBytes = 131;
+  const pings = new Uint8Array(8_000 * pingBytes);
+  for (let at = 0; at < pings.length; at += pingBytes) pings.set([0x89, 128 + 125], at);
   for (const bytes of [part, pings]) {
     using raw = await RawHttp.open(node.url);
     await raw.send(WEB_SOCKET_HEAD);
@@ -314,6 +320,7 @@ Deno.test("a WebSocket message without end, and unread pongs, close the connecti
 
 Deno.test("HTTP/2 has the same routes and limits", async () => {
   await using node = await HttpNode.start({}, QUICK);
+  node.cluster.ignoreStalls();
   using client = Deno.createHttpClient({ http1: false, http2: true });
   const publish = (body: BodyInit) =>
     fetch(`${node.url}/v1/queues/q/messages`, { method: "POST", body, client });

@@ -155,7 +155,8 @@ Deno.test("a schedule with a key follows its key, and keeps its deduplication", 
   await queue.schedules.resume("interest");
   await using consumer = queue.consume();
   // The schedule's second message is stored while the first is still leased.
-  const deliveries = [(await consumer.next()).value!, (await consumer.next()).value!];
+  const next = async () => (await cluster.advanceDuring(consumer.next())).value!;
+  const deliveries = [await next(), await next()];
   for (const { partition } of deliveries) assertEquals(partition, partitionOfKey(key, 4));
 });
 
@@ -291,7 +292,7 @@ Deno.test("a schedule fires into a full queue that has moved, behind earlier mes
   await queue.schedules.ensure("interest", { everyMs: 1_000, body: "scheduled", key: "k" });
   await moveAway(client, "accounts");
   const { ready } = await queue.info();
-  await until("it has fired", async () => (await queue.info()).ready > ready);
+  await cluster.advanceUntil("it has fired", async () => (await queue.info()).ready > ready);
   const received = await queue.receive({ max: 2 });
   assertEquals(received.map((one) => one.text()), ["published"]);
   await queue.settle([{ leaseId: received[0]!.leaseId, operation: "ack" }]);
@@ -363,6 +364,7 @@ Deno.test("the command line warns of a fan-out target that does not exist", asyn
 
 Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no reply", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("mails");
   await client.createQueue("orders", { feeds: [{ queue: "mails" }], feedsOnly: true });
@@ -371,7 +373,8 @@ Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no rep
   assertEquals(await captureWarnings(() => orders.publish("", timed)), []);
   const warnings = await captureWarnings(() => orders.publish("", { unique: "b" }));
   assertMatch(warnings.join(), /"orders" .* Add uniqueForMs/);
-  await assertRejects(() => orders.request("", { timeoutMs: 1_500 }), Error, "has feedsOnly");
+  const request = cluster.advanceDuring(orders.request("", { timeoutMs: 1_500 }));
+  await assertRejects(() => request, Error, "has feedsOnly");
 });
 
 Deno.test("failWhenFull stores the messages that fit, and rejects the others at once", async () => {

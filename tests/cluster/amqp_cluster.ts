@@ -1,5 +1,5 @@
 /**
- * Test fixture: an in-process cluster whose nodes serve AMQP.
+ * Test fixture: an in-process cluster whose nodes serve AMQP. Its clock ignores stalls.
  *
  * @module
  */
@@ -34,6 +34,7 @@ export class AmqpCluster implements AsyncDisposable {
     options: Partial<AmqpOptions> = {},
   ): Promise<AmqpCluster> {
     const cluster = await TestCluster.start(nodes, settings);
+    cluster.ignoreStalls();
     await Promise.all([...cluster.nodes.values()].map((node) => node.whenServing()));
     return new AmqpCluster(cluster, { messageBytesMax: settings.messageBytesMax, ...options });
   }

@@ -10,10 +10,8 @@ import { silentLogger } from "../../broker/mod.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
-import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { canCallLibc } from "../../runtime/platforms/deno_libc.ts";
 import { Renewable } from "../../runtime/renewable.ts";
-import type { Clock } from "../../runtime/runtime.ts";
 import { until, within } from "../waiting.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";
 import { CLOSE, framesOf, publishTo, RawAmqp } from "./raw_amqp.ts";
@@ -178,9 +176,9 @@ Deno.test("the AMQP connection layer", async (t) => {
     await raw.send(1, ...new Array(20).fill({ kind: "basic.get", queue: "large", noAck: false }));
     await until("the socket is congested", () => server.measure().bufferedBytes > 600_000);
     raw[Symbol.dispose]();
-    const startMs = performance.now();
+    const startMs = amqp.cluster.now();
     await until("all are ready", async () => (await queue.info()).ready === 20);
-    assert(performance.now() - startMs < defaultTimeouts.drainMs - 500);
+    assert(amqp.cluster.now() - startMs < defaultTimeouts.drainMs - 500);
   });
 
   await t.step("closes only the connection if a delivery throws", async () => {
@@ -233,7 +231,7 @@ Deno.test("the AMQP connection layer", async (t) => {
 
   await t.step("reports its metrics", async () => {
     const options = { listen, log: silentLogger, measureAmqp: () => server.measure() };
-    const http = serveHttp(node, denoNodeRuntime(), options);
+    const http = serveHttp(node, amqp.cluster.portRuntime, options);
     const text = await (await fetch(`http://${formatAddress(http.address)}/metrics`)).text();
     await http.close();
     assertMatch(text, /^flowmq_amqp_errors_total\{code="540"\} 3$/m);
@@ -242,34 +240,29 @@ Deno.test("the AMQP connection layer", async (t) => {
   });
 
   await t.step("sends heartbeats, and drops silent clients and slow handshakes", async () => {
-    const runtime = denoNodeRuntime();
-    const real = runtime.clock;
-    const clock: Clock = {
-      now: () => real.now(),
-      monotonic: () => real.monotonic() * 20,
-      setTimeout: (callback, ms) => real.setTimeout(callback, ms / 20),
-      clearTimeout: (id) => real.clearTimeout(id),
-    };
-    const fast = serveAmqp(node, { ...runtime, clock }, { listen, log: silentLogger });
-    using unfinished = await RawAmqp.logIn(fast.address);
-    using alive = await RawAmqp.open(fast.address, 2);
-    const beat = setInterval(() => void alive.write(Uint8Array.from(frame(8, 0))), 10);
-    using silent = await RawAmqp.open(fast.address, 2);
+    const port = serveAmqp(node, amqp.cluster.portRuntime, { listen, log: silentLogger });
+    using unfinished = await RawAmqp.logIn(port.address);
+    await unfinished.expect("connection.tune");
+    using alive = await RawAmqp.open(port.address, 2);
+    using silent = await RawAmqp.open(port.address, 2);
+    const { checkMs, handshakeMs } = defaultTimeouts;
+    for (let ms = 0; ms <= handshakeMs; ms += checkMs) {
+      await alive.write(Uint8Array.from(frame(8, 0)));
+      await amqp.cluster.advance(checkMs);
+    }
     assertEquals(await silent.next(), undefined);
     assert(silent.heartbeats >= 4, `${silent.heartbeats} heartbeats`);
-    await unfinished.expect("connection.tune");
     assertEquals(await unfinished.next(), undefined);
-    clearInterval(beat);
-    const closed = fast.close();
+    const closed = port.close();
     assertEquals((await alive.expect("connection.close")).replyCode, 320);
-    await closed;
+    await amqp.cluster.advanceDuring(closed);
   });
 
   await t.step("serves TLS, and confirms pending publishes before it shuts down", async () => {
     const authority = await createAuthority();
     const identity = await createCertificate(authority, ["localhost", "127.0.0.1"]);
     const tls = new Renewable({ ...identity, endsAtMs: Infinity });
-    const secure = serveAmqp(node, denoNodeRuntime(), { listen, tls, log: silentLogger });
+    const secure = serveAmqp(node, amqp.cluster.portRuntime, { listen, tls, log: silentLogger });
     const url = `amqps://${formatAddress(secure.address)}/shop`;
     const connection = await amqplib.connect(url, { ca: [authority.cert], noDelay: true });
     const closed = closeOf(connection);
@@ -287,7 +280,7 @@ Deno.test("the AMQP connection layer", async (t) => {
     const authority = await createAuthority();
     const identity = await createCertificate(authority, ["localhost"]);
     const tls = new Renewable({ ...identity, clientCa: authority.cert, endsAtMs: Infinity });
-    const secure = serveAmqp(node, denoNodeRuntime(), { listen, tls, log: silentLogger });
+    const secure = serveAmqp(node, amqp.cluster.portRuntime, { listen, tls, log: silentLogger });
     const url = `amqps://${formatAddress(secure.address)}`;
     const options = { ca: [authority.cert], noDelay: true };
     let connection: AmqpConnection | undefined;

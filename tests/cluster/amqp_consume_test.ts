@@ -27,7 +27,7 @@ class Inbox {
 
   /** Waits for a total of `count` messages. A redelivered one is marked with `*`. */
   async texts(count: number): Promise<string> {
-    await until(`${count} messages have arrived`, () => this.messages.length >= count, 10);
+    await until(`${count} messages have arrived`, () => this.messages.length >= count);
     return this.messages.map(textOf).join(" ");
   }
 }
@@ -43,6 +43,12 @@ function errorOf(channel: AmqpChannel): Promise<string> {
 Deno.test("AMQP consumers", async (t) => {
   await using amqp = await AmqpCluster.start(1);
   await using client = await amqp.cluster.connect();
+  /** Waits for an effect that must not need a timeout of the node. */
+  const soon = async (what: string, condition: () => boolean | Promise<boolean>) => {
+    const startMs = amqp.cluster.now();
+    await until(what, condition);
+    assert(amqp.cluster.now() - startMs < 5_000, what);
+  };
   const fill = async (name: string, count: number, settings?: Partial<QueueSettings>) => {
     if (settings === undefined) await (await amqp.channel()).assertQueue(name);
     else await client.createQueue(name, settings);
@@ -206,7 +212,7 @@ Deno.test("AMQP consumers", async (t) => {
       const { leased } = await queue.info();
       assert(leased < 200, `${leased} messages are leased`);
       stream.destroy(new Error("broken"));
-      await until("all are requeued", async () => (await queue.info()).ready === 300, 5);
+      await soon("all are requeued", async () => (await queue.info()).ready === 300);
       const messages = await queue.receive({ max: 1 });
       assertEquals(messages.map(({ offset, deliveryCount }) => [offset, deliveryCount]), [[0, 2]]);
     },
@@ -243,7 +249,7 @@ Deno.test("AMQP consumers", async (t) => {
       stream.read = () => null;
       const body = new Uint8Array(1_000_000);
       for (let i = 0; i < 10; i++) await queue.publishBatch(Array(5).fill({ body }));
-      await until("the buffered ones are returned", async () => (await queue.info()).ready > 32, 5);
+      await soon("the buffered ones are returned", async () => (await queue.info()).ready > 32);
       stream.destroy(new Error("broken"));
     },
   );
@@ -257,7 +263,7 @@ Deno.test("AMQP consumers", async (t) => {
     const inbox = await Inbox.of(channel.on("error", () => {}), "secret");
     await inbox.texts(1);
     await admin.users.edit("worker", ["publish=secret"]);
-    await until("basic.cancel arrives", () => inbox.isCanceled, 5);
+    await soon("basic.cancel arrives", () => inbox.isCanceled);
     await assertRejects(() => channel.get("secret"), Error, "403");
   });
 });

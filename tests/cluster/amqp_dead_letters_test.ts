@@ -8,7 +8,7 @@ async function inbox(channel: AmqpChannel, queue: string): Promise<() => Promise
   const messages: AmqpMessage[] = [];
   await channel.consume(queue, (message) => void (message && messages.push(message)));
   return async () => {
-    await until(`a message arrives in ${queue}`, () => messages.length > 0, 10);
+    await until(`a message arrives in ${queue}`, () => messages.length > 0);
     return messages.shift()!;
   };
 }

@@ -1,6 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { setTimeout as delay } from "node:timers/promises";
 import { amqpErrorOf } from "../../amqp/common/errors.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -190,7 +189,7 @@ Deno.test("AMQP queues", async (t) => {
     ) {
       await channel.assertQueue(name, options);
       await send(name, "never");
-      await delay(2);
+      await amqp.cluster.advance(2);
       assertEquals((await channel.checkQueue(name)).messageCount, 0);
       const bodies: string[] = [];
       await channel.consume(name, (one) => bodies.push(`${one?.content}`), { noAck: true });

@@ -42,6 +42,7 @@ async function take(
 
 Deno.test("job batches", async (t) => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
 
   await t.step("count every ending, and ignore forwarded headers and copies", async () => {
@@ -273,6 +274,7 @@ Deno.test("a batch is created, joined, sealed and read over HTTP", async () => {
 
 Deno.test("the job features name the required version until the upgrade is finalized", async () => {
   await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await Promise.all(["jobs", "members", "debounced"].map((name) => client.createQueue(name)));
   const batchTicket = `${"0".repeat(32)}:jobs/0/0`;

@@ -7,6 +7,7 @@ const bodies = (count: number) => Array.from({ length: count }, (_, i) => ({ bod
 
 Deno.test("workers on all partitions reach the concurrency limit, and never exceed it", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxConcurrency: 3, partitions: 2 });
   const queue = client.queue("jobs");
@@ -15,7 +16,7 @@ Deno.test("workers on all partitions reach the concurrency limit, and never exce
   let [running, most, done] = [0, 0, 0];
   const handler = async () => {
     most = Math.max(most, ++running);
-    await new Promise((resolve) => setTimeout(resolve, 5));
+    await cluster.sleep(5);
     running--;
     if (++done === 40) finished.abort();
   };
@@ -52,7 +53,7 @@ Deno.test("a new partition waits until the old one is within its share, not unti
   await using other = await cluster.connect();
   const grown = other.queue("jobs");
   while ((await grown.publish("new")).partition === 0);
-  assertEquals(await grown.receive({ waitMs: 400 }), []);
+  assertEquals(await cluster.advanceDuring(grown.receive({ waitMs: 400 })), []);
   await queue.settle([{ leaseId: first!.leaseId, operation: "ack" }]);
   const received = await grown.receive({ max: 9, waitMs: 20_000 });
   assertEquals(received.map(({ partition }) => partition), [1]);

@@ -1,6 +1,5 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { ClientClosedError, connect, type RelayOptions } from "../../mod.ts";
-import { sleep } from "../../cli/terminal/waiting.ts";
 import { countRows, insertNumbers, openSqlite } from "../outbox/databases.ts";
 import {
   numbers,
@@ -19,6 +18,7 @@ const shortWindow = { leaseMs: 1, timeoutMs: 449, uniqueForMs: 900 };
 
 Deno.test("the outbox relay with SQLite", async (t) => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const step = (name: string, test: (db: ReturnType<typeof openSqlite>) => Promise<void>) =>
     t.step(name, async () => {
@@ -60,8 +60,8 @@ Deno.test("the outbox relay with SQLite", async (t) => {
     await insertNumbers(db, "outage", [1, 2]);
     let upAtMs: number | undefined;
     const query: RelayOptions["query"] = (sql, values) => {
-      if (sql.startsWith("DELETE")) upAtMs ??= performance.now() + 950;
-      if (performance.now() < (upAtMs ?? 0)) throw new Error("The database is down");
+      if (sql.startsWith("DELETE")) upAtMs ??= cluster.now() + 950;
+      if (cluster.now() < (upAtMs ?? 0)) throw new Error("The database is down");
       return db.query(sql, values);
     };
     await using own = await cluster.connect();
@@ -79,7 +79,7 @@ Deno.test("the outbox relay with SQLite", async (t) => {
       await using other = await cluster.connect();
       void other.relay(relayOf(db, shortWindow));
       await untilEmpty(db);
-      await sleep(950);
+      await cluster.advance(950);
       return rows;
     };
     await client.relay(relayOf(db, { query, drain: true, ...shortWindow }));

@@ -2,7 +2,6 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { FlowMQError, QueueNotFoundError } from "../../mod.ts";
-import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("declaring a schedule at every startup is idempotent, and a changed declaration updates it", async () => {
@@ -61,7 +60,8 @@ Deno.test("a schedule with a deduplication key builds no backlog, and delivers w
   const queue = client.queue("index");
   const asked = { key: "k", headers: { a: "b" }, priority: 4, ttlMs: 60_000, unique: "u" };
   await queue.schedules.ensure("often", { everyMs: 1_000, body: "index", ...asked });
-  await until("it was fired three times", async () => (await queue.schedules.list())[0]!.fired > 2);
+  const hasFiredThrice = async () => (await queue.schedules.list())[0]!.fired > 2;
+  await cluster.advanceUntil("it has fired three times", hasFiredThrice, 500);
   const { ready, repeated } = await queue.info();
   assertEquals(ready, 1);
   assert(repeated >= 2);
@@ -69,7 +69,7 @@ Deno.test("a schedule with a deduplication key builds no backlog, and delivers w
   const until1 = { everyMs: 1_000, body: "again", unique: "v", uniqueUntil: "delivery" } as const;
   await queue.schedules.ensure("often", until1);
   const [old, next, after] = await Array.fromAsync({ length: 3 }, async () => {
-    const [message] = await queue.receive({ waitMs: 20_000 });
+    const [message] = await cluster.advanceDuring(queue.receive({ waitMs: 20_000 }));
     return message!;
   });
   const { key, headers, options } = old!;

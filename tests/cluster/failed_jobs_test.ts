@@ -91,8 +91,7 @@ Deno.test("a search merges the partitions of a dead-letter queue", async () => {
   const bodies = Array.from({ length: 12 }, (_, i) => `${i}`);
   for (const body of bodies) {
     await client.queue("failed").publish(body, { key: body });
-    const sentAtMs = Date.now();
-    await until("the clock advances", () => Date.now() > sentAtMs + 2);
+    await node.cluster.advance(3);
   }
   assertEquals((await search(node, "failed", "max=5")).bodies, bodies.toReversed());
 });

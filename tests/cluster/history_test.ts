@@ -3,7 +3,6 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Client, Delivery } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 
 /** Consumes and acks `count` messages, and returns their deliveries. */
@@ -24,6 +23,7 @@ Deno.test("acked messages are replayed once across a failover, restarts and snap
     shards: 2,
     limits: { snapshotBytes: 20_000 },
   });
+  cluster.ignoreStalls();
   await using client = await cluster.connect(1, "tester");
   await client.createQueue("jobs", { partitions: 2, historyMs: 600_000 });
   const queue = client.queue("jobs");
@@ -34,9 +34,9 @@ Deno.test("acked messages are replayed once across a failover, restarts and snap
   await take(client, "jobs", 10);
   // Leave a margin around `since`: nodes need a moment to exchange clock readings, so the cluster
   // clock lags by that much.
-  await sleep(300);
-  const since = Date.now();
-  await sleep(300);
+  await cluster.advance(300);
+  const since = cluster.now();
+  await cluster.advance(300);
   const acked = await take(client, "jobs", 30);
   // Every replica restarts from its data on disk.
   for (const id of [1, 2, 3]) {
@@ -82,9 +82,9 @@ Deno.test("history storage is reported, and freed when the retention window ends
   assert(storage!.historyBytes > 0 && storage!.historyBytes < storage!.bytes);
   const [activity] = await queue.activity();
   const { replayable, happenings, sinceMs } = activity!.history!;
-  assertEquals([replayable, happenings >= 13, sinceMs <= Date.now()], [4, true, true]);
+  assertEquals([replayable, happenings >= 13, sinceMs <= cluster.now()], [4, true, true]);
   await client.editQueue("jobs", { historyMs: 1_000 });
-  await until("the history is forgotten", async () => {
+  await cluster.advanceUntil("the history is forgotten", async () => {
     return (await queue.storage())[0]!.historyRecords === 0;
   });
   assertEquals((await queue.replay({ since: 0 })).count, 0);
@@ -101,7 +101,7 @@ Deno.test("replayed messages keep key order", async () => {
   const queue = client.queue("jobs");
   await queue.publishBatch(["1", "2", "3"].map((body) => ({ body, key: "a" })));
   await take(client, "jobs", 3);
-  await queue.replay({ since: Date.now() - 60_000 });
+  await queue.replay({ since: cluster.now() - 60_000 });
   await using consumer = queue.consume({ prefetch: 3 });
   const first = (await consumer.next()).value!;
   assertEquals(first.text(), "1");

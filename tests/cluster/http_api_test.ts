@@ -141,6 +141,7 @@ async function firstOf(response: Response): Promise<Json> {
 
 Deno.test("the API implements every operation of /openapi.json, and responses match its schemas", async () => {
   await using node = await HttpNode.start();
+  node.cluster.ignoreStalls();
   const api = await node.json("GET /openapi.json") as {
     openapi: string;
     paths: Record<string, Record<string, Described>>;

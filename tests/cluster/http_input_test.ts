@@ -4,6 +4,7 @@ import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/as
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { silentLogger } from "../../broker/mod.ts";
+import { LineResults } from "../../http/api/line_results.ts";
 import { until, within } from "../waiting.ts";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 
@@ -71,22 +72,20 @@ Deno.test("an interactive publisher gets the response before it sends a line", a
 
 Deno.test("rejected lines do not starve the event loop", async () => {
   await using node = await HttpNode.start();
-  await send(node, `POST ${Q}/messages`, { body: "1", headers: LINES });
-  const startMs = performance.now();
-  let lastMs = startMs;
-  let longestMs = 0;
-  const tick = (): void => {
-    longestMs = Math.max(longestMs, performance.now() - lastMs);
-    lastMs = performance.now();
+  const count = 9_000;
+  /** The number of lines that each turn of the event loop has rejected. */
+  const turns = [0];
+  using spies = new DisposableStack();
+  const { add } = LineResults.prototype;
+  spies.defer(() => LineResults.prototype.add = add);
+  LineResults.prototype.add = function (result, isStored) {
+    if (turns[0]!++ === 0) setImmediate(() => turns.unshift(0));
+    add.call(this, result, isStored);
   };
-  const timer = setInterval(tick, 1);
-  const body = "1\n".repeat(30_000);
-  const outcome = await outcomeOf(node, `POST ${Q}/messages`, { body, headers: LINES });
-  clearInterval(timer);
-  tick();
-  assertEquals(outcome, "400");
-  // The bound is relative to the total time, so that it holds on a slow machine.
-  assert(longestMs < (lastMs - startMs) / 3, `stalled ${longestMs} of ${lastMs - startMs} ms`);
+  const body = "1\n".repeat(count);
+  assertEquals(await outcomeOf(node, `POST ${Q}/messages`, { body, headers: LINES }), "400");
+  assertEquals(turns.reduce((sum, lines) => sum + lines), count);
+  assert(Math.max(...turns) < count / 3, turns.join());
 });
 
 Deno.test("invalid UTF-8 is read as Latin-1 with a warning, and keeps keys distinct", async () => {
@@ -209,6 +208,7 @@ Deno.test("a 401 names the Authorization header, and a redrive needs the publish
 
 Deno.test("without a quorum, every route about a queue fails within its timeout", async () => {
   await using node = await HttpNode.start({}, {}, 3);
+  node.cluster.ignoreStalls();
   await send(node, `POST ${Q}/messages`);
   const { paths } = await node.json("GET /openapi.json") as { paths: Record<string, object> };
   await Promise.all([2, 3].map((id) => node.cluster.stopNode(id)));
@@ -218,8 +218,10 @@ Deno.test("without a quorum, every route about a queue fails within its timeout"
       return Object.keys(methods).map((method) => `${method.toUpperCase()} ${filled}`);
     });
   const offences = await Promise.all(routes.map(async (what) => {
-    const signal = AbortSignal.timeout(8_000);
-    const outcome = await outcomeOf(node, `${what}?timeout=300ms`, { signal }).catch(String);
+    const startMs = node.cluster.now();
+    const outcome = await outcomeOf(node, `${what}?timeout=300ms`).catch(String);
+    // The default timeout is 10 seconds.
+    if (node.cluster.now() - startMs > 8_000) return [what, "ignores its timeout"];
     // The explanation route succeeds and reports the outage. Some routes return 400 because they
     // need more input.
     return what.endsWith("explanation") || /^(400|503|504)$/.test(outcome) ? [] : [what, outcome];
@@ -249,14 +251,18 @@ Deno.test("a client that leaves a long poll or an upload is not logged as an err
   await send(node, `PUT ${Q}`);
   const sqs = { "x-amz-target": "AmazonSQS.ReceiveMessage" };
   await send(node, "POST /", { headers: sqs, body: { QueueUrl: "jobs" } });
-  const signal = AbortSignal.timeout(700);
+  const leaving = new AbortController();
+  const { signal } = leaving;
   const half = new ReadableStream({ start: (stream) => stream.enqueue(Uint8Array.of(1)) });
-  await Promise.allSettled([
+  const left = Promise.allSettled([
     node.ask(`POST ${Q}/messages:receive?wait=20s`, { signal }),
     node.ask("POST /", { headers: sqs, body: { QueueUrl: "jobs", WaitTimeSeconds: 20 }, signal }),
     node.ask(`POST ${Q}/messages`, { body: half, signal }),
   ]);
+  await node.untilInFlight(3);
+  leaving.abort();
+  await left;
   await until("the node has noticed", () => disconnects + errors.length >= 2);
-  await send(node, `GET ${Q}`);
+  await node.untilInFlight(0);
   assertEquals(errors, []);
 });

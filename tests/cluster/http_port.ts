@@ -7,6 +7,7 @@
 import type { NodeConfig } from "../../broker/mod.ts";
 import { type HttpOptions, type HttpServer, serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
+import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 /** Request options. An object body is sent as JSON. */
@@ -72,6 +73,16 @@ export class HttpNode implements AsyncDisposable {
   /** Sends a request and parses the response as JSON. */
   async json(what: string, asked?: HttpRequestOptions): Promise<Record<string, unknown>> {
     return await (await this.ask(what, asked)).json();
+  }
+
+  /** Waits until node 1 is serving exactly `count` requests. */
+  untilInFlight(count: number): Promise<void> {
+    // The metric includes the request that reads it.
+    const line = `\nflowmq_http_requests_in_flight ${count + 1}\n`;
+    return until(
+      `${count} requests are in flight`,
+      async () => (await (await this.ask("GET /metrics")).text()).includes(line),
+    );
   }
 
   /** Shuts the HTTP ports down gracefully. */

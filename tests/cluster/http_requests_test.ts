@@ -93,7 +93,7 @@ Deno.test("a request with an Idempotency-Key executes once, and a retry gets the
 
   const short = { body: "milk", headers: { "idempotency-key": "order-18" } };
   await node.json(`${path}?unique-for=1ms`, short);
-  await new Promise((resolve) => setTimeout(resolve, 20));
+  await node.cluster.advance(20);
   await node.json(`${path}?unique-for=1ms`, short);
   const { ready } = await node.json("GET /v1/queues/orders") as { ready: number };
   assertEquals(ready, 3);
@@ -126,10 +126,10 @@ Deno.test("a disconnected receiver gets no message", async () => {
   const waiting = node.ask("POST /v1/queues/jobs/messages:receive?wait=30s", {
     signal: gone.signal,
   });
-  setTimeout(() => gone.abort(), 200);
+  await node.untilInFlight(1);
+  gone.abort();
   await waiting.catch(() => {});
-  // The node detects the disconnect a moment later.
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  await node.untilInFlight(0);
   await node.json("POST /v1/queues/jobs/messages", { body: "x" });
   const { ready, leased } = await node.json("GET /v1/queues/jobs");
   assertEquals([ready, leased], [1, 0]);
@@ -190,6 +190,7 @@ Deno.test("responses stream during the upload, and many messages need little mem
 
 Deno.test("an error response has a status, a stable name and a reason", async () => {
   await using node = await HttpNode.start({ messageBytesMax: 1_000 }, { messageBytesMax: 1_000 });
+  node.cluster.ignoreStalls();
   await node.json("PUT /v1/queues/small", { body: { maxMessages: 1 } });
   await node.json("POST /v1/queues/small/messages", { body: "the only one" });
   const chunked = () => new Blob(["x".repeat(2_000)]).stream();
@@ -233,7 +234,7 @@ Deno.test("an error response has a status, a stable name and a reason", async ()
     ["POST /v1/queues/a/messages", "x".repeat(1_001), 413, "messageTooLarge", "1000 bytes"],
     ["POST /v1/queues/a/messages", chunked(), 413, "messageTooLarge", "1000 bytes"],
     ["POST /v1/queues/a/messages?header=a:b", "x".repeat(999), 413, "messageTooLarge", "1000"],
-    ["POST /v1/queues/small/messages?timeout=50ms", "x", 429, "queueFull", "full"],
+    ["POST /v1/queues/small/messages?timeout=200ms", "x", 429, "queueFull", "full"],
     ["DELETE /v1/queues/small/messages/0/5", undefined, 404, "messageNotFound", "5"],
     ["GET /v1/queues/small/messages/0/x", undefined, 400, "invalidArgument", "integers"],
     ["POST /v1/queues/small/messages:settle", "", 400, "invalidArgument", "?ack="],
@@ -335,15 +336,17 @@ Deno.test("a watch streams events until the client stops or the port closes", as
 
 Deno.test("without a quorum, a node fails requests in time and explains why", async () => {
   await using node = await HttpNode.start({}, {}, 3);
+  node.cluster.ignoreStalls();
   await node.json("POST /v1/queues/orders/messages", { body: "x" });
   await Promise.all([2, 3].map((id) => node.cluster.stopNode(id)));
   const response = await node.ask("POST /v1/queues/orders/messages?timeout=500ms", { body: "y" });
   assertEquals([response.status, response.headers.get("retry-after")], [503, "1"]);
   assertEquals((await response.json()).status, 503);
-  const { explanations } = await node.json("GET /v1/queues/orders/explanation") as {
+  const get = (path: string) => node.cluster.advanceDuring(node.json(`GET ${path}`));
+  const { explanations } = await get("/v1/queues/orders/explanation") as {
     explanations: { reason: string; sentence: string }[];
   };
   assertEquals(explanations[0]?.reason, "noQuorum");
-  const { nodes } = await node.json("GET /v1/nodes") as { nodes: Record<string, unknown>[] };
+  const { nodes } = await get("/v1/nodes") as { nodes: Record<string, unknown>[] };
   assertEquals(nodes.map((one) => "obstacle" in one), [false, true, true]);
 });

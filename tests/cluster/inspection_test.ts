@@ -3,7 +3,6 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { ErrorCode, FlowMQError, type PartitionActivity, type PeekedMessage } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 
 async function all(messages: AsyncIterable<PeekedMessage>): Promise<PeekedMessage[]> {
@@ -14,6 +13,7 @@ const textOf = (message: PeekedMessage) => message.text();
 
 Deno.test("peek() shows messages of all partitions, oldest first, page by page, from any node", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 2 });
   const queue = client.queue("jobs");
@@ -22,7 +22,7 @@ Deno.test("peek() shows messages of all partitions, oldest first, page by page, 
   // other's by a few milliseconds.
   for (const [i, text] of texts.entries()) {
     await queue.publish(text, { key: `key ${i % 5}`, headers: { number: String(i) } });
-    await sleep(20);
+    await cluster.advance(20);
   }
   for (const node of [1, 2, 3]) {
     await using other = await cluster.connect(node);
@@ -49,9 +49,9 @@ Deno.test("peek() filters by state, key, offset and time", async () => {
     await queue.publish(`message ${i}`, { key: i % 2 === 0 ? "even" : "odd" });
     if (i % 10 !== 9) continue;
     // The nodes share the test's clock, so this time falls between two publishes.
-    await sleep(20);
-    pausesMs.push(Date.now());
-    await sleep(20);
+    await cluster.advance(20);
+    pausesMs.push(cluster.now());
+    await cluster.advance(20);
   }
   await using consumer = queue.consume({ prefetch: 8 });
   for (let i = 0; i < 8; i++) {
@@ -105,7 +105,7 @@ Deno.test("message() reports the state of a message", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("a/b");
-  const beforeMs = Date.now();
+  const beforeMs = cluster.now();
   const { term, index } = await queue.publish("one", { key: "k" });
   await queue.publish("two");
   const found = await client.message("a/b/0/0");

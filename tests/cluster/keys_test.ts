@@ -81,6 +81,7 @@ Deno.test("the reason why a message is blocked is reported", async () => {
 
 Deno.test("one receive gets several messages of a key, and other receivers get no later ones", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const make = async (name: string, keys: string) => {
     await client.createQueue(name, { order: "key", backoffFirstMs: 0 });
@@ -104,6 +105,7 @@ Deno.test("one receive gets several messages of a key, and other receivers get n
   assertEquals(texts(three), "a0 a1 a2");
   const { leaseId } = three[1]!;
   await held.queue.settle([{ leaseId, operation: "extend", leaseMs: 60_000 }]);
+  await cluster.advance(700);
   assertEquals(texts(await held.receive(9, { waitMs: 20_000, leaseMs: 60_000 })), "a0");
   assertEquals(texts(await held.receive(9)), "");
   await held.queue.settle([{ leaseId, operation: "nack", delayMs: 0 }]);
@@ -124,9 +126,9 @@ Deno.test("a rate-limited key resumes on time in an otherwise idle queue", async
   const queue = client.queue("jobs");
   await publishNumbers(queue, 2, 7);
   await using consumer = queue.consume();
-  const startMs = performance.now();
+  const startMs = cluster.now();
   for (let i = 0; i < 14; i++) await (await consumer.next()).value!.ack();
-  const tookMs = performance.now() - startMs;
+  const tookMs = cluster.now() - startMs;
   assert(tookMs > 350, `seven of each key take 400 ms, and took ${tookMs}`);
 });
 

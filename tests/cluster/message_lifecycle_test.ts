@@ -1,7 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { connect, type Delivery } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 
 function urlOf(cluster: TestCluster): string {
@@ -54,7 +53,8 @@ Deno.test("a message that fails too often or is rejected is dead-lettered once",
 
 Deno.test("a dead letter keeps its priority, does not expire, and starts afresh after a redrive", async () => {
   await using cluster = await TestCluster.start(1);
-  await using client = await connect(urlOf(cluster));
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
   const mail = client.queue("mail");
   await mail.publish("plain", { key: "k" });
   await mail.publish("urgent", { priority: 7, ttlMs: 400, unique: "u" });
@@ -71,7 +71,7 @@ Deno.test("a dead letter keeps its priority, does not expire, and starts afresh 
     return messages.map((message) => [message.text(), message.key, message.options]);
   };
   await until("both are dead", async () => (await mail.deadLetters()).length === 2);
-  await sleep(500);
+  await cluster.advance(500);
   assertEquals(await seen("mail.dead"), [["urgent", undefined, { priority: 7 }], [
     "plain",
     "k",
@@ -92,25 +92,26 @@ Deno.test("a dead letter keeps its priority, does not expire, and starts afresh 
     "k",
     {},
   ]]);
-  await until("one has expired", async () => (await mail.info()).expired === 1);
+  await cluster.advanceUntil("one has expired", async () => (await mail.info()).expired === 1);
   assertEquals((await seen("mail")).map(([text]) => text), ["plain"]);
 });
 
 Deno.test("delayed messages are delivered when due, in priority order", async () => {
   await using cluster = await TestCluster.start(1);
-  const client = await connect(urlOf(cluster));
+  cluster.ignoreStalls();
+  const client = await cluster.connect();
   const jobs = client.queue("jobs");
-  const start = Date.now();
+  const start = cluster.now();
   await jobs.publish("later", { delayMs: 700, priority: 1 });
   // Compute the date only now, because creating the queue may have taken a while.
-  await jobs.publish("latest", { at: new Date(Date.now() + 900) });
+  await jobs.publish("latest", { at: new Date(cluster.now() + 900) });
   await jobs.publish("short-lived", { delayMs: 500, ttlMs: 600 });
   await jobs.publish("now");
   const work = jobs.consume({ prefetch: 1 })[Symbol.asyncIterator]();
   const come: [string, boolean][] = [];
   for (const dueMs of [0, 500, 700, 900]) {
     const delivery = await next(work);
-    come.push([delivery.text(), Date.now() >= start + dueMs]);
+    come.push([delivery.text(), cluster.now() >= start + dueMs]);
     await delivery.ack();
   }
   assertEquals(come, [["now", true], ["short-lived", true], ["later", true], ["latest", true]]);

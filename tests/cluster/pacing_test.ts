@@ -9,6 +9,7 @@ import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a released message is redelivered later, and its history shows why", async () => {
   await using cluster = await TestCluster.start(3);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("calls", { historyMs: 60_000, maxDeliveries: 1 });
   const queue = client.queue("calls");
@@ -20,6 +21,7 @@ Deno.test("a released message is redelivered later, and its history shows why", 
   assert(index > first.index);
   const { message } = await client.message(first.id);
   assertEquals(message?.state, "delayed");
+  await cluster.advance(300);
   const second = (await consumer.next()).value!;
   assertEquals([second.offset, second.deliveryCount], [first.offset, 2]);
   await second.ack();

@@ -41,7 +41,7 @@ async function join(cluster: TestCluster, address: string, secret = peerSecret):
       peerAddress: parseAddress(address),
       login: "a rotated admin token",
       peerSecret: secret,
-    }, denoNodeRuntime());
+    }, { ...denoNodeRuntime(), ...cluster.portRuntime });
     nodeId = readNodeMeta(dataDirectory)!.nodeId;
   });
   return nodeId;
@@ -54,7 +54,9 @@ Deno.test("the peer secret lets a member return with a new disk, and admits or r
   const third = await untilSecured(cluster);
   await cluster.stopNode(3);
   await assertRejects(() => join(cluster, newAddress()), JoinRefusedError, "needs a join token");
-  await assertRejects(() => join(cluster, third, "wrong"), JoinRefusedError, "--join-token-file");
+  // A rejected login is retried for some seconds.
+  const withWrongSecret = () => cluster.advanceDuring(join(cluster, third, "wrong"));
+  await assertRejects(withWrongSecret, JoinRefusedError, "--join-token-file");
   assertEquals(await join(cluster, third), 3);
   const lookAt = [parseAddress(cluster.server(1))];
   assertEquals((await findMembers({ lookAt, peerSecret }, denoNodeRuntime()))!.lastId, 3);

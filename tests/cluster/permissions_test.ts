@@ -8,7 +8,6 @@
 import { assertEquals } from "@std/assert";
 import {
   Client,
-  connect,
   ErrorCode,
   FlowMQError,
   type JobBatch,
@@ -231,10 +230,11 @@ const OTHERS = /\.(constructor|close|queue|prepare|schedules|liveReports)$/;
 
 Deno.test("each call succeeds with its permission and fails without it", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using stranger = await cluster.connect();
   const { token } = await stranger.users.add("admin", ["admin"]);
   await using stack = new AsyncDisposableStack();
-  const logIn = async (token: string) => stack.use(await connect(cluster.server(), { token }));
+  const logIn = async (token: string) => stack.use(await cluster.connect(1, "test", { token }));
   const admin = await logIn(token);
   await addFormerNode(admin);
   const clients = new Map<Verb, Client>([["admin", admin]]);

@@ -1,27 +1,30 @@
 import { assert, assertEquals } from "@std/assert";
-import { sleep } from "../../cli/terminal/waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a receive without a wait time uses the queue's default", async () => {
   await using node = await HttpNode.start();
+  node.cluster.ignoreStalls();
   await using client = await node.cluster.connect();
   await using other = await node.cluster.connect();
   for (const partitions of [1, 3]) {
     const queue = client.queue(`of ${partitions}`);
     await client.createQueue(queue.name, { partitions });
     const tookMs = async (receive: () => Promise<unknown>) => {
-      const startMs = performance.now();
-      await receive();
-      return performance.now() - startMs;
+      const startMs = node.cluster.now();
+      await node.cluster.advanceDuring(receive());
+      return node.cluster.now() - startMs;
     };
-    assert(await tookMs(() => queue.receive()) < 400, "nobody has said anything");
+    assert(await tookMs(() => queue.receive()) < 1_000, "no default is set");
     // The receiving client is not notified of this edit.
-    await other.editQueue(queue.name, { receiveWaitMs: 500 });
-    assert(await tookMs(() => queue.receive()) >= 500);
-    assert(await tookMs(() => queue.receive({ waitMs: 0 })) < 400, "the caller knows better");
+    await other.editQueue(queue.name, { receiveWaitMs: 1_000 });
+    assert(await tookMs(() => queue.receive()) >= 1_000);
+    assert(
+      await tookMs(() => queue.receive({ waitMs: 0 })) < 1_000,
+      "waitMs overrides the default",
+    );
     const path = `POST /v1/queues/${encodeURIComponent(queue.name)}/messages:receive`;
-    assert(await tookMs(() => node.json(`${path}?max=1`)) >= 500);
+    assert(await tookMs(() => node.json(`${path}?max=1`)) >= 1_000);
 
     await other.editQueue(queue.name, { receiveWaitMs: 20_000 });
     for (let i = 0; i < 3; i++) {
@@ -34,6 +37,7 @@ Deno.test("a receive without a wait time uses the queue's default", async () => 
 
 Deno.test("concurrent long polls are served together, and wake at once for the next message", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs");
   const jobs = client.queue("jobs");
@@ -41,15 +45,15 @@ Deno.test("concurrent long polls are served together, and wake at once for the n
   for (let round = 0; round < 3; round++) {
     const waiting = Array.from({ length: 40 }, () => jobs.receive(wait));
     // The receivers must be waiting by now, or the test proves nothing.
-    await sleep(50);
-    const startMs = performance.now();
+    await cluster.advance(50);
+    const startMs = cluster.now();
     await jobs.publishBatch(Array.from({ length: 40 }, (_, i) => ({ body: `${i}` })));
     assertEquals((await Promise.all(waiting)).map(({ length }) => length), Array(40).fill(1));
     const next = jobs.receive(wait);
-    await sleep(10);
+    await cluster.advance(10);
     await jobs.publish("next");
     assertEquals((await next).length, 1);
     // Served sequentially, they would take 10 seconds.
-    assert(performance.now() - startMs < 2_000);
+    assert(cluster.now() - startMs < 2_000);
   }
 });

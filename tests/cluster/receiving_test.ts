@@ -10,7 +10,6 @@ import {
   QueueNotFoundError,
 } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
-import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 
 const textOf = (message: LeasedMessage) => message.text();
@@ -30,6 +29,7 @@ async function stateOf(queue: Queue): Promise<string> {
 
 Deno.test("a lease can be settled at any node, even after the node that granted it has failed", async () => {
   await using cluster = await TestCluster.start(3);
+  cluster.ignoreStalls();
   const leader = await cluster.leader();
   const [other, last] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
   await using client = await cluster.connect(other);
@@ -44,7 +44,7 @@ Deno.test("a lease can be settled at any node, even after the node that granted 
   const [message] = received as [LeasedMessage];
   const { id, headers, deliveryCount, leaseEndsAtMs } = message;
   assertEquals([id, headers, deliveryCount], ["jobs/0/0", { i: "0" }, 1]);
-  assert(Math.abs(leaseEndsAtMs - Date.now() - 20_000) < 5_000);
+  assert(Math.abs(leaseEndsAtMs - cluster.now() - 20_000) < 5_000);
 
   await cluster.stopNode(leader);
   await using second = await cluster.connect(last);
@@ -70,15 +70,16 @@ Deno.test("a lease can be settled at any node, even after the node that granted 
 
 Deno.test("a lease expires on time, and that counts as a failed attempt", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxDeliveries: 2, backoffFirstMs: 0 });
   const queue = client.queue("jobs");
   await queue.publish("job");
-  const startMs = Date.now();
+  const startMs = cluster.now();
   const [first] = await queue.receive({ leaseMs: 300 });
   assertEquals(await queue.receive(), []);
   const [second] = await queue.receive({ waitMs: 10_000, leaseMs: 10_000 });
-  const waitedMs = Date.now() - startMs;
+  const waitedMs = cluster.now() - startMs;
   assert(waitedMs >= 300 && waitedMs < 3_000, `after ${waitedMs} ms`);
   assertEquals([first!.deliveryCount, second!.deliveryCount], [1, 2]);
   const [late] = await queue.settle([{ leaseId: first!.leaseId, operation: "ack" }]);
@@ -132,26 +133,27 @@ Deno.test("an older shared lease is as valid as the newest, and does not affect 
 
 Deno.test("a long poll gets a message on arrival, and none after the poll has ended", async () => {
   await using cluster = await TestCluster.start(3, { shards: 3 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await using other = await cluster.connect(2);
   for (const partitions of [1, 6]) {
     const name = `jobs ${partitions}`;
     await client.createQueue(name, { partitions });
     const queue = client.queue(name);
-    const startMs = Date.now();
+    const startMs = cluster.now();
     assertEquals(await queue.receive({ waitMs: 200 }), []);
-    assert(Date.now() - startMs >= 200);
+    assert(cluster.now() - startMs >= 200);
     const gone = new AbortController();
     const left = Array.from(
       { length: 5 },
       () => assertRejects(() => queue.receive({ waitMs: 60_000, signal: gone.signal })),
     );
-    await sleep(50);
+    await cluster.advance(50);
     const waiting = Array.from(
       { length: 5 },
       (_, i) => (i % 2 === 0 ? client : other).queue(name).receive({ waitMs: 60_000 }),
     );
-    await sleep(50);
+    await cluster.advance(50);
     gone.abort();
     await Promise.all(left);
     for (let i = 0; i < 5; i++) await queue.publish(`job ${i}`, { key: `key ${i}` });

@@ -18,6 +18,6 @@ Deno.test("a client does not use its cached partition ids in a recreated cluster
   await using other = await cluster.connect();
   for (const name of ["second", "first"]) await other.queue(name).publish(name);
 
-  const messages = await client.queue("first").receive({ waitMs: 5_000 });
+  const messages = await client.queue("first").receive({ waitMs: 60_000 });
   assertEquals(messages.map((message) => message.text()), ["first"]);
 });

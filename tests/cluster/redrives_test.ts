@@ -64,6 +64,7 @@ Deno.test("a redrive continues without its client, and preserves each message", 
 
 Deno.test("failovers during a redrive neither lose nor duplicate dead letters", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const count = 1_500;
   await client.createQueue("mail");
@@ -90,6 +91,7 @@ Deno.test("failovers during a redrive neither lose nor duplicate dead letters", 
 
 Deno.test("a redrive can be canceled, and fails when its only destination is deleted", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const mail = client.queue("mail");
   await client.createQueue("mail");
@@ -109,7 +111,7 @@ Deno.test("a redrive can be canceled, and fails when its only destination is del
   await mail.startRedrive({ to: "attic", ratePerSecond: 1 });
   await until("one has moved", async () => (await mail.redrives())[1]!.moved > 0);
   await client.deleteQueue("attic");
-  const { state, to, reason } = await ended(client, "mail");
+  const { state, to, reason } = await cluster.advanceDuring(ended(client, "mail"));
   assertEquals([state, to], ["failed", "attic"]);
   assertMatch(reason!, /Queue "attic" no longer exists/);
   assertEquals((await mail.redrives()).length, 2);
@@ -123,7 +125,7 @@ Deno.test("a rate-limited redrive skips the dead letters that stay without delay
   await bury(client, "mail", 2);
   const before = await client.queue("mail").publish("before");
   await client.queue("mail").startRedrive({ ratePerSecond: 1 });
-  const { moved, left } = await ended(client, "mail");
+  const { moved, left } = await cluster.advanceDuring(ended(client, "mail"));
   const after = await client.queue("mail").publish("after");
   assertEquals([moved, left], [2, 1_000]);
   // One log entry covers many dead letters.
@@ -376,6 +378,7 @@ Deno.test("a redrive leaves a letter that is too large, and counts what it canno
 
 Deno.test("an awaited redrive is cancelled by its signal, and fails when an operator cancels it", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("mail", { maxMessages: 1 });
   await bury(client, "mail", 3);
@@ -454,7 +457,7 @@ Deno.test("a redrive stops at the limit of a dropOldest queue, and a purge takes
   await assertRejects(() => mail.purge(["mail/0/0"] as object), TypeError, "deletes all");
   await assertRejects(() => mail.redrive(["mail/0/0"] as object), TypeError, "{ ids:");
   await mail.startRedrive();
-  await new Promise((resolve) => setTimeout(resolve, 300));
+  await cluster.advance(300);
   const received = [];
   for await (const message of mail.consume({ prefetch: 1 })) {
     await message.ack();

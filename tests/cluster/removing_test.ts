@@ -30,7 +30,7 @@ Deno.test("a removed message is not delivered, whether it was ready or delayed",
     if (seen.length === 0) {
       const held = await assertRejects(() => client.removeMessage(delivery.id), FlowMQError);
       assertEquals(held.code, ErrorCode.messageLeased);
-      await delivery.nack({ delayMs: 10_000 });
+      await delivery.nack({ delayMs: 3_600_000 });
       assertEquals(await client.removeMessage(delivery.id), "removed");
     }
     seen.push(delivery.text());

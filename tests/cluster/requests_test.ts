@@ -177,6 +177,7 @@ Deno.test("a dead-lettered request fails with its error, and can be redriven lat
 
 Deno.test("a request over HTTP returns the worker's reply", async () => {
   await using node = await HttpNode.start();
+  node.cluster.ignoreStalls();
   await using worker = await node.cluster.connect();
   await worker.createQueue("prices");
   work(worker, "prices", (delivery) => {

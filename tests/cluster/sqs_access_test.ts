@@ -130,9 +130,10 @@ Deno.test("an SQS access key is restored from a backup, and is valid on every no
 
 Deno.test("SQS access keys and their secrets are issued only once all nodes support them", async () => {
   await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
+  cluster.ignoreStalls();
   await using first = await cluster.connect();
   const { token } = await first.users.add("ann", ["admin"]);
-  await using admin = await connect(cluster.server(), { token });
+  await using admin = await cluster.connect(1, "test", { token });
   const wait = { timeoutMs: 500 };
   const add = () => admin.users.addToken("ann", { sqs: true, ...wait });
   const { cause } = await assertRejects(add, FlowMQError);
@@ -222,7 +223,8 @@ Deno.test("each path is routed to one API, regardless of headers", async () => {
     await response.body?.cancel();
     return response.headers.has("x-amzn-requestid");
   };
-  for (const path of ["/", "/v1/queues", "/livez", "/metrics", "/dashboard/", "/client.js"]) {
+  // The dashboard and the client module take seconds to build, so their own tests check their paths.
+  for (const path of ["/", "/v1/queues", "/livez", "/metrics"]) {
     assertEquals(await isOfSqs(`GET ${path}`), false, path);
   }
   for (const path of ["/", "/000000000000/orders"]) {

@@ -358,12 +358,13 @@ Deno.test("a message carries its trace header", async () => {
 
 Deno.test("a long poll returns as soon as one message is available", async () => {
   await using node = await HttpNode.start();
+  node.cluster.ignoreStalls();
   const queue = await SqsQueue.make(node, "waiting", { ReceiveMessageWaitTimeSeconds: "20" });
-  const began = performance.now();
+  const began = node.cluster.now();
   const waiting = queue.do<{ Messages: Message[] }>("ReceiveMessage", { MaxNumberOfMessages: 3 });
   await queue.send("a");
   assertEquals(bodiesOf((await waiting).Messages), ["a"]);
-  assert(performance.now() - began < 10_000);
+  assert(node.cluster.now() - began < 10_000);
   assertEquals(await queue.do("ReceiveMessage", { WaitTimeSeconds: 0 }), {});
 });
 
@@ -375,7 +376,7 @@ Deno.test("a disconnected receiver leases no message", async () => {
   for (const leavesFirst of [true, false]) {
     const leaving = new AbortController();
     const left = node.ask("POST /", { headers, body, signal: leaving.signal });
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await node.untilInFlight(1);
     if (leavesFirst) leaving.abort();
     const sent = queue.send(`${leavesFirst}`);
     leaving.abort();
@@ -481,10 +482,12 @@ Deno.test("a FIFO queue deduplicates messages", async () => {
 
 Deno.test("a FIFO queue supports only a queue-level delay", async () => {
   await using node = await HttpNode.start();
+  node.cluster.ignoreStalls();
   const queue = await SqsQueue.make(node, "later.fifo", { FifoQueue: "true", DelaySeconds: "2" });
   const options = { MessageGroupId: "1", MessageDeduplicationId: "1", DelaySeconds: 0 };
   await queue.send("a", options);
   assertEquals(await queue.receive({ WaitTimeSeconds: 0 }), []);
+  await node.cluster.advance(2_000);
   assertEquals(bodiesOf(await queue.receive()), ["a"]);
 });
 
@@ -572,7 +575,7 @@ Deno.test("messages of a group are delivered together and in order", async () =>
     await queue.do("ChangeMessageVisibility", { ReceiptHandle, VisibilityTimeout: 0 });
   }
   assertEquals(bodiesOf(await queue.receive()), ["4a"]);
-  assertEquals(await queue.receive({ WaitTimeSeconds: 1 }), []);
+  assertEquals(await node.cluster.advanceDuring(queue.receive({ WaitTimeSeconds: 1 })), []);
 });
 
 Deno.test("a dead letter preserves the original message", async () => {

@@ -23,10 +23,10 @@ import { SimulatedDisk } from "../../runtime/memory/disk.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { Address, ByteStream, ClientRuntime, NodeRuntime } from "../../runtime/runtime.ts";
 import { realSleep } from "../../testing/real_time.ts";
-import { TestClock } from "../../testing/test_clock.ts";
 import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";
 import { until } from "../waiting.ts";
+import { ClusterClock } from "./cluster_clock.ts";
 
 /**
  * The time limit for a test's use of a cluster. It far exceeds the longest test, even on a busy
@@ -60,7 +60,7 @@ function needsDisk({ threads = 1, dataDirectory = MEMORY_PATH }: Partial<NodeCon
 export class TestCluster implements AsyncDisposable {
   readonly nodes = new Map<number, RunningNode>();
   readonly #configs = new Map<number, NodeConfig>();
-  readonly #clock = new TestClock(Date.now());
+  readonly #clock = new ClusterClock(Date.now());
   readonly #disks = new Map<number, SimulatedDisk>();
   /** The parent of the data directories; `undefined` if the disks are in memory. */
   readonly #directory: string | undefined;
@@ -187,11 +187,25 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
+   * Stops the clock whenever the machine stalls, so that short timeouts, leases and TTLs are safe
+   * to use. `now()` then falls behind `Date.now()`. Only clients from `connect()` share the clock.
+   */
+  ignoreStalls(): void {
+    this.#checkInMemory();
+    this.#clock.ignoreStalls();
+  }
+
+  /** Resolves after `ms` on the nodes' clock. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#clock.forNode.setTimeout(resolve, ms));
+  }
+
+  /**
    * Moves the clock of the nodes, and of the clients from `connect()`, forward. Resolves when the
    * timers that became due have run.
    */
   async advance(ms: number): Promise<void> {
-    if (this.#directory !== undefined) throw new Error("Nodes on disk use the system clock");
+    this.#checkInMemory();
     // Small steps let heartbeats through, so that the jump is not mistaken for an outage.
     const stepMs = this.#configs.size === 1 ? SINGLE_NODE_STEP_MS : STEP_MS;
     for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
@@ -202,16 +216,26 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
+  /** Like `until()`, but advances the clock by `stepMs` after each failed check. */
+  advanceUntil(
+    what: string,
+    condition: () => boolean | Promise<boolean>,
+    stepMs = STEP_MS,
+  ): Promise<void> {
+    return until(what, async () => await condition() || this.advance(stepMs).then(() => false));
+  }
+
   /** Advances the clock until a promise settles. For operations that end by a timeout or a delay. */
-  async advanceUntil<T>(what: string, promise: Promise<T>, stepMs = STEP_MS): Promise<T> {
+  async advanceDuring<T>(operation: PromiseLike<T>, stepMs = STEP_MS): Promise<T> {
     let isSettled = false;
     const settle = () => isSettled = true;
-    promise.then(settle, settle);
-    await until(what, async () => {
-      await this.advance(stepMs);
-      return isSettled;
-    });
-    return await promise;
+    operation.then(settle, settle);
+    await this.advanceUntil("the operation has ended", () => isSettled, stepMs);
+    return await operation;
+  }
+
+  #checkInMemory(): void {
+    if (this.#directory !== undefined) throw new Error("Nodes on disk use the system clock");
   }
 
   /** A node's client address. */

@@ -3,7 +3,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { QueueNotFoundError } from "../../mod.ts";
 import type { Logger } from "../../broker/mod.ts";
-import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("an unused queue expires with its messages, and queues with waiting consumers stay", async () => {
@@ -13,6 +12,7 @@ Deno.test("an unused queue expires with its messages, and queues with waiting co
   };
   const log: Logger = { debug: () => {}, info, warn: () => {}, error: () => {} };
   await using cluster = await TestCluster.start(3, { shards: 2, log });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const removeUnusedMs = 1_500;
   const used = ["consumed", "received", "leased"];
@@ -30,9 +30,12 @@ Deno.test("an unused queue expires with its messages, and queues with waiting co
   for (const name of used) await client.editQueue(name, { removeUnusedMs });
 
   const names = async () => (await client.queues()).map(({ name }) => name).sort().join();
-  await until("the unused queue is gone", async () => !(await names()).includes("left"));
+  await cluster.advanceUntil(
+    "the unused queue is gone",
+    async () => !(await names()).includes("left"),
+  );
   await assertRejects(() => client.queue("left").info(), QueueNotFoundError);
-  await new Promise((resolve) => setTimeout(resolve, 2 * removeUnusedMs));
+  await cluster.advance(2 * removeUnusedMs);
   assertEquals(await names(), "consumed,leased,received,usual");
 
   await client.queue("received").publish("late");
@@ -41,6 +44,6 @@ Deno.test("an unused queue expires with its messages, and queues with waiting co
   await client.queue("leased").settle([{ leaseId: message!.leaseId, operation: "ack" }]);
   await consumer.close();
   await next;
-  await until("all of them are gone", async () => await names() === "usual");
+  await cluster.advanceUntil("all of them are gone", async () => await names() === "usual");
   assertEquals(told.sort(), ["consumed", "leased", "left", "received"]);
 });

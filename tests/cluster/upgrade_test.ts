@@ -40,45 +40,9 @@ Deno.test("one node defers finalization, and commands report that, until an admi
 
   await using client = await cluster.connect();
   await client.createQueue("jobs");
-  const early = await assertRejects(() => {
-    return client.queue("jobs").publish("once", {
-      unique: "a",
-      uniqueForMs: 60_000,
-      timeoutMs: 500,
-    });
-  }) as Error;
-  assertMatch(`${early.message} ${early.cause}`, /Finalize it with: .* upgrade finish/);
-  const debounced = { unique: "b", debounceMs: 5, timeoutMs: 500 };
-  await assertRejects(() => client.queue("jobs").publish("last", debounced), Error, "0.4.0");
   for (const options of [{ priority: 10 }, { failWhenFull: true }]) {
     await assertRejects(() => client.queue("jobs").publish("x", options), Error, "0.4.0");
   }
-  const limited = await assertRejects(() =>
-    client.editQueue("jobs", { maxConcurrency: 5, timeoutMs: 200 })
-  ) as Error;
-  assertMatch(limited.message, /0\.4\.0/);
-  const wait = { timeoutMs: 200 };
-  const settings = [
-    { autoDelete: true },
-    { maxReady: 0 },
-    { maxReadyBytes: 0 },
-    { maxPriority: 0 },
-    { singleActiveConsumer: true },
-    { deadLetterTopic: "dead" },
-    { deadLetterForward: "other" },
-    { deadLetterRoutingKey: "" },
-    { discardDeadLetters: true },
-    { deadLetterOverflow: true },
-  ];
-  await Promise.all([
-    () => client.createTopic("news", wait),
-    () => client.topic("news").subscribe("jobs", wait),
-    () => client.createQueue("mine", { temporary: true, timeoutMs: 2_000 }),
-    () => client.deleteQueue("jobs", { ifUnused: true, ...wait }),
-    () => client.queue("jobs").consume({ exclusive: true }).next(),
-    ...settings.map((one) => () => client.editQueue("jobs", { ...one, ...wait })),
-    ...settings.map((one) => () => client.createQueue("new", { ...one, ...wait })),
-  ].map((call: () => Promise<unknown>) => assertRejects(call, Error, "0.4.0")));
   const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
   const promotion = await call(`msg promote ${id}`);
   assertMatch(promotion.stderr.join(), /cannot promote \S+: this needs FlowMQ 0\.4\.0, but/);
@@ -108,6 +72,49 @@ Deno.test("one node defers finalization, and commands report that, until an admi
   assertMatch((await call("cluster upgrade finish")).stdout, /^nothing to finalize/);
   await client.queue("jobs").publish("once", { unique: "a", uniqueForMs: 60_000 });
   assertEquals(await client.promoteMessage(id), "promoted");
+});
+
+Deno.test("while finalization is deferred, each new feature fails with the version that it needs", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 3, holdsUpgrade: true, heldLevel: 1 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("jobs");
+  const early = await assertRejects(() => {
+    return client.queue("jobs").publish("once", {
+      unique: "a",
+      uniqueForMs: 60_000,
+      timeoutMs: 500,
+    });
+  }) as Error;
+  assertMatch(`${early.message} ${early.cause}`, /Finalize it with: .* upgrade finish/);
+  const debounced = { unique: "b", debounceMs: 5, timeoutMs: 500 };
+  await assertRejects(() => client.queue("jobs").publish("last", debounced), Error, "0.4.0");
+  const limited = await assertRejects(() =>
+    client.editQueue("jobs", { maxConcurrency: 5, timeoutMs: 200 })
+  ) as Error;
+  assertMatch(limited.message, /0\.4\.0/);
+  const wait = { timeoutMs: 200 };
+  const settings = [
+    { autoDelete: true },
+    { maxReady: 0 },
+    { maxReadyBytes: 0 },
+    { maxPriority: 0 },
+    { singleActiveConsumer: true },
+    { deadLetterTopic: "dead" },
+    { deadLetterForward: "other" },
+    { deadLetterRoutingKey: "" },
+    { discardDeadLetters: true },
+    { deadLetterOverflow: true },
+  ];
+  await Promise.all([
+    () => client.createTopic("news", wait),
+    () => client.topic("news").subscribe("jobs", wait),
+    () => client.createQueue("mine", { temporary: true, ...wait }),
+    () => client.deleteQueue("jobs", { ifUnused: true, ...wait }),
+    () => client.queue("jobs").consume({ exclusive: true }).next(),
+    ...settings.map((one) => () => client.editQueue("jobs", { ...one, ...wait })),
+    ...settings.map((one) => () => client.createQueue("new", { ...one, ...wait })),
+  ].map((call: () => Promise<unknown>) => assertRejects(call, Error, "0.4.0")));
 });
 
 Deno.test("a node that is too old for the stored data is rejected, and logs the fix", async () => {

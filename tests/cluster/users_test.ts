@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, connect, ErrorCode, FlowMQError, QueueNotFoundError } from "../../mod.ts";
 import { hashToken } from "../../wire/format/token_hash.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
@@ -44,7 +44,8 @@ Deno.test("a removed user can no longer publish or receive on any node", async (
   await admin.createQueue("jobs", spread);
   const { token } = await admin.users.add("bob", ["publish=jobs", "consume=jobs"]);
   const received: string[] = [];
-  let lastStoredMs = 0;
+  let isRemoved = false;
+  let storedAfterRemoval = 0;
   const work = async (id: number): Promise<FlowMQError> => {
     await using bob = await connect(cluster.server(id), { token });
     const queue = bob.queue("jobs");
@@ -57,9 +58,9 @@ Deno.test("a removed user can no longer publish or receive on any node", async (
     const refused = consuming.then(() => {}, () => {});
     try {
       for (;;) {
-        const startMs = performance.now();
+        const isLate = isRemoved;
         await queue.publish("work");
-        lastStoredMs = Math.max(lastStoredMs, startMs);
+        if (isLate) storedAfterRemoval++;
         await sleep(1);
       }
     } catch (error) {
@@ -71,10 +72,10 @@ Deno.test("a removed user can no longer publish or receive on any node", async (
   const working = Promise.all([...cluster.nodes.keys()].map(work));
   await until("all have work", () => received.length > 100);
   await admin.users.remove("bob");
-  const removedAtMs = performance.now();
+  isRemoved = true;
   for (let i = 0; i < 10; i++) await admin.queue("jobs").publish("too late");
   for (const { code } of await working) assertEquals(code, ErrorCode.loginFailed);
-  assert(lastStoredMs < removedAtMs);
+  assertEquals(storedAfterRemoval, 0);
   assertEquals(received.includes("too late"), false);
 });
 

@@ -6,12 +6,10 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import * as z from "npm:zod@4.6.7";
-import { connect, type Delivery, MessageInvalidError, RequestFailedError } from "../../mod.ts";
+import { type Delivery, MessageInvalidError, RequestFailedError } from "../../mod.ts";
 import { captureWarnings } from "../../client/_testing.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
-
-const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Publishes jobs to all partitions of a queue, evenly. */
 function jobs(count: number, partitions = 1) {
@@ -48,6 +46,7 @@ Deno.test("a worker with concurrency 1 leases one job at a time across partition
 
 Deno.test("an idle worker gets its share, and all concurrent jobs can come from one partition", async () => {
   await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 4 });
   const queue = client.queue("jobs");
@@ -56,16 +55,16 @@ Deno.test("an idle worker gets its share, and all concurrent jobs can come from 
   const most = [0, 0];
   const handler = (worker: number) => async () => {
     most[worker] = Math.max(most[worker]!, ++running[worker]!);
-    await sleep(400);
+    await cluster.sleep(400);
     running[worker]!--;
   };
-  const other = await connect(cluster.server());
+  const other = await cluster.connect();
   const reports = [client, other].map((one, i) =>
     one.queue("jobs").work(handler(i), { concurrency: 6, signal: stop.signal })
   );
   // One key puts all jobs in one partition.
   await queue.publishBatch(Array.from({ length: 60 }, (_, i) => ({ body: `${i}`, key: "one" })));
-  await until("all jobs are done", async () => (await queue.info()).acked === 60);
+  await cluster.advanceUntil("all jobs are done", async () => (await queue.info()).acked === 60);
   stop.abort();
   const [first, second] = await Promise.all(reports);
   assertEquals(most, [6, 6]);
@@ -151,7 +150,7 @@ Deno.test("drain waits for messages that a rate limit or a key holds back, but n
     keyRate: { keyRatePerSecond: 2 },
     backoff: { order: "key", backoffFirstMs: 600 },
   } as const;
-  await Promise.all(
+  const drained = Promise.all(
     Object.entries(settings).map(async ([name, own]) => {
       await client.createQueue(name, own);
       const queue = client.queue(name);
@@ -168,6 +167,7 @@ Deno.test("drain waits for messages that a rate limit or a key holds back, but n
       assertEquals((await queue.work(() => {}, { drain: true })).acked, 0);
     }),
   );
+  await cluster.advanceDuring(drained);
 });
 
 Deno.test("a worker does not create a deleted queue again, and resumes when it exists", async () => {
@@ -179,13 +179,13 @@ Deno.test("a worker does not create a deleted queue again, and resumes when it e
   await until("the worker is attached", async () => (await queue.info()).consumers === 1);
   const warnings = await captureWarnings(async () => {
     await client.deleteQueue("ordered");
-    await sleep(4_000);
+    await cluster.advance(4_000);
   });
   assertEquals(await client.queues(), []);
   assertMatch(warnings.join(), /"ordered" was deleted/);
   await client.createQueue("ordered", { order: "key" });
   await queue.publish("job");
-  assertEquals((await report).acked, 1);
+  assertEquals((await cluster.advanceDuring(report)).acked, 1);
 });
 
 Deno.test("onFailure gets messages that fail the schema, and has the queue's type", async () => {
