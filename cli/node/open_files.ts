@@ -35,7 +35,9 @@ export function raiseOpenFilesMax(): void {
   if (Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return;
   const { library, resource } = systems[os];
   try {
-    const { symbols, close } = Deno.dlopen(library, functions);
+    const libc = Deno.dlopen(library, functions);
+    using _ = { [Symbol.dispose]: () => libc.close() };
+    const { symbols } = libc;
     const limits = new BigUint64Array(2);
     symbols.getrlimit(resource, limits);
     const [soft, hard] = [Number(limits[0]), Number(limits[1])];
@@ -45,7 +47,6 @@ export function raiseOpenFilesMax(): void {
       limits[0] = BigInt(next);
       if (symbols.setrlimit(resource, limits) === 0) break;
     }
-    close();
   } catch {
     // The system has a different C library.
   }

@@ -32,7 +32,8 @@ export const backupCheck = defineCommand({
     const { readContents } = await import("../../backup/backup_contents.ts");
     using progress = new ProgressLine(terminal.stderr);
     const isPiped = path === "-";
-    const { bytes: source, name } = await openBackup(path!, terminal);
+    using file = await openBackup(path!, terminal);
+    const { bytes: source, name } = file;
     const contents = await readContents(source, name, (entries) => {
       progress.update(() => `${formatMany(entries, "batch", "batches")} of messages checked`);
     });

@@ -93,7 +93,7 @@ export const restore = clusterCommand({
     // Handle SIGHUP, so that closing the terminal interrupts the restore and lets it clean up
     // instead of killing it. Under nohup it continues.
     using _hangup = { [Symbol.dispose]: terminal.onReload(() => {}) };
-    const file = await openBackup(path!, terminal);
+    using file = await openBackup(path!, terminal);
     const choice = {
       ...(queues.length === 0 && !usersOnly ? {} : { queues }),
       ...(as === undefined ? {} : { as }),
@@ -342,7 +342,8 @@ async function prepareDeletion({ name, isRegular }: BackupFile, terminal: Termin
   }
   terminal.stderr.line(`warning: ${reason}: the existing queues are deleted first`);
   const { readContents } = await import("../../backup/backup_contents.ts");
-  await readContents((await openBackup(name, terminal)).bytes, name, () => {});
+  using file = await openBackup(name, terminal);
+  await readContents(file.bytes, name, () => {});
 }
 
 function queuesExistError(queues: readonly QueueInfo[]): CommandError {
