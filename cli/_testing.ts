@@ -8,7 +8,11 @@ import type { NodeConfig } from "../broker/mod.ts";
 import { TestCluster } from "../tests/cluster/test_cluster.ts";
 import type { ExitCode } from "./terminal/exit_codes.ts";
 import { MemoryTerminal } from "./terminal/memory_terminal.ts";
+import { SteppedClock } from "./terminal/stepped_clock.ts";
 import { run } from "./run.ts";
+
+/** Storage settings for nodes with several shards, whose journal would otherwise take 16 MiB. */
+export const SMALL_FILES = { segmentBytesMax: 256 * 1024, reserveBytes: 4 * 1024 };
 
 export interface CommandOutcome {
   readonly code: ExitCode;
@@ -16,13 +20,24 @@ export interface CommandOutcome {
   readonly stderr: string[];
 }
 
-/** Runs a command line and captures its exit code and output. */
+/**
+ * Runs a command line and captures its exit code and output. Unless the terminal has a clock, the
+ * command gets a {@linkcode SteppedClock}, so that a stalled machine does not trip its timeouts.
+ */
 export async function flowmq(
   words: readonly string[],
   terminal = new MemoryTerminal(),
 ): Promise<CommandOutcome> {
+  terminal.clock ??= new SteppedClock();
   const code = await run(words, terminal);
   return { code, stdout: terminal.stdout.all, stderr: terminal.stderr.lines };
+}
+
+/** Returns a terminal for a command that waits out a timeout, which then takes little real time. */
+export function fastTerminal(
+  options: ConstructorParameters<typeof MemoryTerminal>[0] = {},
+): MemoryTerminal {
+  return new MemoryTerminal({ ...options, clock: new SteppedClock("fast") });
 }
 
 /** Runs a command. Pass an array if an argument contains a space. */
@@ -33,18 +48,22 @@ export type Call = (
 
 /** Starts a node for one test. `server` is its address, and `call` runs a command against it. */
 export async function withNode(
-  test: (call: Call, server: string) => Promise<void>,
+  test: (call: Call, server: string, cluster: TestCluster) => Promise<void>,
   config: Partial<NodeConfig> = {},
 ): Promise<void> {
   const listen = { hostname: "127.0.0.1", port: 0 };
   await using cluster = await TestCluster.start(1, { listen, ...config });
-  await test((command, input) => {
-    const words = typeof command === "string" ? command.split(" ") : command;
-    const terminal = input instanceof MemoryTerminal
-      ? input
-      : new MemoryTerminal(input === undefined ? {} : { stdin: input });
-    return flowmq([...words, "--server", cluster.server()], terminal);
-  }, cluster.server());
+  await test(
+    (command, input) => {
+      const words = typeof command === "string" ? command.split(" ") : command;
+      const terminal = input instanceof MemoryTerminal
+        ? input
+        : new MemoryTerminal(input === undefined ? {} : { stdin: input });
+      return flowmq([...words, "--server", cluster.server()], terminal);
+    },
+    cluster.server(),
+    cluster,
+  );
 }
 
 /** Runs `test` with a temporary directory, and removes the directory afterward. */

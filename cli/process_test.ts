@@ -10,6 +10,7 @@ import { CommandError } from "./terminal/failures.ts";
 import { LocalCluster } from "./local_cluster/local_cluster.ts";
 import { parseReadyLine } from "./node/ready_line.ts";
 import { selfCommand } from "./local_cluster/self_command.ts";
+import { waitSeconds } from "../tests/waiting.ts";
 
 const anyPorts = ["--listen=127.0.0.1:0", "--peer=127.0.0.1:0"];
 
@@ -121,7 +122,7 @@ Deno.test({
         const child = command(["log", name, directory]).spawn();
         using _first = await Deno.open(pipes[0]!, { write: true });
         child.kill("SIGINT");
-        const timer = setTimeout(() => child.kill("SIGKILL"), 5_000);
+        const timer = setTimeout(() => child.kill("SIGKILL"), waitSeconds * 1_000);
         const { signal } = await child.output();
         clearTimeout(timer);
         assertEquals(signal, "SIGINT", name);
@@ -146,7 +147,7 @@ Deno.test("LocalCluster kills, pauses and restarts real nodes", async () => {
   await using cluster = await LocalCluster.start();
   {
     await using client = await connect(cluster.servers);
-    const signal = AbortSignal.timeout(10_000);
+    const { signal } = new AbortController();
     const queue = client.queue("test");
     await queue.publish("before");
 

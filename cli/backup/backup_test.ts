@@ -8,7 +8,7 @@ import { Connection } from "../../client/cluster/connection.ts";
 import { until } from "../../tests/waiting.ts";
 import { Shards } from "../../client/cluster/shards.ts";
 import { sleep } from "../terminal/waiting.ts";
-import { flowmq, withDirectory, withNode } from "../_testing.ts";
+import { fastTerminal, flowmq, SMALL_FILES, withDirectory, withNode } from "../_testing.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { bodiesIn } from "./_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -20,7 +20,7 @@ Deno.test("flowmq backup captures a running cluster, and backup check summarizes
       await client.createQueue("orders", { partitions: 3 });
       const orders = client.queue("orders");
       await Promise.all(Array.from({ length: 50 }, (_, i) => orders.publish(`${i}`)));
-      await orders.publish("later", { delayMs: 60_000 });
+      await orders.publish("later", { delayMs: 3_600_000 });
       await client.queue("mails").publish("hello");
       const consumer = orders.consume({ prefetch: 2 });
       await consumer.next();
@@ -44,7 +44,7 @@ Deno.test("flowmq backup captures a running cluster, and backup check summarizes
       const backup = await BackupReader.open([Deno.readFileSync(some)], some);
       assertEquals(backup.machines[0]!.catalog!.list().map(({ name }) => name), ["mails"]);
       assertEquals(await bodiesIn(Deno.readFileSync(some)), ["hello"]);
-    }), { shards: 4, threads: 2 }));
+    }), { shards: 4, threads: 2, storage: SMALL_FILES }));
 
 Deno.test("flowmq backup - writes to stdout, and prints its summary on stderr", () =>
   withNode(async (call) => {
@@ -68,20 +68,24 @@ Deno.test("flowmq backup - writes to stdout, and prints its summary on stderr", 
   }));
 
 Deno.test("a message in transfer between queues is in each backup exactly once", async () => {
-  // Delay each shard's hold at random, so that the shards are captured at different times.
-  using _ = before(Shards.prototype, "request", (kind) => {
-    return kind === "holdShard" ? sleep(Math.random() * 200) : undefined;
+  let moved = 0;
+  // Delay each shard's hold by a random number of transfers, so that the shards are captured at
+  // different times. The delay has a limit, because a hold on another shard can block transfers.
+  using _ = before(Shards.prototype, "request", async (kind) => {
+    if (kind !== "holdShard") return;
+    const goal = moved + Math.random() * 40;
+    for (let ms = 0; ms < 100 && moved < goal; ms += 2) await sleep(2);
   });
   await using cluster = await TestCluster.start(3, {
     shards: 3,
     limits: { snapshotBytes: 50_000 },
+    storage: SMALL_FILES,
   });
   await using client = await cluster.connect();
   const names = ["a", "b", "c"];
   for (const name of names) await client.createQueue(name, { partitions: 2 });
   const all = Array.from({ length: 200 }, (_, i) => `${i}`);
   await Promise.all(all.map((text) => client.queue("a").publish(text)));
-  let moved = 0;
   const goRound = async (name: string, next: string) => {
     for await (const delivery of client.queue(name).consume({ prefetch: 20 })) {
       await delivery.ack({ publish: [{ queue: next, body: delivery.text() }] });
@@ -135,7 +139,7 @@ Deno.test("log entries that a backup needs are retained until they are read, and
 });
 
 Deno.test("flowmq backup restarts when its source node dies, and leaves no file if it cannot", async () => {
-  await using cluster = await TestCluster.start(3, { shards: 2 });
+  await using cluster = await TestCluster.start(3, { shards: 2, storage: SMALL_FILES });
   await using client = await cluster.connect(3);
   await client.queue("jobs").publish("one");
   const servers = cluster.server(1);
@@ -154,7 +158,10 @@ Deno.test("flowmq backup restarts when its source node dies, and leaves no file 
     Deno.removeSync(path);
 
     dying = 2;
-    const failed = await flowmq(["backup", path, "--server", cluster.server(2), "--timeout", "2s"]);
+    const failed = await flowmq(
+      ["backup", path, "--server", cluster.server(2), "--timeout", "5s"],
+      fastTerminal(),
+    );
     assert(failed.code !== ExitCode.ok);
     assertEquals([...Deno.readDirSync(directory)], []);
   });
@@ -196,8 +203,8 @@ Deno.test("flowmq backup waits for a queue that is switching shards, and reports
           : reply;
       };
       using _ = before(Connection.prototype, "request", () => undefined, change);
-      const { stderr, code } = await call(["backup", path, "--timeout", "1s"]);
-      assertEquals(code, ExitCode.refused);
+      const { stderr, code } = await call(["backup", path, "--timeout", "500ms"]);
+      assertEquals(code, ExitCode.refused, stderr.join());
       assertMatch(stderr[0]!, /cannot start a backup: queue "jobs" is moving to/);
       left = 2;
       assertEquals((await call(["backup", path])).code, ExitCode.ok);

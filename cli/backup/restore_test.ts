@@ -5,11 +5,12 @@ import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { FEATURE_LEVEL, queueSettings } from "../../queue/mod.ts";
 import { ErrorCode, hashToken } from "../../wire/mod.ts";
-import { type Call, withDirectory, withNode } from "../_testing.ts";
+import { type Call, fastTerminal, withDirectory, withNode } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";
 import { exportedLine } from "../messages/exported_message.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
+import type { TestCluster } from "../../tests/cluster/test_cluster.ts";
 
 const texts = ["four", "one", "three", "two"];
 const adminToken = "fmq_of_ann";
@@ -28,15 +29,21 @@ async function sample(): Promise<Uint8Array> {
 
 /** Runs a test with a node, a client and a backup file. */
 function withBackup(
-  test: (call: Call, client: Client, path: string, bytes: Uint8Array) => Promise<void>,
+  test: (
+    call: Call,
+    client: Client,
+    path: string,
+    bytes: Uint8Array,
+    cluster: TestCluster,
+  ) => Promise<void>,
 ): Promise<void> {
-  return withNode((call, server) =>
+  return withNode((call, server, cluster) =>
     withDirectory(async (directory) => {
       const path = `${directory}/all.backup`;
       const bytes = await sample();
       Deno.writeFileSync(path, bytes);
       await using client = await connect(server);
-      await test(call, client, path, bytes);
+      await test(call, client, path, bytes, cluster);
     })
   );
 }
@@ -117,13 +124,20 @@ Deno.test("Ctrl-C rolls back a restore", () =>
     const [partition] = createQueue([shard], "jobs");
     const sessionId = shard.openSession();
     const bodies = Array.from({ length: 1_000 }, () => "much text ".repeat(50));
-    for (let at = 0; at < 100; at++) shard.publish(sessionId, partition!.id, ...bodies);
+    for (let at = 0; at < 10; at++) shard.publish(sessionId, partition!.id, ...bodies);
     Deno.writeFileSync(path, await backupOf([shard]));
     const terminal = new MemoryTerminal();
-    const restoring = call(["restore", path], terminal);
-    await until("it has begun", async () => (await client.queues()).length > 0);
-    terminal.interrupt();
-    assertEquals((await restoring).code, ExitCode.interrupted);
+    const { restorePartition } = Restoration.prototype;
+    using _ = { [Symbol.dispose]: () => Restoration.prototype.restorePartition = restorePartition };
+    let stagedCount = 0;
+    Restoration.prototype.restorePartition = async function (...args) {
+      const reply = await restorePartition.apply(this, args);
+      stagedCount ||= (await client.queues()).length;
+      terminal.interrupt();
+      return reply;
+    };
+    const { code } = await call(["restore", path], terminal);
+    assertEquals([code, stagedCount], [ExitCode.interrupted, 1]);
     await until("the staged queue is deleted", async () => (await client.queues()).length === 0);
   }));
 
@@ -142,14 +156,20 @@ Deno.test("restore --dry-run changes nothing, and skipped users can be restored 
   }));
 
 Deno.test("a second restore does not abort a running one", () =>
-  withBackup(async (call, client, path) => {
+  withBackup(async (call, client, path, _bytes, cluster) => {
     const first = new Restoration(coreOf(client));
     const queue = { name: "jobs", settings: queueSettings(), paused: false, replace: false };
     await first.stageQueue({ ...queue, restoration: "r1" });
     assertMatch((await call("queue ls")).stdout, /jobs +restoring/);
-    const timer = setInterval(() => first.renew("r1").catch(() => {}), 700);
-    const { code } = await call(["restore", path, "--replace"]);
-    clearInterval(timer);
+    // The first restore renews its lease between the polls of the second.
+    const { list } = Restoration.prototype;
+    using _ = { [Symbol.dispose]: () => Restoration.prototype.list = list };
+    let polls = 0;
+    Restoration.prototype.list = async function (...args) {
+      await (polls++ % 2 === 0 ? cluster.advance(700) : first.renew("r1"));
+      return await list.apply(this, args);
+    };
+    const { code } = await call(["restore", path, "--replace"], fastTerminal());
     assertEquals([code, (await first.list()).restorations.length], [ExitCode.refused, 1]);
   }));
 
@@ -181,7 +201,7 @@ Deno.test("import --producer does not skip the lines of another file", () =>
 
 Deno.test("export after a restore writes the remaining TTL in the restored queue", () =>
   withBackup(async (call, client, path) => {
-    await client.queue("offers").publish("one", { ttlMs: 60_000 });
+    await client.queue("offers").publish("one", { ttlMs: 3_600_000 });
     await call(["backup", `${path}.2`]);
     await call(["restore", `${path}.2`, "--as", "copy"]);
     const [original] = await Array.fromAsync(client.queue("offers").peek());

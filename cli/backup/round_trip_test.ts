@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Client, PeekedMessage } from "../../mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
-import { flowmq, withDirectory } from "../_testing.ts";
+import { flowmq, SMALL_FILES, withDirectory } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";
 
 const QUEUES = ["orders", "mails"];
@@ -22,7 +22,7 @@ async function messagesIn(client: Client, queue: string): Promise<Map<number, Pe
 }
 
 Deno.test("a backup of a busy cluster restores every message, into different shard counts", async () => {
-  await using old = await TestCluster.start(3, { shards: 3 });
+  await using old = await TestCluster.start(3, { shards: 3, storage: SMALL_FILES });
   await using client = await old.connect();
   await client.createQueue("orders", { partitions: 4, order: "key" });
   await client.createQueue("mails", { partitions: 2 });
@@ -49,7 +49,7 @@ Deno.test("a backup of a busy cluster restores every message, into different sha
     isOver = true;
     await Promise.all(publishing);
     for (const shards of [1, 5]) {
-      await using other = await TestCluster.start(1, { shards });
+      await using other = await TestCluster.start(1, { shards, storage: SMALL_FILES });
       const restored = await flowmq(["restore", path, "--json", "--server", other.server()]);
       assertEquals(restored.stderr, []);
       const { messages } = JSON.parse(restored.stdout);

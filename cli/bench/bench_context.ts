@@ -76,7 +76,7 @@ export class BenchContext implements AsyncDisposable {
     const { servers, access, timeoutMs, signal } = this.#options;
     const client = await connectTo(
       { ...access, server: servers, timeout: timeoutMs },
-      signal,
+      { interrupted: signal },
       `flowmq bench ${name}`,
     );
     // After Ctrl-C the cluster may already have stopped, so do not wait for it.

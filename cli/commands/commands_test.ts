@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { flowmq, withDirectory, withNode } from "../_testing.ts";
+import { fastTerminal, flowmq, withDirectory, withNode } from "../_testing.ts";
 import { flagForm } from "../flags/arguments.ts";
 import { variableOf } from "../flags/variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -211,7 +211,7 @@ Deno.test("flowmq pub sets message options, and flowmq sub --json shows them", a
       past.stderr[0]!,
       /^--at 2001-02-03T04:05:06.000Z is in the past: the message is due immediately$/,
     );
-    const { stdout } = await call("sub jobs --json --count 2 --lease 5s");
+    const { stdout } = await call("sub jobs --json --count 2 --lease 5m");
     const options = stdout.trimEnd().split("\n").map((line) => JSON.parse(line).options);
     assertEquals(options, [
       { ttlMs: 3_600_000, priority: 7, unique: "u" },
@@ -586,7 +586,7 @@ Deno.test("flowmq queue edit, pause, resume and purge", async () => {
     assertEquals([info.acked, info.purged, info.ready, info.paused], [1, 2, 0, false]);
     assertMatch((await call("queue edit mail --max-messages 2")).stdout, /at most 2 messages/);
     await call("pub mail --key a", "1");
-    const full = await call("pub mail x --key a --timeout 300ms");
+    const full = await call("pub mail x --key a --timeout 3s", fastTerminal());
     assertEquals(full.code, ExitCode.refused);
     assertMatch(full.stderr[0]!, /queue "mail" is full: its limit is 2 messages/i);
     assertMatch(
@@ -597,7 +597,7 @@ Deno.test("flowmq queue edit, pause, resume and purge", async () => {
     assertEquals(JSON.parse(off.stdout).settings.deadLetterExpired, false);
     await call("queue edit mail --max-messages 0 --max-bytes 1KiB");
     await call(`pub mail --key a ${"x".repeat(2_000)}`);
-    const large = await call("pub mail x --key a --timeout 300ms");
+    const large = await call("pub mail x --key a --timeout 3s", fastTerminal());
     assertMatch(large.stderr[0]!, /queue "mail" is full: its limit is 1024 bytes/i);
     assertMatch((await call("queue info mail")).stdout, /at most 1.00 KiB.*\n.*1.96 KiB held/);
     await call("queue purge mail");

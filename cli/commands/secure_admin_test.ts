@@ -4,12 +4,16 @@ import { hashToken } from "../../wire/format/token_hash.ts";
 import { flowmq, withDirectory, withNode } from "../_testing.ts";
 import { adminRequestPath, findAdminRequest, writeAdminRequest } from "../node/admin_file.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
+import { exists } from "../terminal/paths.ts";
+import { ADMIN_CHECK_MS } from "../../broker/node/admins.ts";
+import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { DataDirectory } from "../../storage/mod.ts";
+import { until } from "../../tests/waiting.ts";
 
 Deno.test("the owner of a node's machine regains admin access after all tokens are lost", () =>
   withDirectory(async (parent) => {
     const dataDirectory = `${parent}/data`;
     const config = {
-      dataDirectory,
       adminTokenHash: hashToken("lost"),
       adminRequest: () => findAdminRequest(dataDirectory, silentLogger),
     };
@@ -17,24 +21,31 @@ Deno.test("the owner of a node's machine regains admin access after all tokens a
       flowmq(["secure", "admin", "--data", dataDirectory, ...more]);
     assertEquals((await admin()).code, ExitCode.dataDirectory);
 
-    let later = "";
-    await withNode(async (call) => {
-      const { code, stdout } = await admin();
+    // The node's disk is in memory, so that its clock can advance to its next check for a request.
+    const { files, random } = denoNodeRuntime();
+    (await DataDirectory.open(files, dataDirectory, { nodeId: 1, random })).close();
+    await withNode(async (call, _server, cluster) => {
+      const pickedUp = () =>
+        until("the node picks up the token", async () => {
+          await cluster.advance(ADMIN_CHECK_MS);
+          return !exists(adminRequestPath(dataDirectory));
+        });
+      const [{ code, stdout }] = await Promise.all([admin("--timeout", "1h"), pickedUp()]);
       assertEquals(code, ExitCode.ok);
       const token = stdout.trim();
       const users = await call(`user ls --token ${token}`);
       assertMatch(users.stdout, /^admin +admin +2$/m);
       assertEquals((await call(`token rm admin lost --token ${token}`)).code, ExitCode.ok);
       assertEquals((await call("user ls --token lost")).code, ExitCode.refused);
-    }, config);
 
-    const early = await admin("--json", "--timeout", "1ms");
-    assertEquals(early.code, ExitCode.unreachable);
-    assertMatch(early.stderr.join(), /has not picked up this token yet/);
-    ({ token: later } = JSON.parse(early.stdout));
-    await withNode(async (call) => {
-      let code;
-      while (code !== ExitCode.ok) ({ code } = await call(`user ls --token ${later}`));
+      await cluster.stopNode(1);
+      const early = await admin("--json", "--timeout", "1ms");
+      assertEquals(early.code, ExitCode.unreachable);
+      assertMatch(early.stderr.join(), /has not picked up this token yet/);
+      await cluster.startNode(1);
+      await pickedUp();
+      const later = await call(`user ls --token ${JSON.parse(early.stdout).token}`);
+      assertEquals(later.code, ExitCode.ok);
     }, config);
   }));
 

@@ -48,11 +48,15 @@ Deno.test("a join token allows only joining, for an hour, and expired ones are c
     const rejection = await client.nodes().catch(({ message }) => message);
     assertMatch(rejection, /^User join-\w+ is not allowed to see the cluster/);
 
-    const soon = await call("secure join-token e.example --uses 3 --ends 100ms --json");
+    const soon = await call("secure join-token e.example --uses 3 --ends 10m --json");
     const { user, uses } = JSON.parse(soon.stdout);
     assertEquals(uses, 3);
-    await new Promise((resolve) => setTimeout(resolve, 200));
-    await call("secure join-token f.example");
+    {
+      const { now } = Date;
+      using _ = { [Symbol.dispose]: () => Date.now = now };
+      Date.now = () => now() + 11 * 60_000;
+      await call("secure join-token f.example");
+    }
     const names = (await call("user ls --json")).stdout;
     assertEquals([names.includes(user), names.match(/"join=1"/g)?.length], [false, 2]);
   }));

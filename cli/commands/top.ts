@@ -62,13 +62,13 @@ export const top = clusterCommand({
 async function sampleOnce(
   client: Client,
   timeoutMs: number | undefined,
-  { stdout, interrupted }: Terminal,
+  { stdout, interrupted, clock }: Terminal,
 ): Promise<CommandOutput> {
   const { clusterId } = await client.metadata();
   const overviews = new Overviews(client);
   try {
     const first = await overviews.get(undefined, timeoutMs);
-    await sleep(SAMPLE_INTERVAL_MS, interrupted);
+    await sleep(SAMPLE_INTERVAL_MS, interrupted, clock);
     const overview = await overviews.get(first, timeoutMs);
     return {
       json: {

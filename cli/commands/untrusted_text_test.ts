@@ -7,7 +7,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { backupOf, createQueue, ShardOfOne } from "../../broker/backup/_testing.ts";
 import { connect, UnrecoverableError } from "../../mod.ts";
-import { flowmq, withDirectory, withNode } from "../_testing.ts";
+import { flowmq, SMALL_FILES, withDirectory, withNode } from "../_testing.ts";
 import { commands } from "./mod.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { type LogFormat, StderrLogger } from "../node/stderr_logger.ts";
@@ -200,7 +200,7 @@ Deno.test("every command escapes user-controlled text", async () => {
         await tellBoth(`queue ${change}`, queue);
         await tellBoth(`queue ${change}`, nasty);
       }
-    }, { dataDirectory });
+    }, { dataDirectory, storage: SMALL_FILES });
 
     const names = commands.filter(({ hidden }) => hidden !== true).map(({ name }) => name);
     const left = names.filter((name) => !printed.has(name) && !withoutUsersText.test(name));

@@ -10,6 +10,7 @@ import {
   FlowMQError,
   RequestTimeoutError,
 } from "../../client/common/errors.ts";
+import { denoClientRuntime, denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { TlsError } from "../../runtime/tls_failure.ts";
 import { ErrorCode, MalformedFrameError } from "../../wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -43,10 +44,11 @@ const clientLimitRetryMs = 500;
  */
 export async function connectTo(
   values: ClientFlagValues,
-  signal: AbortSignal,
+  { interrupted: signal, clock }: Pick<Terminal, "interrupted" | "clock">,
   name: string,
 ): Promise<Client> {
-  const startMs = performance.now();
+  const nowMs = () => (clock ?? denoClock).monotonic();
+  const startMs = nowMs();
   for (;;) {
     try {
       return await connect(values.server, {
@@ -55,6 +57,7 @@ export async function connectTo(
         connectTimeoutMs: values.timeout,
         requestTimeoutMs: values.timeout,
         signal,
+        ...(clock !== undefined && { runtime: { ...denoClientRuntime(), clock } }),
       });
     } catch (error) {
       if (signal.aborted) {
@@ -66,8 +69,8 @@ export async function connectTo(
       }
       const isFull = error instanceof FlowMQError && error.code === ErrorCode.limitReached;
       // Scripts often run many short commands at once, so a connection slot should free up soon.
-      if (isFull && performance.now() - startMs + clientLimitRetryMs < values.timeout) {
-        await sleep(clientLimitRetryMs, signal);
+      if (isFull && nowMs() - startMs + clientLimitRetryMs < values.timeout) {
+        await sleep(clientLimitRetryMs, signal, clock);
         continue;
       }
       if (error instanceof ConnectionLostError || error instanceof RequestTimeoutError) {
@@ -153,15 +156,17 @@ function unreachableError({ server, timeout }: ClientFlagValues, error: Error): 
   );
 }
 
-/** Rejects shortly after Ctrl-C, so that a race abandons work that ignores the signal. */
-async function throwAfterInterruptGrace(interrupted: AbortSignal): Promise<never> {
-  await interruptGrace(interrupted);
-  await sleep(interruptedCloseMs);
-  throw new CommandError(
-    "interrupted before the response arrived: the request may have been applied",
-    ExitCode.interrupted,
-    { cause: interrupted.reason },
-  );
+/** Waits for work, but abandons it shortly after Ctrl-C if it ignores the signal. */
+async function untilInterrupted<T>(work: Promise<T>, terminal: Terminal): Promise<T> {
+  using grace = interruptGrace(terminal, interruptedCloseMs);
+  const abandoned = grace.expired.then(() => {
+    throw new CommandError(
+      "interrupted before the response arrived: the request may have been applied",
+      ExitCode.interrupted,
+      { cause: terminal.interrupted.reason },
+    );
+  });
+  return await Promise.race([work, abandoned]);
 }
 
 export interface WithClientOptions {
@@ -177,10 +182,10 @@ export async function withClient<T>(
   work: (client: Client) => Promise<T>,
   { ownsShutdown = false }: WithClientOptions = {},
 ): Promise<T> {
-  const client = await connectTo(values, terminal.interrupted, name);
+  const client = await connectTo(values, terminal, name);
   try {
     if (ownsShutdown) return await work(client);
-    return await Promise.race([work(client), throwAfterInterruptGrace(terminal.interrupted)]);
+    return await untilInterrupted(work(client), terminal);
   } catch (error) {
     throw await withQueueSuggestion(error, client);
   } finally {

@@ -5,16 +5,16 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { allocateAddresses } from "../../tests/loopback.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { connect } from "../../mod.ts";
-import { flowmq, withDirectory } from "../_testing.ts";
+import { fastTerminal, flowmq, withDirectory } from "../_testing.ts";
 import { withClient } from "./cluster_client.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
-import { sleep } from "../terminal/waiting.ts";
+import { SteppedClock } from "../terminal/stepped_clock.ts";
 
 Deno.test("Ctrl-C ends a wait for the cluster, regardless of the timeout", async () => {
   await using cluster = await TestCluster.start(1);
-  const terminal = new MemoryTerminal();
+  const terminal = fastTerminal();
   const values = { server: [cluster.server()], timeout: 3_600_000 };
   const working = withClient(values, terminal, "test", () => {
     terminal.interrupt();
@@ -28,8 +28,8 @@ Deno.test("Ctrl-C before a node responds reports that nothing was done", async (
   // This listener accepts connections but never responds.
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const server = formatAddress(silent.addr as Deno.NetAddr);
-  const terminal = new MemoryTerminal();
-  const startMs = performance.now();
+  // No timeout can end the command on this clock.
+  const terminal = new MemoryTerminal({ clock: new SteppedClock("stopped") });
   const publishing = flowmq(["pub", "q", "x", "--timeout", "1h", "-s", server], terminal);
   using _connection = await silent.accept();
   terminal.interrupt();
@@ -38,7 +38,6 @@ Deno.test("Ctrl-C before a node responds reports that nothing was done", async (
     stdout: "",
     stderr: [`flowmq: interrupted while connecting to ${server}: nothing was changed`],
   });
-  assertEquals(performance.now() - startMs < 2_000, true);
 });
 
 Deno.test("a command retries a node that is at its client limit", async () => {
@@ -53,11 +52,15 @@ Deno.test("a command retries a node that is at its client limit", async () => {
     );
     const server = formatAddress(node.clientAddress);
     const only = await connect(server);
-    const refused = await flowmq(["pub", "q", "x", "--timeout", "600ms", "-s", server]);
+    const refused = await flowmq(
+      ["pub", "q", "x", "--timeout", "3s", "-s", server],
+      fastTerminal(),
+    );
     assertEquals(refused.code, ExitCode.unreachable);
     assertMatch(refused.stderr.join(), /limit of 1 client connections: .*or raise --timeout$/);
-    const publishing = flowmq(["pub", "q", "x", "-s", server]);
-    await sleep(300);
+    const clock = new SteppedClock();
+    const publishing = flowmq(["pub", "q", "x", "-s", server], new MemoryTerminal({ clock }));
+    await clock.advance(1_000);
     await only.close();
     assertEquals((await publishing).code, ExitCode.ok);
     await node.stop();

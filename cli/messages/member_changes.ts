@@ -24,6 +24,8 @@ import { describeUpgradeBlockers, lostNodeAdvice, versionsOf } from "./cluster_v
 import { viewNodes } from "./cluster_view.ts";
 import { nodeAt } from "./member_checks.ts";
 import { formatNodeIds } from "../../text/node_names.ts";
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import type { Clock } from "../../runtime/runtime.ts";
 
 /** The polling interval. */
 const POLL_MS = 250;
@@ -61,17 +63,19 @@ class StatusPrinter implements Disposable {
 
 export class MemberChanges {
   readonly #client: Client;
-  readonly #terminal: Pick<Terminal, "stderr" | "interrupted">;
+  readonly #terminal: Pick<Terminal, "stderr" | "interrupted" | "clock">;
+  readonly #clock: Clock;
   readonly #timeoutMs: number;
 
   constructor(
     client: Client,
-    terminal: Pick<Terminal, "stderr" | "interrupted">,
+    terminal: Pick<Terminal, "stderr" | "interrupted" | "clock">,
     timeoutMs: number,
   ) {
     this.#client = client;
     this.#timeoutMs = timeoutMs;
     this.#terminal = terminal;
+    this.#clock = terminal.clock ?? denoClock;
   }
 
   /**
@@ -80,14 +84,14 @@ export class MemberChanges {
    * @throws {CommandError} If there is no list before the timeout, or no quorum to confirm it.
    */
   async list(): Promise<MemberList> {
-    const endMs = performance.now() + this.#timeoutMs;
+    const endMs = this.#clock.monotonic() + this.#timeoutMs;
     for (;;) {
       const list = await memberList(coreOf(this.#client), {}).catch(async (error) => {
         throw error instanceof RequestTimeoutError ? await this.#explainTimeout(error) : error;
       });
       if (list !== undefined) return list;
-      if (performance.now() > endMs) break;
-      await sleep(POLL_MS, this.#terminal.interrupted);
+      if (this.#clock.monotonic() > endMs) break;
+      await sleep(POLL_MS, this.#terminal.interrupted, this.#clock);
     }
     const versions = versionsOf(await this.views());
     throw new CommandError(
@@ -174,11 +178,11 @@ export class MemberChanges {
     const { stderr, interrupted } = this.#terminal;
     using printer = new StatusPrinter(stderr);
     let before = "";
-    let progressAtMs = performance.now();
+    let progressAtMs = this.#clock.monotonic();
     for (;;) {
       const text = await poll();
       if (text === undefined) return;
-      const nowMs = performance.now();
+      const nowMs = this.#clock.monotonic();
       if (text !== before) progressAtMs = nowMs;
       before = text;
       printer.update(text);
@@ -187,7 +191,7 @@ export class MemberChanges {
         const blocker = await this.#describeBlocker();
         if (blocker !== undefined) printer.note(blocker);
       }
-      await sleep(POLL_MS, interrupted);
+      await sleep(POLL_MS, interrupted, this.#clock);
       if (interrupted.aborted) {
         printer.note(
           "the change continues in the background: rerun the command to follow its progress",

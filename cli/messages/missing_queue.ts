@@ -18,10 +18,9 @@ const hintTimeoutMs = 1_000;
 /** Adds a suggestion to a queue-not-found error. Returns other errors unchanged. */
 export async function withQueueSuggestion(error: unknown, client: Client): Promise<unknown> {
   if (!(error instanceof QueueNotFoundError)) return error;
-  const signal = AbortSignal.timeout(hintTimeoutMs);
   // The user may lack the permission to list queues.
   const [queues, topic] = await Promise.all([
-    client.queues({ signal }).catch(() => []),
+    client.queues({ timeoutMs: hintTimeoutMs }).catch(() => []),
     intendedTopic(client, error.queue),
   ]);
   const hint = topic === undefined ? missingQueueHint(error.queue, queues) : topicHint(topic.name);

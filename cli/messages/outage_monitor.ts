@@ -6,6 +6,8 @@
  */
 
 import type { Client } from "../../mod.ts";
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import type { Clock } from "../../runtime/runtime.ts";
 import { formatMs } from "../terminal/format.ts";
 import type { Output } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
@@ -20,6 +22,7 @@ export class OutageMonitor implements Disposable {
   readonly #client: Pick<Client, "metadata">;
   readonly #output: Pick<Output, "line">;
   readonly #outageTimeoutMs: number;
+  readonly #clock: Clock;
   readonly #ended = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #lastTrafficAtMs = -Infinity;
@@ -35,10 +38,12 @@ export class OutageMonitor implements Disposable {
     client: Pick<Client, "metadata">,
     output: Pick<Output, "line">,
     outageTimeoutMs = Infinity,
+    clock: Clock = denoClock,
   ) {
     this.#client = client;
     this.#output = output;
     this.#outageTimeoutMs = outageTimeoutMs;
+    this.#clock = clock;
     void this.#watch();
   }
 
@@ -56,7 +61,7 @@ export class OutageMonitor implements Disposable {
    * other data, which must not count as an outage.
    */
   recordTraffic(): void {
-    this.#lastTrafficAtMs = performance.now();
+    this.#lastTrafficAtMs = this.#clock.monotonic();
   }
 
   async #watch(): Promise<void> {
@@ -64,17 +69,17 @@ export class OutageMonitor implements Disposable {
     let isReported = false;
     let outageSinceMs: number | undefined;
     while (!signal.aborted) {
-      await sleep(Math.min(intervalMs, this.#outageTimeoutMs / 4), signal);
-      const polledAtMs = performance.now();
+      await sleep(Math.min(intervalMs, this.#outageTimeoutMs / 4), signal, this.#clock);
+      const polledAtMs = this.#clock.monotonic();
       const problem = await this.#findProblem();
       if (signal.aborted) return;
       // The poll took far longer than its timeout, so this process was suspended. Ignore the
       // result.
-      if (performance.now() - polledAtMs > 3 * intervalMs) continue;
+      if (this.#clock.monotonic() - polledAtMs > 3 * intervalMs) continue;
       const isDown = problem !== "" && this.#lastTrafficAtMs < polledAtMs;
       this.problem = isDown ? problem : "";
       const sinceMs = outageSinceMs ?? polledAtMs;
-      const outageMs = performance.now() - sinceMs;
+      const outageMs = this.#clock.monotonic() - sinceMs;
       outageSinceMs = isDown ? sinceMs : undefined;
       if (!isDown) {
         if (isReported) {

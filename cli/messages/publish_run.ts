@@ -68,12 +68,17 @@ export class PublishRun {
     this.#terminal = terminal;
     this.#receipts = receiptPrinter(terminal);
     this.#progress = new ProgressLine(terminal.stderr);
-    this.#watch = new OutageMonitor(settings.client, {
-      line: (text) => {
-        this.#progress.clear();
-        terminal.stderr.line(text);
+    this.#watch = new OutageMonitor(
+      settings.client,
+      {
+        line: (text) => {
+          this.#progress.clear();
+          terminal.stderr.line(text);
+        },
       },
-    });
+      Infinity,
+      terminal.clock,
+    );
     this.#window = new PublishWindow(
       settings.publish,
       windowLimits,
@@ -89,7 +94,8 @@ export class PublishRun {
    *   printed.
    */
   async run(): Promise<number> {
-    const grace = interruptGrace(this.#terminal.interrupted);
+    using gracePeriod = interruptGrace(this.#terminal);
+    const grace = gracePeriod.expired;
     using _ = this.#watch;
     let readFailure: { readonly error: unknown } | undefined;
     try {

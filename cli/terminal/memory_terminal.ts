@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { Clock } from "../../runtime/runtime.ts";
+import { concatBytes } from "../../wire/mod.ts";
 import { type Sink, StreamOutput, type Terminal } from "./terminal.ts";
 
 export class MemoryOutput extends StreamOutput {
@@ -25,7 +27,7 @@ export class MemoryOutput extends StreamOutput {
   }
 
   get bytes(): Uint8Array {
-    return Uint8Array.from(this.#sink.chunks.flatMap((chunk) => [...chunk]));
+    return concatBytes(this.#sink.chunks);
   }
 
   /** All output as text. */
@@ -70,6 +72,7 @@ export class MemoryTerminal implements Terminal {
   readonly stdinIsTerminal: boolean;
   readonly stdout: MemoryOutput;
   readonly stderr = new MemoryOutput();
+  clock: Clock | undefined;
   readonly #controller = new AbortController();
   readonly #variables: Readonly<Record<string, string>>;
 
@@ -78,6 +81,7 @@ export class MemoryTerminal implements Terminal {
       stdin?: string | Uint8Array | ReadableStream<Uint8Array>;
       variables?: Readonly<Record<string, string>>;
       isTerminal?: boolean;
+      clock?: Clock;
     } = {},
   ) {
     const { stdin } = options;
@@ -88,6 +92,7 @@ export class MemoryTerminal implements Terminal {
         : [typeof stdin === "string" ? new TextEncoder().encode(stdin) : stdin],
     );
     this.stdout = new MemoryOutput(options.isTerminal);
+    this.clock = options.clock;
     this.#variables = options.variables ?? {};
   }
 

@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Clock } from "../../runtime/runtime.ts";
 import { colorMark, renderColors, safeLine, safeText } from "./safe_text.ts";
 import { openScreen, type Screen, type ScreenEvents } from "./screen.ts";
 import { sleep } from "./waiting.ts";
@@ -53,6 +54,8 @@ export interface Terminal {
   readonly openScreen?: (events: ScreenEvents) => Promise<Screen>;
   /** Aborted by the first Ctrl-C or SIGTERM. */
   readonly interrupted: AbortSignal;
+  /** Replaces the system clock for the timeouts and polls of a command and its client. */
+  readonly clock?: Clock | undefined;
   /**
    * Calls back on each SIGHUP, the conventional reload signal. A SIGHUP caused by a lost terminal
    * counts as Ctrl-C instead. Returns a function that removes the listener.

@@ -1,10 +1,11 @@
 /**
- * Real-time waits for commands. Except in `waitForCount()`, Ctrl-C ends a wait instead of throwing.
+ * Waits for commands. Except in `waitForCount()`, Ctrl-C ends a wait instead of throwing.
  *
  * @module
  */
 
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import { sleep as sleepOn } from "../../runtime/waiting.ts";
 
 /** Waits until a signal is aborted. */
@@ -16,8 +17,8 @@ export function aborted(signal: AbortSignal): Promise<void> {
 }
 
 /** Waits for a time, or until a signal is aborted. */
-export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
-  return sleepOn(denoClock, ms, signal).catch(() => {});
+export function sleep(ms: number, signal?: AbortSignal, clock: Clock = denoClock): Promise<void> {
+  return sleepOn(clock, ms, signal).catch(() => {});
 }
 
 /**
@@ -45,8 +46,29 @@ export async function waitForCount(
 /** The grace period for in-flight work after Ctrl-C. */
 const graceMs = 2_000;
 
-/** Resolves after Ctrl-C and the grace period. */
-export async function interruptGrace(interrupted: AbortSignal): Promise<void> {
-  await aborted(interrupted);
-  await sleep(graceMs);
+/** Disposal cancels the timer, after which `expired` never resolves. */
+export interface GracePeriod extends Disposable {
+  readonly expired: Promise<void>;
+}
+
+/** Returns the grace period that starts at Ctrl-C, extended by `extraMs`. */
+export function interruptGrace(
+  { interrupted, clock = denoClock }: {
+    readonly interrupted: AbortSignal;
+    readonly clock?: Clock | undefined;
+  },
+  extraMs = 0,
+): GracePeriod {
+  const { promise: expired, resolve } = Promise.withResolvers<void>();
+  let timer: TimerId | undefined;
+  const start = () => void (timer = clock.setTimeout(resolve, graceMs + extraMs));
+  if (interrupted.aborted) start();
+  else interrupted.addEventListener("abort", start, { once: true });
+  return {
+    expired,
+    [Symbol.dispose](): void {
+      interrupted.removeEventListener("abort", start);
+      if (timer !== undefined) clock.clearTimeout(timer);
+    },
+  };
 }

@@ -5,7 +5,7 @@ const never = new AbortController().signal;
 
 Deno.test("waitForCount() waits while the count grows, and returns when it stalls", async () => {
   let count = 0;
-  assertEquals(await waitForCount(() => ++count, 5, 1_000, never), 5);
+  assertEquals(await waitForCount(() => ++count, 5, 3_600_000, never), 5);
   assertEquals(await waitForCount(() => Promise.resolve(Math.min(++count, 8)), 9, 10, never), 8);
 });
 

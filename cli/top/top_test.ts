@@ -7,7 +7,6 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import type { Screen } from "../terminal/screen.ts";
 import { paintFor } from "../terminal/terminal.ts";
-import { sleep } from "../terminal/waiting.ts";
 import { Top } from "./top.ts";
 
 /** An 80 × 24 screen that records its contents. */
@@ -24,12 +23,10 @@ class MemoryScreen implements Screen {
 
   /** Waits for a line that contains `text`, and returns it. */
   async lineWith(text: string): Promise<string> {
-    for (let tries = 0; tries < 1_000; tries++) {
-      const line = this.lines.find((line) => line.includes(text));
-      if (line !== undefined) return line;
-      await sleep(10);
-    }
-    throw new Error(`No line has ${text}: ${this.lines.join("\n")}`);
+    const find = () => this.lines.find((line) => line.includes(text));
+    let line: string | undefined;
+    await until(`a line has "${text}"`, () => (line = find()) !== undefined);
+    return line!;
   }
 }
 

@@ -10,8 +10,9 @@ import { coreOf } from "../../client/client.ts";
 import { reasonOf } from "../../client/consume/failure_reason.ts";
 import { forwardAborts } from "../../runtime/abort_signals.ts";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import type { Clock } from "../../runtime/runtime.ts";
 import { writeDuration } from "../../text/times.ts";
-import type { Output } from "../terminal/terminal.ts";
+import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { CircuitBreaker } from "./circuit_breaker.ts";
 import { type Endpoint, redactor } from "./endpoint.ts";
@@ -45,19 +46,22 @@ export class PostHandler implements JobHandler, Disposable {
   readonly #stderr: Pick<Output, "line">;
   readonly #http: Deno.HttpClient;
   readonly #redact: (text: string) => string;
-  readonly #breaker = new CircuitBreaker(denoClock, Math.random);
+  readonly #clock: Clock;
+  readonly #breaker: CircuitBreaker;
   #uidAwaited: Promise<void> | undefined;
 
   constructor(
     client: Client,
     endpoint: Endpoint,
     timeoutMs: number,
-    stderr: Pick<Output, "line">,
+    { stderr, clock = denoClock }: Pick<Terminal, "stderr" | "clock">,
   ) {
     this.#client = client;
     this.#endpoint = endpoint;
     this.#requestTimeoutMs = timeoutMs;
     this.#stderr = stderr;
+    this.#clock = clock;
+    this.#breaker = new CircuitBreaker(clock, Math.random);
     this.#http = Deno.createHttpClient({ caCerts: endpoint.caCerts });
     this.#redact = redactor(endpoint);
   }
@@ -81,7 +85,7 @@ export class PostHandler implements JobHandler, Disposable {
     );
     const request = new AbortController();
     const stopForwarding = forwardAborts(request, signal);
-    const timer = setTimeout(() => request.abort(), this.#requestTimeoutMs);
+    const timer = this.#clock.setTimeout(() => request.abort(), this.#requestTimeoutMs);
     try {
       return await this.#post(run, headers, request.signal);
     } catch (error) {
@@ -97,7 +101,7 @@ export class PostHandler implements JobHandler, Disposable {
       }
       throw new Error(reason);
     } finally {
-      clearTimeout(timer);
+      this.#clock.clearTimeout(timer);
       stopForwarding();
     }
   }
@@ -151,8 +155,8 @@ export class PostHandler implements JobHandler, Disposable {
   /** The uid is part of every `webhook-id`, which must not change between attempts. */
   async #awaitUid(): Promise<void> {
     const { cluster } = coreOf(this.#client);
-    const untilMs = performance.now() + uidWaitMs;
-    while (!cluster.hasUid && performance.now() < untilMs) await sleep(20);
+    const untilMs = this.#clock.monotonic() + uidWaitMs;
+    while (!cluster.hasUid && this.#clock.monotonic() < untilMs) await sleep(20);
   }
 }
 

@@ -42,10 +42,10 @@ export async function runQueueWorker(
   outageTimeoutMs: number,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const { stderr, interrupted } = terminal;
+  const { stderr, interrupted, clock } = terminal;
   const stop = new AbortController();
   const grace = writeDuration(options.graceMs);
-  using watch = new OutageMonitor(client, stderr, outageTimeoutMs);
+  using watch = new OutageMonitor(client, stderr, outageTimeoutMs, clock);
   let started = 0;
   let running = 0;
   let terminated = 0;
@@ -93,7 +93,7 @@ export async function runQueueWorker(
         return undefined;
       }
       if (error instanceof TerminatedError) {
-        await sleep(signalLagMs, interrupted);
+        await sleep(signalLagMs, interrupted, clock);
         if (!interrupted.aborted) throw error;
         terminated++;
       } else if (!(error instanceof OutputLostError)) throw error;

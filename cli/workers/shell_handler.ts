@@ -25,6 +25,7 @@ export function shellHandler(
       await runShellJob(command, job, signal, {
         stdout: { write },
         stderr: terminal.stderr,
+        clock: terminal.clock,
         variableNames: () => terminal.variableNames(),
       });
       return output?.value();

@@ -7,6 +7,8 @@
 
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import type { Delivery } from "../../mod.ts";
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { withTimeout } from "../../runtime/waiting.ts";
 import { reasonBytesMax } from "../../wire/format/limits.ts";
 import { traceVariables } from "../messages/trace_variables.ts";
 import { formatCount } from "../terminal/format.ts";
@@ -78,7 +80,9 @@ export async function runShellJob(
   command: string,
   job: ShellMessage,
   signal: AbortSignal,
-  terminal: Pick<Terminal, "stderr" | "variableNames"> & { readonly stdout: Pick<Output, "write"> },
+  terminal: Pick<Terminal, "stderr" | "variableNames" | "clock"> & {
+    readonly stdout: Pick<Output, "write">;
+  },
 ): Promise<void> {
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
@@ -97,7 +101,7 @@ export async function runShellJob(
   let killed: Promise<void> | undefined;
   const end = () => {
     signalGroup(child, "SIGTERM");
-    killed = sleep(killAfterMs, ended.signal).then(() => {
+    killed = sleep(killAfterMs, ended.signal, terminal.clock).then(() => {
       if (!ended.signal.aborted) signalGroup(child, "SIGKILL");
     });
   };
@@ -122,7 +126,12 @@ export async function runShellJob(
     ended.abort();
     await Promise.all([
       stdout.flush(),
-      Promise.race([Promise.all([input, stderr.ended]), sleep(outputTimeoutMs)]),
+      withTimeout(
+        Promise.all([input, stderr.ended]),
+        terminal.clock ?? denoClock,
+        outputTimeoutMs,
+        undefined,
+      ),
     ]);
     if (status.success) {
       if (stdout.failure === undefined) return;
@@ -227,7 +236,7 @@ class Relay {
    */
   async flush(): Promise<void> {
     for (let ms = 0; ms < outputTimeoutMs && !this.#isEnded; ms += flushStepMs) {
-      await Promise.race([this.ended, sleep(flushStepMs)]);
+      await withTimeout(this.ended, denoClock, flushStepMs, undefined);
       await this.#writing;
     }
   }

@@ -3,6 +3,7 @@ import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { until } from "../../tests/waiting.ts";
 import { OutputLostError, runShellJob, type ShellMessage } from "./shell_job.ts";
+import { SteppedClock } from "../terminal/stepped_clock.ts";
 
 const message: ShellMessage = {
   id: "jobs/0/0",
@@ -31,7 +32,7 @@ Deno.test("a command need not read its stdin, and values that no variable can ho
 });
 
 Deno.test("the end of stderr becomes the failure reason", async () => {
-  const terminal = new MemoryTerminal();
+  const terminal = new MemoryTerminal({ clock: new SteppedClock() });
   const command = 'for i in $(seq 1000); do echo "line $i: größer" >&2; done; exit 7';
   const { message: text } = await assertRejects(
     () => runShellJob(command, message, never, terminal),
@@ -43,10 +44,11 @@ Deno.test("the end of stderr becomes the failure reason", async () => {
 });
 
 Deno.test("aborting a command terminates it and its child processes", async () => {
-  const terminal = new MemoryTerminal();
+  const clock = new SteppedClock("stopped");
+  const terminal = new MemoryTerminal({ clock });
   const end = new AbortController();
   const running = runShellJob(
-    "(trap 'echo told; exit' TERM; echo begun; while :; do sleep 0.02; done) | cat",
+    "(trap 'echo terminated; exit' TERM; echo begun; while :; do sleep 0.02; done) & wait",
     message,
     end.signal,
     terminal,
@@ -54,11 +56,14 @@ Deno.test("aborting a command terminates it and its child processes", async () =
   const failure = assertRejects(() => running, Error, "killed by SIGTERM");
   await until("the command runs", () => terminal.stdout.all.includes("begun"));
   end.abort();
+  await until("the child gets SIGTERM", () => terminal.stdout.all.includes("terminated"));
+  // The process group exists until the system reaps the orphan, which can take seconds.
+  clock.pace = "fast";
   await failure;
 });
 
 Deno.test("a command that ignores SIGTERM is killed, even if its shell has exited", async () => {
-  const terminal = new MemoryTerminal();
+  const terminal = new MemoryTerminal({ clock: new SteppedClock("fast") });
   const end = new AbortController();
   const loop = "trap '' TERM; echo begun; while :; do echo alive; sleep 0.05; done";
   const failures = Promise.all(

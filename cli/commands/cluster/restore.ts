@@ -304,9 +304,9 @@ async function withFileErrors<T>(work: Promise<T>): Promise<T> {
 async function awaitOtherRestores(
   client: Client,
   names: ReadonlySet<string>,
-  { stderr, interrupted }: Terminal,
+  { stderr, interrupted, clock }: Terminal,
 ): Promise<boolean> {
-  for (let lastIdleMs = -1;; await sleep(POLL_MS, interrupted)) {
+  for (let lastIdleMs = -1;; await sleep(POLL_MS, interrupted, clock)) {
     interrupted.throwIfAborted();
     const listed = await new Restoration(coreOf(client)).list().catch((error) => {
       if (!hasCode(error, ErrorCode.unknownRequest)) throw error;

@@ -6,7 +6,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 const HOUR = 3_600_000;
 
 Deno.test("flowmq export writes all publish options, and flowmq import reads them", () =>
-  withNode(async (call, server) => {
+  withNode(async (call, server, cluster) => {
     await using client = await connect(server);
     const old = client.queue("old");
     const bytes = Uint8Array.of(255, 0, 10);
@@ -17,6 +17,7 @@ Deno.test("flowmq export writes all publish options, and flowmq import reads the
     await old.publish("dated", { at });
     await old.publish("never", { at, ttlMs: HOUR });
     await old.publish("gone", { ttlMs: 1 });
+    await cluster.advance(2);
     const consumer = old.consume({ prefetch: 1 });
     await consumer.next();
 

@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { flowmq, withNode } from "../../_testing.ts";
+import { fastTerminal, flowmq, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
-import { sleep } from "../../terminal/waiting.ts";
+import { until } from "../../../tests/waiting.ts";
 
 function utf16(text: string, mark = "\ufeff"): Uint8Array {
   return new Uint8Array(Uint16Array.from(mark + text, (unit) => unit.charCodeAt(0)).buffer);
@@ -236,9 +236,9 @@ Deno.test("flowmq sub explains why a non-empty queue delivers nothing", async ()
   await withNode(async (call) => {
     await call("pub jobs x");
     await call("queue pause jobs");
-    const terminal = new MemoryTerminal();
+    const terminal = fastTerminal();
     const consuming = call("sub jobs --count 1", terminal);
-    while (terminal.stderr.all === "") await sleep(20);
+    await until("the reason is printed", () => terminal.stderr.all !== "");
     assertEquals(terminal.stderr.lines, [
       "flowmq: no message received yet: jobs/0/0 is ready, but its queue is paused",
     ]);

@@ -14,7 +14,7 @@ import { UsageError } from "../../terminal/failures.ts";
 import { integersFlag, omitUndefined, switchFlag } from "../../flags/flags.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import { moveBlocker, moveLine } from "../../messages/queue_report.ts";
-import type { Output } from "../../terminal/terminal.ts";
+import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
 
 /** The interval for polling progress. */
@@ -60,8 +60,9 @@ export const queueMove = clusterCommand({
   async answer(
     { positionals: [name], flags: { shards, all, cancel } },
     withCluster,
-    { stderr, interrupted },
+    terminal,
   ) {
+    const { stderr, interrupted } = terminal;
     if (name === undefined && !all) throw new UsageError("name a queue, or pass --all");
     if (name !== undefined && all) {
       throw new UsageError(`--all moves all queues: omit either ${JSON.stringify(name)} or --all`);
@@ -82,7 +83,7 @@ export const queueMove = clusterCommand({
             : client.queue(name).move(options),
           client,
           name,
-          stderr,
+          terminal,
         )
       );
       return {
@@ -146,7 +147,7 @@ async function withProgress(
   moving: Promise<MovedPartition[]>,
   client: Client,
   name: string | undefined,
-  output: Output,
+  { stderr: output, clock }: Terminal,
 ): Promise<MovedPartition[]> {
   using progress = new ProgressLine(output);
   const finished = new AbortController();
@@ -176,7 +177,7 @@ async function withProgress(
     if (line !== undefined) progress.update(() => line);
   };
   while (!finished.signal.aborted) {
-    await sleep(POLL_MS, finished.signal);
+    await sleep(POLL_MS, finished.signal, clock);
     // Polling errors are ignored, because `moving` itself reports an unreachable cluster.
     if (!finished.signal.aborted) {
       await Promise.race([moving, poll().catch(() => {})]).catch(() => {});

@@ -6,7 +6,7 @@ import { flowmq, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
 import { moveLine } from "../../messages/queue_report.ts";
-import { sleep } from "../../terminal/waiting.ts";
+import { SteppedClock } from "../../terminal/stepped_clock.ts";
 
 Deno.test("flowmq queue move --all spreads existing queues over new shards", async () => {
   await withNode(async (call, server) => {
@@ -71,11 +71,12 @@ Deno.test("flowmq queue move reports a blocking reason once", async () => {
   await cluster.startNode(1, { diskReserveBytes: 2 ** 52 });
   const { stdout } = await call("queue info mail --json");
   const { partitions: [{ shard }] } = JSON.parse(stdout);
-  const terminal = new MemoryTerminal();
+  const clock = new SteppedClock("fast");
+  const terminal = new MemoryTerminal({ clock });
   const moving = call(`queue move mail --shards ${1 - shard}`, terminal);
   await until("the reason is reported", () => terminal.stderr.lines.length > 0);
   // Wait for several more polls, which must not print the reason again.
-  await sleep(2_500);
+  await clock.advance(2_500);
   terminal.interrupt();
   const { code, stderr } = await moving;
   assertEquals([code, stderr.length], [ExitCode.interrupted, 2]);

@@ -128,9 +128,10 @@ Deno.test("flowmq queue schedule add warns of an identical schedule", async () =
 });
 
 Deno.test("a consumer receives scheduled messages, each with its due time", async () => {
-  await withNode(async (call) => {
+  await withNode(async (call, _server, cluster) => {
     await call("queue add beats");
-    await call("queue schedule add beats --every 1s --id beat --body boom --key k -H a:b");
+    await call("queue schedule add beats --every 10s --id beat --body boom --key k -H a:b");
+    await cluster.advance(20_000);
     const { stdout } = await call("sub beats --count 2 --json");
     const messages = stdout.trim().split("\n").map((line) => JSON.parse(line));
     const dueMs = messages.map(({ body, key, headers }) => {
@@ -138,9 +139,11 @@ Deno.test("a consumer receives scheduled messages, each with its due time", asyn
       assertEquals(headers["flowmq-schedule"], "beat");
       return Date.parse(headers["flowmq-schedule-due-at"]);
     });
-    assertEquals(dueMs[1]! - dueMs[0]!, 1_000);
+    assertEquals(dueMs[1]! - dueMs[0]!, 10_000);
     await call("queue schedule rm beats beat");
-    await call("queue schedule add beats --every 1s --id tick --ttl 1h --priority 4");
+    await call("queue purge beats");
+    await call("queue schedule add beats --every 10s --id tick --ttl 1h --priority 4");
+    await cluster.advance(10_000);
     const { stdout: options } = await call("sub beats --count 1 --json");
     assertEquals(JSON.parse(options).options, { ttlMs: 3_600_000, priority: 4 });
     const [tick] = (await call("queue schedule ls beats --json")).stdout.trim().split("\n");

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { connect } from "../../../mod.ts";
-import { withNode } from "../../_testing.ts";
+import { fastTerminal, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
 
@@ -34,9 +34,9 @@ Deno.test("flowmq request prints the workers' replies, or reports why there is n
       bad.stderr.join(),
       /was rejected by a worker: too quiet \(see the request with: flowmq queue dlq/,
     );
-    const late = await call("request shout lost --timeout 1s");
+    const late = await call("request shout lost --timeout 5s", fastTerminal());
     assertEquals([late.code, late.stdout], [ExitCode.unreachable, ""]);
-    assertMatch(late.stderr.join(), /cannot get a reply from queue "shout" within 1000 ms/);
+    assertMatch(late.stderr.join(), /cannot get a reply from queue "shout" within 5000 ms/);
     const missing = await call("request other hello --no-create");
     assertEquals(missing.code, ExitCode.notFound);
   });

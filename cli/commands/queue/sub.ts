@@ -41,7 +41,7 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { OutageMonitor } from "../../messages/outage_monitor.ts";
 import { Stoppable } from "../../terminal/stoppable.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
-import { aborted, interruptGrace, sleep } from "../../terminal/waiting.ts";
+import { aborted, type GracePeriod, interruptGrace, sleep } from "../../terminal/waiting.ts";
 
 const newline = Uint8Array.of(10);
 const prefetchDefault = 256;
@@ -271,10 +271,10 @@ const silenceMs = 2_000;
 async function explainSilence(
   client: Client,
   queueName: string,
-  { stderr }: Terminal,
+  { stderr, clock }: Terminal,
   signal: AbortSignal,
 ): Promise<void> {
-  await sleep(silenceMs, signal);
+  await sleep(silenceMs, signal, clock);
   if (signal.aborted) return;
   // Ignore errors, because `OutageMonitor` already reports an unresponsive cluster.
   const [explanation] = await client.explain(queueName, { signal }).catch(() => []);
@@ -340,9 +340,13 @@ async function consumeUpTo(
  * Resolves after Ctrl-C and a grace period for pending responses, which is skipped during an
  * outage.
  */
-async function afterInterruptGrace(interrupted: AbortSignal, watch: OutageMonitor): Promise<void> {
+async function afterInterruptGrace(
+  interrupted: AbortSignal,
+  grace: GracePeriod,
+  watch: OutageMonitor,
+): Promise<void> {
   await aborted(interrupted);
-  if (watch.problem === "") await interruptGrace(interrupted);
+  if (watch.problem === "") await grace.expired;
 }
 
 async function print(
@@ -368,10 +372,14 @@ async function print(
     ...partitionsOf(values),
   });
   const deliveries = new Stoppable(consumer);
-  using watch = new OutageMonitor(client, terminal.stderr, outageTimeoutMs);
+  using watch = new OutageMonitor(client, terminal.stderr, outageTimeoutMs, terminal.clock);
   void Promise.race([aborted(terminal.interrupted), printer.broken, watch.timedOut])
     .then(() => deliveries.stop());
-  const grace = Promise.race([afterInterruptGrace(terminal.interrupted, watch), watch.timedOut]);
+  using gracePeriod = interruptGrace(terminal);
+  const grace = Promise.race([
+    afterInterruptGrace(terminal.interrupted, gracePeriod, watch),
+    watch.timedOut,
+  ]);
   const silence = new AbortController();
   void explainSilence(client, queueName, terminal, silence.signal);
   let taken: number;
@@ -506,7 +514,7 @@ export const sub = clusterCommand({
     const endpoint = post === undefined ? undefined : endpointOf(post, values, given, terminal);
     return withCluster(async (client) => {
       using poster = endpoint &&
-        new PostHandler(client, endpoint, jobTimeout ?? postTimeoutMsDefault, terminal.stderr);
+        new PostHandler(client, endpoint, jobTimeout ?? postTimeoutMsDefault, terminal);
       const handler = poster ?? shellHandler(exec!, jobTimeout, terminal);
       return await runQueueWorker(client, name!, handler, worker, outageTimeoutMs, terminal);
     }, { ownsShutdown: true });

@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../../mod.ts";
-import { flowmq, withDirectory, withNode } from "../../_testing.ts";
+import { fastTerminal, flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
 import { exists } from "../../terminal/paths.ts";
-import { sleep } from "../../terminal/waiting.ts";
+import { SteppedClock } from "../../terminal/stepped_clock.ts";
 import { until } from "../../../tests/waiting.ts";
 
 Deno.test("flowmq sub --exec runs a command for each message, and settles by its exit code", async () => {
@@ -64,14 +64,15 @@ Deno.test("after Ctrl-C, flowmq sub --exec lets running commands finish", async 
   await withDirectory(async (directory) => {
     await withNode(async (call) => {
       await call("pub jobs", "1\n2\n3\n4\n5\n");
-      const terminal = new MemoryTerminal();
+      const clock = new SteppedClock("stopped");
+      const terminal = new MemoryTerminal({ clock });
       const command = `echo begun; until test -e ${directory}/go; do sleep 0.05; done; echo done`;
       const worker = call(["sub", "jobs", "--exec", command, "--concurrency", "3"], terminal);
       const countInOutput = (text: string) => terminal.stdout.all.split(text).length - 1;
       await until("three commands run", () => countInOutput("begun") === 3);
       terminal.interrupt();
       // Wait longer than the 2.5 seconds after Ctrl-C at which other flowmq commands give up.
-      await sleep(3_000);
+      await clock.advance(3_000);
       await Deno.writeTextFile(`${directory}/go`, "");
       assertEquals((await worker).code, ExitCode.ok);
       assertEquals([countInOutput("begun"), countInOutput("done")], [3, 3]);
@@ -100,7 +101,7 @@ Deno.test("flowmq sub --exec rejects printing flags, and creates its queue unles
 
 Deno.test("flowmq sub --exec exits with 4 when its queue is deleted, as in 0.3.0", async () => {
   await withNode(async (call) => {
-    const running = call("sub jobs --exec cat");
+    const running = call("sub jobs --exec cat", fastTerminal());
     const isConsumed = async () =>
       /"consumers":(1|\[\{)/.test((await call("queue info jobs --json")).stdout);
     await until("the worker consumes", isConsumed);
@@ -201,7 +202,7 @@ Deno.test("SIGTERM to a command is a failed attempt, unless sub is shutting down
     await call("queue add jobs --max-deliveries 1");
     await call("pub jobs x");
     const terminal = new MemoryTerminal();
-    const worker = call(["sub", "jobs", "--exec", "echo $$; exec sleep 9"], terminal);
+    const worker = call(["sub", "jobs", "--exec", "echo $$; exec sleep 600"], terminal);
     await until("the command runs", () => terminal.stdout.lines.length > 0);
     Deno.kill(Number(terminal.stdout.lines[0]), "SIGTERM");
     terminal.interrupt();
@@ -217,13 +218,27 @@ Deno.test("--job-timeout stops a command's process group before the attempt fail
     withNode(async (call) => {
       await call("pub jobs x");
       // The child has closed its output, and outlives the shell.
-      const child = `trap 'sleep 0.2; touch ${directory}/stopped; exit' TERM; sleep 9 & wait`;
-      const command = `(${child}) >/dev/null 2>&1 & wait`;
+      const onTerm = "touch signaled; until test -e go; do sleep 0.02; done; touch stopped; exit";
+      const child = `trap '${onTerm}' TERM; touch ready; while :; do sleep 0.02; done`;
+      const command = `cd ${directory}; (${child}) >/dev/null 2>&1 & wait`;
       const flags = ["--count", "1", "--job-timeout", "300ms"];
-      const { code, stderr } = await call(["sub", "jobs", "--exec", command, ...flags]);
+      const clock = new SteppedClock("stopped");
+      const terminal = new MemoryTerminal({ clock });
+      const worker = call(["sub", "jobs", "--exec", command, ...flags], terminal);
+      const childIs = (state: string) =>
+        until(`the child is ${state}`, () => exists(`${directory}/${state}`));
+      await childIs("ready");
+      await clock.advance(300);
+      await childIs("signaled");
+      await clock.advance(1_000);
+      assertEquals(terminal.stderr.lines, []);
+      assertMatch((await call("job get jobs/0/0")).stdout, /state +running/);
+      Deno.writeTextFileSync(`${directory}/go`, "");
+      await childIs("stopped");
+      clock.pace = "fast";
+      const { code, stderr } = await worker;
       assertEquals(code, ExitCode.ok);
       assertEquals(stderr, ["flowmq: jobs/0/0 failed: The job timed out after 300 ms"]);
-      assert(exists(`${directory}/stopped`));
     })
   ));
 

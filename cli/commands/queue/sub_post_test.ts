@@ -9,10 +9,11 @@ import {
 import { Webhook, WebhookVerificationError } from "npm:standardwebhooks@1.4.2";
 import { connect } from "../../../mod.ts";
 import { until } from "../../../tests/waiting.ts";
-import { type Call, flowmq, withDirectory, withNode } from "../../_testing.ts";
+import { type Call, fastTerminal, flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
 import { aborted } from "../../terminal/waiting.ts";
+import { SteppedClock } from "../../terminal/stepped_clock.ts";
 
 interface Received {
   readonly path: string;
@@ -163,16 +164,16 @@ Deno.test("errors, redirects and timeouts are failed attempts, whose reasons hid
     await call("queue add jobs --max-deliveries 1");
     await call("pub jobs", "error\nmoved\nslow\n");
     const { code, stderr } = await call([
-      ...`sub jobs --post ${endpoint.url}?key=query-token --count 3 --job-timeout 300ms`.split(" "),
+      ...`sub jobs --post ${endpoint.url}?key=query-token --count 3 --job-timeout 5s`.split(" "),
       ...["--post-header", "authorization: Bearer header-token", "--post-secret", secretOf(1)],
-    ]);
+    ], fastTerminal());
     const reasons = await deadReasons(call, 3);
     assertMatch(
       reasons["error"]!,
       /^HTTP 500 Internal Server Error: Bearer \(hidden\) \(hidden\) whsec_\(hidden\)= x+…$/,
     );
     assertMatch(reasons["moved"]!, /^HTTP 307 .*redirects are not followed.*\/jobs\/new\)$/);
-    assertMatch(reasons["slow"]!, /^no complete response from 127.0.0.1:\d+ within 300ms/);
+    assertMatch(reasons["slow"]!, /^no complete response from 127.0.0.1:\d+ within 5s/);
     assertEquals([code, stderr.length], [ExitCode.ok, 3]);
     assertEquals(endpoint.requests.map(({ path }) => path), Array(3).fill("/jobs"));
   }));
@@ -252,11 +253,11 @@ Deno.test("an endpoint that is down does not use up a backlog, or delay a shutdo
     await endpoint[Symbol.asyncDispose]();
     await call("queue add jobs --max-deliveries 1");
     await call("pub jobs", "x\n".repeat(50));
-    const terminal = new MemoryTerminal();
-    const startMs = performance.now();
+    const clock = new SteppedClock();
+    const terminal = new MemoryTerminal({ clock });
     const worker = call(`sub jobs --post ${endpoint.url}/path-token --concurrency 10`, terminal);
     await until("two probes have failed", () => terminal.stderr.lines.length >= 12);
-    assert(performance.now() - startMs >= 150);
+    assert(clock.monotonic() >= 150);
     terminal.interrupt();
     const { code, stderr } = await worker;
     const failures = stderr.filter((line) => line.includes("failed"));
@@ -345,7 +346,7 @@ Deno.test("canceling a job or losing its lease aborts its request", () =>
   withNode(async (call) => {
     await using endpoint = startEndpoint(hang);
     await call("pub jobs", "canceled\ndeleted\n");
-    const worker = call(`sub jobs --post ${endpoint.url} --count 2 --job-timeout 10s`);
+    const worker = call(`sub jobs --post ${endpoint.url} --count 2 --job-timeout 1h`);
     for (const [i, command] of ["job cancel jobs/0/0", "queue rm jobs"].entries()) {
       await until("the request has arrived", () => endpoint.requests.length > i);
       assertEquals((await call(command)).code, ExitCode.ok);
