@@ -138,9 +138,12 @@ function warnAboutMisspelledVariables(
   terminal: Terminal,
   values: Arguments<Flags>["flags"] = {},
 ): void {
+  const names = terminal.variableNames().filter((name) => name.startsWith("FLOWMQ_"));
+  // Listing the known variables visits every flag of every command.
+  if (names.length === 0) return;
   const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
   const known = [...[...flags].map(variableName), "FLOWMQ_STACK"];
-  for (const [name, suggestion] of misspelledVariables(terminal.variableNames(), known)) {
+  for (const [name, suggestion] of misspelledVariables(names, known)) {
     warn(terminal, values, `unknown variable ${name}: did you mean ${suggestion}?`);
   }
 }

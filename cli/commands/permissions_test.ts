@@ -125,19 +125,30 @@ async function makeTopic(admin: Client, name: string): Promise<void> {
 Deno.test("each command is allowed with its permission, and denied without it", () =>
   withUsers(async (admin, as) => {
     let queues = 0;
-    const found: Record<string, readonly Verb[]> = {};
-    for (const command of Object.keys(ALLOWED_VERBS)) {
-      const allowedVerbs = await Promise.all(VERBS.map(async (verb) => {
-        const name = `q${++queues}`;
-        if (command.includes("Q")) await makeUsedQueue(admin, name);
-        if (command.includes("topic")) await makeTopic(admin, name);
+    /** Creates what a command refers to, and returns its command line. */
+    const prepare = async (command: string): Promise<string> => {
+      const name = `q${++queues}`;
+      if (/^(user|token) /.test(command)) {
         const { user } = await admin.users.add(name, ["publish"]);
-        const words = command.replaceAll("Q", name).replace("ID", user.tokens[0]!.hash);
+        return command.replace("ID", user.tokens[0]!.hash).replace(" Q", ` ${name}`);
+      }
+      if (command.includes("Q")) await makeUsedQueue(admin, name);
+      if (command.includes("topic")) await makeTopic(admin, name);
+      return command.replaceAll("Q", name);
+    };
+    const found: Record<string, Verb[]> = {};
+    for (const command of Object.keys(ALLOWED_VERBS)) {
+      found[command] = [];
+      let words: string | undefined;
+      for (const verb of VERBS) {
+        words ??= await prepare(command);
         const { code, stderr } = await as(verb, words);
         assert(code === ExitCode.ok || code === ExitCode.refused, `${verb}: ${words}: ${stderr}`);
-        return code === ExitCode.ok;
-      }));
-      found[command] = VERBS.filter((_, i) => allowedVerbs[i]);
+        // A denied command changes nothing, so the next user can try the same one.
+        if (code === ExitCode.refused) continue;
+        found[command].push(verb);
+        words = undefined;
+      }
     }
     const wanted = Object.entries(ALLOWED_VERBS).map(([command, allowedVerbs]) =>
       [command, VERBS.filter((verb) => verb === "admin" || allowedVerbs.includes(verb))] as const
