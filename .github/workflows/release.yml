@@ -22,6 +22,7 @@ jobs:
       - name: Its client module is in the repository
         run: test -f "http/module/released/${GITHUB_REF_NAME#v}.js"
       - run: deno task ok
+      - run: deno task test:slow
       - run: >
           deno task release
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"

@@ -1,4 +1,4 @@
-/** Snapshots, compaction and catch-up by snapshot, with real nodes and files. */
+/** Snapshots, compaction and catch-up by snapshot, with whole nodes. */
 
 import { assert, assertEquals } from "@std/assert";
 import { type Client, connect, type NodeStatus } from "../../client/mod.ts";

@@ -52,7 +52,7 @@ function selectFiles(paths: readonly string[], isSlow: boolean): string[] {
   return [...new Set(selected)];
 }
 
-/** Writes one entry module per process. Neighboring files take similar time, so they are dealt out. */
+/** Writes one entry module per process. Round-robin assignment spreads the slow folders over all. */
 function writeEntries(tests: readonly string[], folder: string): string[] {
   return tests.slice(0, JOBS).map((_, group) => {
     const imports = tests.filter((_, i) => i % JOBS === group)
