@@ -27,6 +27,7 @@ function work(client: Client, queue: string, handle: (delivery: Delivery) => unk
 
 Deno.test("concurrent requests each get their own reply", async () => {
   await using cluster = await TestCluster.start(3);
+  cluster.ignoreStalls();
   await using worker = await cluster.connect(1);
   await using client = await cluster.connect(2);
   await client.createQueue("jobs", { partitions: 3 });

@@ -21,6 +21,7 @@ function jobs(count: number, partitions = 1) {
 
 Deno.test("a worker with concurrency 1 leases one job at a time across partitions, and completes all", async () => {
   await using cluster = await TestCluster.start(1, { shards: 3 });
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 6 });
   const queue = client.queue("jobs");
