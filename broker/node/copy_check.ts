@@ -116,15 +116,19 @@ export async function probe(
   { id, peerAddress }: { readonly id: NodeId; readonly peerAddress: Address },
   timeout: AbortController = new AbortController(),
 ): Promise<PeerConnectionError | undefined> {
+  // After a disk replacement, the member list can arrive before the cluster id. The list's uid then
+  // identifies the cluster.
+  const claimedId = clusterId ?? clusterIdOf(config.cluster, firstShards);
   const timer = runtime.clock.setTimeout(() => timeout.abort(), PROBE_MS_MAX);
   try {
     const stream = await peerDialer(config, runtime).connect(peerAddress, timeout.signal);
     try {
       new FrameWriter(stream).send(encodePeerHello({
         protocol: peerProtocolVersion,
-        clusterId: clusterId!,
+        clusterId: claimedId,
+        ...(clusterId === null && { isNew: true }),
         shardCount: firstShards,
-        uid: helloUidOf(clusterId!, members!.uid)!,
+        uid: helloUidOf(claimedId, members!.uid)!,
         nodeId: id,
         to: id,
         clientAddress: "",
