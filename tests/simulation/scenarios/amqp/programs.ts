@@ -120,10 +120,12 @@ export class Programs {
       const requeues = !stage.isEnding && random.chance(0.1);
       if (!requeues && queue === "requests") await this.#reply(client, message);
       if (!client.isOpen) return;
+      // An ack with `multiple` of the oldest delivery must leave the later ones unacked.
+      const multiple = unacked.keys().next().value === delivery && method.deliveryTag % 2 === 0;
       unacked.delete(delivery);
       delivery.state = requeues ? "requeued" : "settled";
       if (!requeues) settled.push(delivery);
-      this.#settle(client, queue, message, requeues);
+      this.#settle(client, queue, message, { requeue: requeues, multiple });
     };
     /** The response to a synchronous method implies that the acks before it have taken effect. */
     const commit = async (response: Promise<unknown>) => {
@@ -186,14 +188,19 @@ export class Programs {
     return count;
   }
 
-  #settle(client: AmqpClient, queue: string, message: AmqpMessage, requeue: boolean): void {
+  #settle(
+    client: AmqpClient,
+    queue: string,
+    message: AmqpMessage,
+    { requeue, multiple }: { readonly requeue: boolean; readonly multiple: boolean },
+  ): void {
     const { body, method: { deliveryTag } } = message;
     const retries = this.#retries(message);
-    if (requeue) client.send({ kind: "basic.nack", deliveryTag, multiple: false, requeue });
+    if (requeue) client.send({ kind: "basic.nack", deliveryTag, multiple, requeue });
     else if (queue === "jobs" && retries < retriesOf(body)) {
       this.ledger.expect(queue, body + "+".repeat(retries + 1), true);
       client.send({ kind: "basic.reject", deliveryTag, requeue });
-    } else client.send({ kind: "basic.ack", deliveryTag, multiple: false });
+    } else client.send({ kind: "basic.ack", deliveryTag, multiple });
   }
 
   async #reply(client: AmqpClient, { body, properties }: AmqpMessage): Promise<void> {
