@@ -22,6 +22,8 @@ export interface LoadOptions {
   readonly consume?: boolean;
   /** The load counts as stuck after this long without progress. @default {30_000} */
   readonly stuckMs?: number;
+  /** Whether the node is restarting as planned. That time does not count toward `stuckMs`. */
+  readonly isRestarting?: () => boolean;
 }
 
 const bodyBytes = 200;
@@ -46,6 +48,7 @@ export class Load {
       inFlight: 40,
       consume: true,
       stuckMs: 30_000,
+      isRestarting: () => false,
       ...options,
     };
     this.#left = this.#options.messages;
@@ -95,7 +98,7 @@ export class Load {
     while (!isTrue()) {
       const { confirmed, delivered, acked } = this.history.totals;
       const now = `${confirmed} ${delivered} ${acked}`;
-      if (now !== last) {
+      if (now !== last || this.#options.isRestarting()) {
         last = now;
         movedAt = performance.now();
       } else if (performance.now() - movedAt > this.#options.stuckMs) {

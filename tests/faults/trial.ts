@@ -43,7 +43,7 @@ export interface TrialOptions {
   readonly shortWrites?: boolean;
   /** @default {false} */
   readonly noSyncs?: boolean;
-  /** The trial counts as stuck after this long without progress. @default {10_000} */
+  /** The trial counts as stuck after this long without progress. @default {30_000} */
   readonly stuckMs?: number;
 }
 
@@ -98,6 +98,7 @@ class Trial {
   #incarnation = 0;
   #node: LocalNode | undefined;
   #isOver = false;
+  #isRestarting = false;
   #confirmedBefore = 0;
   readonly #calls: (readonly CountedCall[])[] = [];
 
@@ -113,7 +114,8 @@ class Trial {
       await using client = await this.#connect();
       const { messages = 1_000, stuckMs = 30_000, shards = 1 } = this.#options;
       if (shards > 1) await client.ensureQueue(queueName, { partitions: shards });
-      this.#load = new Load(client, { queue: queueName, messages, stuckMs });
+      const isRestarting = () => this.#isRestarting;
+      this.#load = new Load(client, { queue: queueName, messages, stuckMs, isRestarting });
       await this.#load.finish();
     } finally {
       this.#isOver = true;
@@ -163,7 +165,10 @@ class Trial {
       } catch (error) {
         if (!(error instanceof CommandError)) throw error;
       }
+      this.#isRestarting = false;
       const how = await node.ended();
+      // Only a restart after a fault is planned, so a crash loop still counts as stuck.
+      this.#isRestarting = incarnation < this.#options.faults.length;
       this.#noteEnd(incarnation, how);
       await this.#options.disk.recover();
     }
