@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Mutant } from "./mutant.ts";
+import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 const MODEL = {
-  foundBy: "model",
+  foundBy: MODEL_TEST,
   why: "it is about what one shard decides by its log",
 } as const;
 
@@ -74,7 +74,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
       find: "    this.#proposed++;\n    this.#isOpen = false;",
       replace: "    this.#proposed++;",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/access_test.ts" },
     why: "a request has to arrive within one commit",
   },
 ];

@@ -26,7 +26,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: 'hasFeature(this.#machine.level, "settleGroups"),',
       replace: "true,",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/upgrade_test.ts",
+      name: "settles are grouped only",
+    },
     why: "few of its runs settle concurrently before an upgrade",
   },
   {
@@ -39,6 +42,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "done(true);",
     }],
     foundBy: "cluster",
+    needs: ["replicas", "readers"],
   },
   {
     name: "answers-a-read-before-its-index-is-applied",
@@ -48,7 +52,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "    this.#waiting.push({ index, done });",
       replace: "    done(index > 0);",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/read_test.ts" },
     why: "the logs of random runs are so short that one turn applies them",
   },
   {
@@ -109,6 +113,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "this.installer.install(",
     }],
     foundBy: "cluster",
+    needs: ["replicas", "shortLog"],
   },
   {
     name: "says-that-a-lost-proposal-surely-failed",
@@ -119,6 +124,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: 'rejectRequest(link, frame, "internal", message);',
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "does-not-send-again-after-a-reconnect",
@@ -144,7 +150,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "    const unsent = this.batches;\n    this.rewind();\n" +
         "    for (const batch of unsent) batch.baseSequence = -1;\n    this.batches = [];",
     }],
-    foundBy: "client",
+    foundBy: { file: "client/publish/publisher_test.ts" },
     why: "its publishers rarely abandon a session while a publish is in doubt",
   },
   {
@@ -193,6 +199,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "return await this.#open(id, this.#config.nodeId, sharing);",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "repairs-under-its-old-name",
@@ -203,6 +210,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "      return await this.#open(id, this.#config.nodeId, sharing);",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "founds-a-cluster-alone",
@@ -212,7 +220,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "    if (this.missing.length > 0) return;\n",
       replace: "",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/replica_test.ts",
+      name: "bootstraps only when all",
+    },
     why: "its nodes all start at the same moment",
   },
   {
@@ -223,7 +234,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "if (lostIndex > 0) {",
       replace: "if (lostIndex < 0) {",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/replica_test.ts",
+      name: "a disk rollback within a term",
+    },
     why: "its disks lose either all synced data or none",
   },
   {
@@ -234,7 +248,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "if (connection.number < newest) {",
       replace: "if (connection.number < 0) {",
     }],
-    foundBy: "peers",
+    foundBy: { file: "broker/peers/peer_network_test.ts", name: "a late hello" },
     why: "it needs a hello that is delayed until after the next connection opens",
   },
   {
@@ -251,6 +265,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "    if (jumpMs !== 0 || Math.abs(jumpMs)",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "stamps-with-the-cluster-clock",
@@ -266,6 +281,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         "    const reached = Math.max(...this.#clocks.values());",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "believes-old-answers",
@@ -275,7 +291,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "    if (nowMs - requestedMs > ROUND_TRIP_MS_MAX) return undefined;\n",
       replace: "",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/clock_test.ts",
+      name: "stalls repeatedly at startup",
+    },
     why: "a clock that is off by a few seconds stays within the tolerance of its checks",
   },
   {
@@ -286,7 +305,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "const otherMs = ms - this.#clusterClock.jumpedByMs;",
       replace: "const otherMs = ms;",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/clock_test.ts", name: "no time is skipped" },
     why: "most of its clocks are right",
   },
   {
@@ -297,7 +316,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "      this.#deadlines.check();\n",
       replace: "      if (!this.#raft.isQuiesced) this.#deadlines.check();\n",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/quiescence_test.ts",
+      name: "work that becomes due",
+    },
     why: "its clients rarely leave a shard idle for long, and each command advances log time",
   },
   {
@@ -308,7 +330,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "if (!isHeartbeat || wasQuiesced && !this.#raft.isQuiesced) this.#host.busy();",
       replace: "if (!isHeartbeat) this.#host.busy();",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/quiescence_test.ts",
+      name: "followers that wake with their leader",
+    },
     why:
       "an idle node checks everything once per second, so the leader's loss is only detected later",
   },
@@ -320,7 +345,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "if (this.#replicaOf(to) !== undefined) this.#shard.unquiesce();",
       replace: "",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/quiescence_test.ts", name: "dies silently" },
     why: "after some seconds the connection counts as lost, and that wakes the shard as well",
   },
   {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Mutant } from "./mutant.ts";
+import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 export const FAN_OUT_MUTANTS: readonly Mutant[] = [
   {
@@ -15,7 +15,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
       find: "    if (lane === undefined && this.#barrierOf(target) === Infinity) {",
       replace: "    if (this.#barrierOf(target) === Infinity) {",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "the outbox of a simulated cluster never fills up",
   },
   {
@@ -27,7 +27,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
         "    return this.#copies === undefined ? keptOffset : Math.min(keptOffset, this.#copies.lowest);\n",
       replace: "    return keptOffset;\n",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "the outbox of a simulated cluster never fills up",
   },
   {
@@ -39,6 +39,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
       replace: "    labels,\n",
     }],
     foundBy: "cluster",
+    needs: ["management", "fanOut"],
   },
   {
     name: "leaves-copies-behind",
@@ -48,7 +49,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
       find: "tables.outbox.done(id);\n  tables.sendPending(freed);\n",
       replace: "tables.outbox.done(id);\n",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "the outbox of a simulated cluster never fills up",
   },
 ];

@@ -16,6 +16,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       replace: "    return number < 0;",
     }],
     foundBy: "cluster",
+    needs: ["management", "keyOrder"],
   },
   {
     name: "takes-what-knew-fewer-partitions",
@@ -26,6 +27,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       replace: "return false;",
     }],
     foundBy: "cluster",
+    needs: ["management"],
   },
   {
     name: "a-new-partition-knows-no-texts",
@@ -35,7 +37,10 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       find: "const texts = partition.dedupWindows();",
       replace: "const texts: readonly DedupWindow[] = [];",
     }],
-    foundBy: "scenarios",
+    foundBy: {
+      file: "tests/simulation/scenarios/growing_test.ts",
+      name: "deduplication windows hold",
+    },
     why: "few queues grow while such messages are being repeated",
   },
   {
@@ -48,6 +53,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
         "        table.stateOf(offset) === MessageState.delayed && table.deliveryCountOf",
     }],
     foundBy: "cluster",
+    needs: ["management", "keyOrder"],
   },
   {
     name: "deals-out-partition-by-partition",
@@ -58,6 +64,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["management"],
   },
   {
     name: "places-again-before-all-is-known",
@@ -68,6 +75,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["management"],
   },
   {
     name: "ends-a-growth-for-an-update-of-an-earlier-one",
@@ -77,7 +85,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       find: "if (queue?.growth === undefined || revision < queue.growth.revision) return;",
       replace: "if (queue?.growth === undefined) return;",
     }],
-    foundBy: "catalog",
+    foundBy: { file: "queue/catalog/catalog_test.ts" },
     why: "a report would have to stay in flight from one growth to the next",
   },
   {
@@ -90,5 +98,6 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
         "    const queue = this.#queues.get(name) ?? await this.#find(target);\n    if (queue === undefined) return",
     }],
     foundBy: "cluster",
+    needs: ["management", "fanOut"],
   },
 ];

@@ -1,5 +1,5 @@
 /**
- * Mutants of job results, cancellation and job batches.
+ * Mutants of job results, cancellation, debouncing and concurrency limits.
  *
  * @module
  */
@@ -16,6 +16,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       replace: "  if (at === list.length) return results.map(() => results[0]!);\n",
     }],
     foundBy: "cluster",
+    needs: ["jobResults"],
   },
   {
     name: "cancellation-does-not-abort-the-signal",
@@ -26,15 +27,84 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["cancellation"],
   },
   {
-    name: "batches-ignore-members-added-by-acks",
-    breaks: "a batch completes after all its members have ended",
+    name: "snapshot-omits-the-newest-job-records",
+    breaks: "a result survives a restart from a snapshot",
     edits: [{
-      file: "queue/batches/batch_members.ts",
-      find: "      parent.source.counts.add(parent.generation + 1);\n",
-      replace: "",
+      file: "queue/partition/job_records.ts",
+      find: "return this.#chunks.map(({ bytes, start, end })",
+      replace: "return this.#chunks.slice(0, -1).map(({ bytes, start, end })",
     }],
     foundBy: "cluster",
+    needs: ["jobResults", "shortLog"],
+  },
+  {
+    name: "progress-overwrites-the-result",
+    breaks: "a job that reported progress returns its own result",
+    edits: [{
+      file: "queue/partition/job_records.ts",
+      find: "bytes.set(result, errorAt + error.length + progress.length);",
+      replace: "bytes.set(result, errorAt + error.length);",
+    }],
+    foundBy: "cluster",
+    needs: ["jobResults"],
+  },
+  {
+    name: "late-ack-of-a-canceled-job-succeeds",
+    breaks: "the ack of a canceled job is rejected",
+    edits: [{
+      file: "queue/partition/cancellations.ts",
+      find: "return this.#delivered.get(offset) ?? this.#undelivered.get(offset);",
+      replace: "return this.#undelivered.get(offset);",
+    }],
+    foundBy: "cluster",
+    needs: ["cancellation"],
+  },
+  {
+    name: "debounce-ignores-the-maximum-wait",
+    breaks: "a burst is delivered after debounceMaxMs at the latest",
+    edits: [{
+      file: "queue/partition/debounce.ts",
+      find: "const burstAtMs = earlier?.burstAtMs ?? nowMs;",
+      replace: "const burstAtMs = nowMs;",
+    }],
+    foundBy: { file: "queue/partition/debounce_test.ts" },
+    why: "its publishers do not debounce",
+  },
+  {
+    name: "debounce-replaces-a-running-job",
+    breaks: "only a message that was never delivered is replaced",
+    edits: [{
+      file: "queue/partition/debounce.ts",
+      find: "{ offset, term, endsAtDelivery: true, burstAtMs }",
+      replace: "{ offset, term, endsAtDelivery: false, burstAtMs }",
+    }],
+    foundBy: { file: "queue/partition/debounce_test.ts" },
+    why: "its publishers do not debounce",
+  },
+  {
+    name: "concurrency-shares-are-rounded-up",
+    breaks: "the partitions of a queue together respect maxConcurrency",
+    edits: [{
+      file: "queue/partition/concurrency_limit.ts",
+      find:
+        "Math.floor(maxConcurrency / partitions) + Number(number < maxConcurrency % partitions)",
+      replace: "Math.ceil(maxConcurrency / partitions)",
+    }],
+    foundBy: "cluster",
+    needs: ["concurrencyLimit"],
+  },
+  {
+    name: "new-partition-exceeds-the-concurrency-limit",
+    breaks: "maxConcurrency holds while a queue gains partitions",
+    edits: [{
+      file: "queue/partition/concurrency_limit.ts",
+      find: "  if (partition.growth?.hasAllWindows === false) return 0;\n",
+      replace: "",
+    }],
+    foundBy: { file: "queue/partition/concurrency_limit_test.ts" },
+    why: "few queues grow while they are at their concurrency limit",
   },
 ];

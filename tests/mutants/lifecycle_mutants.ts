@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Mutant } from "./mutant.ts";
+import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
@@ -17,6 +17,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "messages.due(nowMs + 50)",
     }],
     foundBy: "cluster",
+    needs: ["delays"],
   },
   {
     name: "delivers-what-has-expired",
@@ -28,6 +29,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["ttl"],
   },
   {
     name: "leaves-expiries-out-of-the-snapshot",
@@ -38,6 +40,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["shortLog", "ttl"],
   },
   {
     name: "what-comes-back-has-no-priority",
@@ -49,6 +52,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
         "    this.#table.set(offset, MessageState.ready, deliveryCount, priority);\n    if",
     }],
     foundBy: "cluster",
+    needs: ["priorities"],
   },
   {
     name: "dies-one-delivery-too-late",
@@ -59,6 +63,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "failures > maxDeliveries &&",
     }],
     foundBy: "cluster",
+    needs: ["deliveryLimit"],
   },
   {
     name: "moves-a-dead-letter-twice",
@@ -69,6 +74,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "if (lastId < takenId) return",
     }],
     foundBy: "cluster",
+    needs: ["deliveryLimit"],
   },
   {
     name: "forgets-what-a-batch-did-not-store",
@@ -79,6 +85,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "    const repeats = undefined;",
     }],
     foundBy: "cluster",
+    needs: ["deduplication"],
   },
   {
     name: "a-leased-message-frees-its-unique-text",
@@ -89,6 +96,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "    if (!endsAtDelivery) return messages.isWaiting(offset);\n",
     }],
     foundBy: "cluster",
+    needs: ["deduplication"],
   },
   {
     name: "an-acked-message-keeps-its-unique-text",
@@ -99,6 +107,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "    if (!endsAtDelivery) return offset >= messages.lowOffset;\n",
     }],
     foundBy: "cluster",
+    needs: ["deduplication"],
   },
   {
     name: "forgets-a-text-with-its-message",
@@ -110,6 +119,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
         "    this.#liveKeys = undefined;\n    this.#windows?.releaseBudget();\n    this.#windows = undefined;\n",
     }],
     foundBy: "cluster",
+    needs: ["deduplication"],
   },
   {
     name: "leaves-unique-texts-out-of-the-snapshot",
@@ -120,6 +130,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["shortLog", "deduplication"],
   },
   {
     name: "a-producer-leaves-its-numbers-to-nobody",
@@ -130,6 +141,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["producers"],
   },
   {
     name: "a-release-counts-as-a-failure",
@@ -141,6 +153,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
         "    if (delayMs === 0) this.#setReleaseCount(offset, (this.#releaseCounts.get(offset) ?? 0) + 1);\n",
     }],
     foundBy: "cluster",
+    needs: ["deliveryLimit", "releases"],
   },
   {
     name: "a-partition-takes-the-whole-rate",
@@ -151,6 +164,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "    const perSecond = ratePerSecond * Math.sign(partitions);",
     }],
     foundBy: "cluster",
+    needs: ["rateLimit"],
   },
   {
     name: "leaves-the-rate-out-of-the-snapshot",
@@ -160,7 +174,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       find: "    return { redelivered, delivered, ...this.rate.part };",
       replace: "    return { redelivered, delivered };",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "a node has to restart just when a queue has reached its rate limit",
   },
   {
@@ -172,6 +186,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "let dueMs = atMs === undefined ? nowMs + (settings.delayMs || delayMs) :",
     }],
     foundBy: "cluster",
+    needs: ["queueDelay", "delays"],
   },
   {
     name: "a-delivered-message-keeps-its-text",
@@ -182,5 +197,6 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace: "true &&",
     }],
     foundBy: "cluster",
+    needs: ["deduplication"],
   },
 ];

@@ -1,32 +1,45 @@
 /**
  * Mutation testing: applies known bugs to a copy of the sources, one at a time, and checks that a
- * simulator detects each.
+ * simulator or a test kills each.
  *
  * ```text
- * deno run -A tests/mutants/main.ts                        all of them
- * deno run -A tests/mutants/main.ts --only votes-twice     one
- * deno run -A tests/mutants/main.ts --by core --seeds 500  by this simulator, on so many seeds
- * deno run -A tests/mutants/main.ts --types                check the types of each mutant, too
- * deno run -A tests/mutants/main.ts --json                 a line of JSON each
+ * --only NAME  this mutant; can be repeated
+ * --by NAME    with this simulator or test file, instead of the mutant's own
+ * --seed N     search from this seed, instead of the recorded seed and then from 1
+ * --seeds N    the most seeds to run per mutant
+ * --record     save the killing seeds in killing_seeds.json
+ * --types      type-check each mutant first
+ * --json       print a line of JSON per mutant
  * ```
  *
- * Finally, the same seeds run on an unmodified copy, which must pass. Exit code 0 means that every
- * mutant was detected, with no false alarm.
+ * Finally, every seed and test that killed a mutant runs on an unmodified copy, and must pass. Exit
+ * code 0 means that every mutant was killed, with no false alarm.
  *
  * @module
  */
 
 import { parseArgs } from "@std/cli/parse-args";
 import { toolFlags } from "../tool_flags.ts";
-import type { Mutant, SimulatorName } from "./mutant.ts";
+import { checkTypes, runSimulator, runTest, type Verdict } from "./detectors.ts";
+import { seedsWith } from "./features.ts";
+import { readKillingSeeds, recordKillingSeed } from "./killing_seeds.ts";
+import type { Detector, Mutant, SimulatorName } from "./mutant.ts";
 import { MUTANTS } from "./mutants.ts";
-import { SIMULATORS, type Verdict } from "./simulators.ts";
 import { Workspace } from "./workspace.ts";
+
+/** A mutant that passes this many seeds has survived. */
+const SEEDS_MAX: Readonly<Record<SimulatorName, number>> = {
+  cluster: 1_000,
+  core: 10_000,
+  amqp: 50,
+};
 
 interface Flags {
   readonly mutants: readonly Mutant[];
-  readonly by: SimulatorName | undefined;
+  readonly by: Detector | undefined;
+  readonly seed: number | undefined;
   readonly seeds: number | undefined;
+  readonly record: boolean;
   readonly types: boolean;
   readonly json: boolean;
 }
@@ -34,138 +47,145 @@ interface Flags {
 /** The result for one mutant. */
 interface Row {
   readonly name: string;
-  readonly breaks: string;
-  readonly by: SimulatorName;
+  readonly by: Detector;
   readonly verdict: Verdict;
   readonly seconds: number;
 }
 
 function readFlags(args: readonly string[]): Flags {
   const flags = parseArgs(args, {
-    boolean: ["types", "json"],
-    string: ["only", "by", "seeds"],
+    boolean: ["record", "types", "json"],
+    string: ["only", "by", "seed", "seeds"],
     collect: ["only"],
     unknown(name: string) {
       throw new TypeError(`Unknown flag ${name}`);
     },
   });
-  const only = flags.only as string[];
-  for (const name of only) {
-    if (MUTANTS.some((mutant) => mutant.name === name)) continue;
-    throw new RangeError(`--only must name a mutant: current value is "${name}"`);
-  }
-  const seeds = flags.seeds === undefined ? undefined : Number(flags.seeds);
-  if (seeds !== undefined && !(Number.isSafeInteger(seeds) && seeds > 0)) {
-    throw new RangeError(
-      `--seeds must be a positive integer: ` +
-        `current value is "${flags.seeds}"`,
-    );
-  }
-  if (flags.by !== undefined && !Object.hasOwn(SIMULATORS, flags.by)) {
-    throw new RangeError(
-      `--by must be one of ${Object.keys(SIMULATORS).join(", ")}: ` +
-        `current value is "${flags.by}"`,
-    );
+  const only = (flags.only as string[]).map(mutantNamed);
+  if (flags.record && flags.by !== undefined) {
+    throw new RangeError("--record saves the seeds of each mutant's own simulator: remove --by");
   }
   return {
-    mutants: MUTANTS.filter(({ name }) => only.length === 0 || only.includes(name)),
-    by: flags.by,
-    seeds,
+    mutants: only.length > 0 ? only : MUTANTS,
+    by: flags.by === undefined ? undefined : detectorNamed(flags.by),
+    seed: positiveInteger("--seed", flags.seed),
+    seeds: positiveInteger("--seeds", flags.seeds),
+    record: flags.record,
     types: flags.types,
     json: flags.json,
   };
 }
 
-async function runMutant(workspace: Workspace, mutant: Mutant, flags: Flags): Promise<Row> {
-  const { name, breaks } = mutant;
+function mutantNamed(name: string): Mutant {
+  const mutant = MUTANTS.find((one) => one.name === name);
+  if (mutant !== undefined) return mutant;
+  throw new RangeError(`--only must name a mutant: current value is "${name}"`);
+}
+
+function detectorNamed(name: string): Detector {
+  if (Object.hasOwn(SEEDS_MAX, name)) return name as SimulatorName;
+  if (name.endsWith("_test.ts")) return { file: name };
+  throw new RangeError(
+    `--by must be ${Object.keys(SEEDS_MAX).join(", ")} or a test file: current value is "${name}"`,
+  );
+}
+
+function positiveInteger(flag: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const value = Number(text);
+  if (Number.isSafeInteger(value) && value > 0) return value;
+  throw new RangeError(`${flag} must be a positive integer: current value is "${text}"`);
+}
+
+/** The seeds to run for a mutant, in order. */
+function seedsFor(mutant: Mutant, by: SimulatorName, flags: Flags): number[] {
+  const count = flags.seeds ?? SEEDS_MAX[by];
+  const needs = by === "cluster" ? mutant.needs ?? [] : [];
+  const usesRecord = flags.seed === undefined && by === mutant.foundBy;
+  const recorded = usesRecord ? readKillingSeeds()[mutant.name] : undefined;
+  const searched = seedsWith(needs, flags.seed ?? 1).take(count);
+  return [...new Set([...(recorded === undefined ? [] : [recorded]), ...searched])].slice(0, count);
+}
+
+async function timed(name: string, by: Detector, run: () => Promise<Verdict>): Promise<Row> {
+  const startedMs = performance.now();
+  const verdict = await run();
+  return { name, by, verdict, seconds: (performance.now() - startedMs) / 1000 };
+}
+
+function runMutant(workspace: Workspace, mutant: Mutant, flags: Flags): Promise<Row> {
+  const { root } = workspace;
   const by = flags.by ?? mutant.foundBy;
   const files = workspace.plant(mutant);
-  const startedMs = performance.now();
-  const verdict = (flags.types ? await checkTypes(workspace, files) : undefined) ??
-    await SIMULATORS[by].run(workspace.root, flags.seeds ?? SIMULATORS[by].seeds);
-  const seconds = (performance.now() - startedMs) / 1000;
-  return { name, breaks, by, verdict, seconds };
+  return timed(mutant.name, by, async () => {
+    const typeError = flags.types ? await checkTypes(root, files) : undefined;
+    if (typeError !== undefined) return typeError;
+    if (typeof by !== "string") return await runTest(root, by);
+    return await runSimulator(root, by, seedsFor(mutant, by, flags));
+  });
 }
 
-/** The control run: repeats the seeds that the mutants used, on the unmodified code. */
-async function control(workspace: Workspace, rows: readonly Row[]): Promise<Row[]> {
+/** The control: repeats the seeds and tests that killed mutants, on the unmodified code. */
+async function* runControls(workspace: Workspace, kills: readonly Row[]): AsyncIterable<Row> {
+  const { root } = workspace;
   workspace.restore();
-  const seeds = new Map<SimulatorName, number>();
-  for (const { by, verdict } of rows) {
-    if (verdict.kind === "broken") continue;
-    seeds.set(by, Math.max(seeds.get(by) ?? 0, verdict.seeds));
+  for (const rows of Map.groupBy(kills, ({ by }) => JSON.stringify(by)).values()) {
+    const { by } = rows[0]!;
+    const seeds = [...new Set(rows.flatMap(({ verdict }) => verdict.seed ?? []))];
+    yield await timed(
+      "(no mutant)",
+      by,
+      () => typeof by === "string" ? runSimulator(root, by, seeds) : runTest(root, by),
+    );
   }
-  const controls: Row[] = [];
-  for (const [by, count] of seeds) {
-    const startedMs = performance.now();
-    const verdict = await SIMULATORS[by].run(workspace.root, count);
-    const seconds = (performance.now() - startedMs) / 1000;
-    controls.push({ name: "(no mutant)", breaks: "nothing", by, verdict, seconds });
-  }
-  return controls;
 }
 
-async function checkTypes(
-  workspace: Workspace,
-  files: readonly string[],
-): Promise<Verdict | undefined> {
-  const { success, stderr } = await new Deno.Command(Deno.execPath(), {
-    args: ["check", ...files.map((file) => workspace.root + file)],
-    cwd: workspace.root,
-    env: { NO_COLOR: "1" },
-    stdin: "null",
-  }).output();
-  if (success) return undefined;
-  return { kind: "broken", message: new TextDecoder().decode(stderr) };
-}
-
-const COLUMNS = [50, 8, 10, 7] as const;
-
-function line(name: string, by: string, seeds: string, seconds: string, message: string): string {
-  const cells = [name, by, seeds, seconds].map((cell, i) => cell.padEnd(COLUMNS[i]!));
-  return `${cells.join(" ")} ${message}`.trimEnd();
+function line(name: string, result: string, seconds: string, details: string): string {
+  return `${name.padEnd(52)} ${result.padEnd(7)} ${seconds.padStart(7)}  ${details}`;
 }
 
 function report({ name, by, verdict, seconds }: Row): string {
-  const { unit } = SIMULATORS[by];
-  const seeds = verdict.kind === "broken" ? "" : `${verdict.seeds} ${unit}`;
-  const message = verdict.kind === "found"
-    ? shorten(verdict.message)
-    : verdict.kind === "clean"
-    ? "clean"
-    : `BROKEN: ${verdict.message}`;
-  return line(name, by, seeds, seconds.toFixed(1), message);
+  const { kind, message, seed, seeds } = verdict;
+  const details = [typeof by === "string" ? by : by.file];
+  if (seeds !== undefined) {
+    details.push(kind === "failed" ? `seed ${seed} (${seeds} run)` : `${seeds} run`);
+  }
+  if (message !== undefined) details.push(kind === "failed" ? shorten(message) : message);
+  return line(name, kind, seconds.toFixed(1), details.join(": "));
 }
 
 /** Shortens a failure message to the invariant and a brief description. */
 function shorten(message: string): string {
   const text = message.replaceAll(/\s+/g, " ");
-  return text.length > 120 ? `${text.slice(0, 119)}…` : text;
+  return text.length > 160 ? `${text.slice(0, 159)}…` : text;
 }
 
 async function main(): Promise<number> {
   const flags = toolFlags(readFlags);
   using workspace = new Workspace();
   const print = (row: Row) => console.log(flags.json ? JSON.stringify(row) : report(row));
-  if (!flags.json) console.log(line("mutant", "by", "took", "seconds", "violation"));
-  const rows: Row[] = [];
+  if (!flags.json) console.log(line("mutant", "tests", "seconds", "details"));
+  const kills: Row[] = [];
+  const survivors: string[] = [];
   for (const mutant of flags.mutants) {
     const row = await runMutant(workspace, mutant, flags);
-    rows.push(row);
     print(row);
+    const { kind, seed } = row.verdict;
+    if (kind === "failed") kills.push(row);
+    else survivors.push(mutant.name);
+    if (flags.record && kind === "failed" && seed !== undefined) recordKillingSeed(row.name, seed);
   }
-  const controls = await control(workspace, rows);
-  for (const row of controls) print(row);
-  const survivors = rows.filter(({ verdict }) => verdict.kind !== "found");
-  const alarms = controls.filter(({ verdict }) => verdict.kind !== "clean");
+  let hasFalseAlarm = false;
+  for await (const row of runControls(workspace, kills)) {
+    print(row);
+    hasFalseAlarm ||= row.verdict.kind !== "passed";
+  }
   if (!flags.json) {
-    console.log(`${rows.length - survivors.length} of ${rows.length} mutants were detected`);
-    if (survivors.length > 0) {
-      console.log(`SURVIVED: ${survivors.map(({ name }) => name).join(" ")}`);
-    }
-    if (alarms.length > 0) console.log("The unmutated code FAILED");
+    console.log(`${kills.length} of ${flags.mutants.length} mutants were killed`);
+    if (survivors.length > 0) console.log(`SURVIVED: ${survivors.join(" ")}`);
+    if (hasFalseAlarm) console.log("The unmodified code FAILED");
   }
-  return survivors.length + alarms.length === 0 ? 0 : 1;
+  return survivors.length > 0 || hasFalseAlarm ? 1 : 0;
 }
 
 if (import.meta.main) Deno.exit(await main());

@@ -16,5 +16,6 @@ export const MOVING_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["moves"],
   },
 ];

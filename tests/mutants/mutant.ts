@@ -1,5 +1,5 @@
 /**
- * A mutant is a deliberate bug in a copy of the sources, which a simulator must detect.
+ * A mutant is a deliberate bug in a copy of the sources, which a simulator or a test must kill.
  *
  * It consists of edits, each replacing a string that occurs exactly once in a file, so the product
  * needs no switches for mutants. If that string changes in the sources, the mutant is stale and a
@@ -7,6 +7,8 @@
  *
  * @module
  */
+
+import type { Feature } from "./features.ts";
 
 /** One change of a file. */
 export interface Edit {
@@ -18,36 +20,31 @@ export interface Edit {
 }
 
 /**
- * The simulator that must detect a mutant.
- *
- * - `cluster`: the simulator of whole clusters (`tests/simulation/simulation.ts`);
- * - `core`: the simulation of bare Raft cores (`tests/simulation/raft_core/raft_core.ts`);
- * - `disk`: random histories of a shard's store with crashes (`storage/shard/shard_store_crash_test.ts`);
- * - `journal`: random histories of several logs that share syncs (`storage/log/journal_test.ts`);
- * - `rewriting`: every point at which a rewrite can be interrupted
- *   (`storage/log/rewriting_test.ts`);
- * - `reuse`: reused segments, with any contents that clients and crashes can leave in them
- *   (`storage/log/recycled_segment_test.ts`);
- * - `damage`: every bit of a log flipped (`storage/log/segmented_log_test.ts`);
- * - `model`: the queue machine against its naive model (`queue/machine/model_test.ts`);
- * - `catalog`: catalog scenarios (`queue/catalog/catalog_test.ts`);
- * - `client`: the client's publisher against a test server (`client/publish/publisher_test.ts`);
- * - `peers`: a node's connections to its peers, scripted (`broker/peers/peer_network_test.ts`);
- * - `scenarios`: named scenarios on the simulated cluster (`tests/simulation/scenarios/`).
+ * - `cluster`: whole clusters (`tests/simulation/simulation.ts`);
+ * - `core`: bare Raft cores (`tests/simulation/raft_core/raft_core.ts`);
+ * - `amqp`: AMQP clients on three nodes (`tests/simulation/scenarios/amqp/scenario.ts`).
  */
-export type SimulatorName =
-  | "cluster"
-  | "core"
-  | "disk"
-  | "journal"
-  | "rewriting"
-  | "reuse"
-  | "damage"
-  | "model"
-  | "catalog"
-  | "client"
-  | "peers"
-  | "scenarios";
+export type SimulatorName = "cluster" | "core" | "amqp";
+
+/** The tests of a file. */
+export interface NamedTest {
+  /** The path, relative to the repository root. */
+  readonly file: string;
+  /** Selects the tests whose names contain this. @default {all tests of the file} */
+  readonly name?: string;
+}
+
+/** The simulator or test that must kill a mutant. */
+export type Detector = SimulatorName | NamedTest;
+
+/** The queue machine against its naive model. */
+export const MODEL_TEST: NamedTest = { file: "queue/machine/model_test.ts" };
+
+/** Random histories of a shard's store, with crashes. */
+export const STORE_CRASH_TEST: NamedTest = { file: "storage/shard/shard_store_crash_test.ts" };
+
+/** Random histories of several logs that share syncs. */
+export const JOURNAL_TEST: NamedTest = { file: "storage/log/journal_test.ts" };
 
 /** A deliberate bug. */
 export interface Mutant {
@@ -56,9 +53,11 @@ export interface Mutant {
   /** The guarantee that it violates, as a sentence. */
   readonly breaks: string;
   readonly edits: readonly Edit[];
-  /** The simulator that detects it: `cluster`, unless `why` gives a reason. */
-  readonly foundBy: SimulatorName;
-  /** Why the cluster simulator is not used. */
+  /** `cluster`, or `amqp` for the AMQP port, unless `why` gives a reason. */
+  readonly foundBy: Detector;
+  /** For `cluster`: seeds without all of these features are skipped. */
+  readonly needs?: readonly Feature[];
+  /** Why that simulator is not used. */
   readonly why?: string;
 }
 

@@ -5,6 +5,8 @@
  */
 
 import { ACCESS_MUTANTS } from "./access_mutants.ts";
+import { AMQP_MUTANTS } from "./amqp_mutants.ts";
+import { BATCH_MUTANTS } from "./batch_mutants.ts";
 import { BROKER_MUTANTS } from "./broker_mutants.ts";
 import { FAN_OUT_MUTANTS } from "./fan_out_mutants.ts";
 import { GROWTH_MUTANTS } from "./growth_mutants.ts";
@@ -17,6 +19,7 @@ import { RAFT_MUTANTS } from "./raft_mutants.ts";
 import { SHARDS_MUTANTS } from "./shards_mutants.ts";
 import { SCHEDULE_MUTANTS } from "./schedule_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
+import { TOPIC_MUTANTS } from "./topic_mutants.ts";
 
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
@@ -27,8 +30,11 @@ export const MUTANTS: readonly Mutant[] = [
   ...MOVING_MUTANTS,
   ...GROWTH_MUTANTS,
   ...FAN_OUT_MUTANTS,
+  ...TOPIC_MUTANTS,
   ...JOB_MUTANTS,
+  ...BATCH_MUTANTS,
   ...SHARDS_MUTANTS,
   ...BROKER_MUTANTS,
   ...ACCESS_MUTANTS,
+  ...AMQP_MUTANTS,
 ];

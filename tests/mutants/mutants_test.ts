@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
+import { readKillingSeeds } from "./killing_seeds.ts";
 import { type Edit, type Mutant, mutate, StaleMutantError } from "./mutant.ts";
 import { MUTANTS } from "./mutants.ts";
 
@@ -21,14 +22,31 @@ Deno.test("each mutant's text is in the sources exactly once", async (t) => {
 
 Deno.test("mutants have unique names, and modify shipped code", () => {
   assertEquals(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length);
-  for (const { name, edits, foundBy, why } of MUTANTS) {
+  for (const { name, edits, foundBy, needs, why } of MUTANTS) {
     assert(/^[a-z]+(-[a-z]+)*$/.test(name), name);
-    assertEquals(foundBy !== "cluster", why !== undefined, name);
+    assertEquals(foundBy !== "cluster" && foundBy !== "amqp", why !== undefined, name);
+    assert(needs === undefined || foundBy === "cluster", name);
     for (const { file } of edits) {
-      assert(/^(raft|queue|storage|wire|client|broker)\/[a-z_0-9/]+\.ts$/.test(file), file);
+      assert(/^(raft|queue|storage|wire|client|broker|amqp)\/[a-z_0-9/]+\.ts$/.test(file), file);
       assert(!/_test\.ts$|\/_/.test(file), file);
     }
   }
+});
+
+Deno.test("the test that must kill a mutant exists", () => {
+  for (const { name, foundBy } of MUTANTS) {
+    if (typeof foundBy === "string") continue;
+    assert(
+      read(foundBy.file).includes(foundBy.name ?? "Deno.test("),
+      `${foundBy.file} has no test "${foundBy.name}". Update foundBy of the mutant ${name}`,
+    );
+  }
+});
+
+Deno.test("each recorded seed belongs to a mutant that a simulator must kill", () => {
+  const simulated = MUTANTS.filter(({ foundBy }) => typeof foundBy === "string");
+  const names = new Set(simulated.map(({ name }) => name));
+  assertEquals(Object.keys(readKillingSeeds()).filter((name) => !names.has(name)), []);
 });
 
 Deno.test("mutate() applies edits in order", () => {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Mutant } from "./mutant.ts";
+import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 export const QUEUE_MUTANTS: readonly Mutant[] = [
   {
@@ -18,6 +18,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         "      this.#setSessionless(slot, nowMs + this.durationAt(slot), this.durationAt(slot));\n    }\n",
     }],
     foundBy: "cluster",
+    needs: ["receivers"],
   },
   {
     name: "lets-shared-leases-disturb-consumers",
@@ -28,6 +29,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "true",
     }],
     foundBy: "cluster",
+    needs: ["receivers"],
   },
   {
     name: "gives-a-poison-candidate-to-a-receiver-with-others",
@@ -38,6 +40,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "const count = countMax;",
     }],
     foundBy: "cluster",
+    needs: ["receivers", "deliveryLimit"],
   },
   {
     name: "fires-a-schedule-for-a-due-time-again",
@@ -53,6 +56,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         "      this.shard.propose(this.#commandFor(schedule, nowMs), (outcome) => {",
     }],
     foundBy: "cluster",
+    needs: ["schedules"],
   },
   {
     name: "passes-over-due-times",
@@ -63,6 +67,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "return { dueMs: newestMs, nextMs: this.after(this.after(newestMs)) };",
     }],
     foundBy: "cluster",
+    needs: ["schedules"],
   },
   {
     name: "leaves-schedules-to-a-wrong-date",
@@ -73,7 +78,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         'if (laterMs > 0 && hasFeature(tables.level, "scheduleUpdates")) tables.schedules.markStale();',
       replace: "",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/clock_test.ts", name: "schedules keep firing" },
     why: "most of its clocks are right",
   },
   {
@@ -85,6 +90,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "[],",
     }],
     foundBy: "cluster",
+    needs: ["shortLog", "schedules"],
   },
   {
     name: "replays-what-was-acked-after-the-question",
@@ -94,7 +100,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "if (chunk.index[at]! > untilIndex) return;",
       replace: "",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "it needs a lost response and a concurrent ack",
   },
   {
@@ -105,7 +111,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "const isKept = has(replayable, offset) || has(replaying, offset);",
       replace: "const isKept = false;",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "segments are rarely rewritten in such a short run",
   },
   {
@@ -117,6 +123,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["shortLog", "history"],
   },
   {
     name: "hands-poison-candidates-out-with-others",
@@ -126,7 +133,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "consumer.isCandidatePending = consumer.held > 1;",
       replace: "consumer.isCandidatePending = false;",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "it needs several crashed workers and a busy one",
   },
   {
@@ -138,6 +145,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "const isSpared = false;",
     }],
     foundBy: "cluster",
+    needs: ["deliveryLimit"],
   },
   {
     name: "delivers-what-was-removed",
@@ -148,6 +156,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "this.#outcomes.purged++;",
     }],
     foundBy: "cluster",
+    needs: ["management"],
   },
   {
     name: "stores-a-repeated-batch-again",
@@ -185,6 +194,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "[],",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "remembers-too-few-batches",
@@ -244,7 +254,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "if (session?.attachIndex === command.attachIndex) detach(tables, session);",
       replace: "if (session !== undefined) detach(tables, session);",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "a broker does not report connections that it has replaced",
   },
   {
@@ -255,7 +265,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "for (const offset of leases.heldBy(consumer)) {",
       replace: "for (const offset of [] as number[]) {",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "the leases expire before it checks",
   },
   {
@@ -278,6 +288,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "return;",
     }],
     foundBy: "cluster",
+    needs: ["extensions"],
   },
   {
     name: "gives-one-more-than-the-prefetch",
@@ -301,7 +312,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "    this.#isShared = true;\n    return capture;",
       replace: "    return capture;",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "windows wrap around only after a thousand batches",
   },
   {
@@ -313,6 +324,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "const end = chunk.length;",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "dead-messages-keep-their-bytes",
@@ -330,7 +342,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "    this.#ranges.held.subtract(offset);",
       replace: "    if (isCounted) this.#ranges.held.subtract(offset);",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "its queues rarely have a byte limit that they reach",
   },
   {
@@ -353,6 +365,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         "    const ready = nextOffset - this.#messages.part.freshOffset;",
     }],
     foundBy: "cluster",
+    needs: ["readers"],
   },
   {
     name: "forgets-what-comes-back-often",
@@ -382,6 +395,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "export class LeaseTable {\n  restored = 0;\n",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "serves-one-consumer-until-it-is-full",
@@ -391,7 +405,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "if (consumer.held < consumer.prefetch) ring.rotate();\n      else ring",
       replace: "if (consumer.held >= consumer.prefetch) ring",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "its checker does not verify the round-robin order",
   },
   {
@@ -413,6 +427,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "groups([])",
     }],
     foundBy: "cluster",
+    needs: ["shortLog", "delays"],
   },
   {
     name: "lets-two-of-a-key-be-in-flight",
@@ -423,6 +438,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "return this.#keys.leased[key]! > this.#limits.concurrency;",
     }],
     foundBy: "cluster",
+    needs: ["keyOrder"],
   },
   {
     name: "a-backoff-does-not-hold-its-key",
@@ -433,6 +449,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: ") return false;",
     }],
     foundBy: "cluster",
+    needs: ["keyOrder"],
   },
   {
     name: "forgets-a-key-that-was-settled",
@@ -448,6 +465,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "true,",
     }],
     foundBy: "cluster",
+    needs: ["keyOrder"],
   },
   {
     name: "forgets-the-rates-of-keys-in-a-snapshot",
@@ -457,7 +475,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "      this.#keys.refilledAtMs[key] = atMs[at]!;",
       replace: "      this.#keys.refilledAtMs[key] = 0;",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "a key's rate limit refills so soon that few checks would see it",
   },
   {
@@ -469,7 +487,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
         "    while (heap.size > 0 && this.#table.dueMsOf(heap.firstId) !== heap.firstRank) heap.pop();",
       replace: "",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "its applications remove nothing",
   },
 ];

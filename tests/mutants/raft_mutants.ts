@@ -16,6 +16,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "if (index <= log.commitIndex) return false;",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "acknowledges-before-sync",
@@ -26,6 +27,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "else this.#messages.push(message);",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "votes-before-sync",
@@ -36,6 +38,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: 'core.send({\n    kind: "voteResponse",',
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "leader-counts-itself-before-sync",
@@ -46,6 +49,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "own.acknowledge(core.log.lastIndex)",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "forgets-its-vote-at-restart",
@@ -56,6 +60,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "this.vote = 0;",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "votes-twice",
@@ -66,6 +71,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "core.leader === 0 ||",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "votes-for-shorter-logs",
@@ -76,6 +82,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "lastTerm === this.#lastTerm",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "half-of-the-nodes-commits",
@@ -86,6 +93,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "return scratch[Math.min(count - 1, count - (count >> 1))]!;",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "half-of-the-nodes-elects",
@@ -129,6 +137,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
         "  core.electionElapsed = 0;\n  if (message.term > core.term) {\n    if (!handleHigherTerm",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "cuts-its-log-at-a-stale-append",
@@ -139,6 +148,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "if (previousIndex < this.#commitIndex) {",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "cuts-committed-entries",
@@ -157,6 +167,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "conflict > 0,",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "heartbeats-commit-what-may-be-missing",
@@ -167,6 +178,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "const known = commit;",
     }],
     foundBy: "cluster",
+    needs: ["replicas"],
   },
   {
     name: "changes-members-before-an-own-commit",
@@ -188,6 +200,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "if (core.termCommitted) {",
     }],
     foundBy: "cluster",
+    needs: ["replicas", "readers"],
   },
   {
     name: "reads-before-its-term-is-established",
@@ -220,6 +233,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "return this.#count >= this.#messagesMax;",
     }],
     foundBy: "cluster",
+    needs: ["replicas", "smallWindows"],
   },
   {
     name: "takes-proposals-without-end",
@@ -230,5 +244,6 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace: "total < 0",
     }],
     foundBy: "cluster",
+    needs: ["smallWindows"],
   },
 ];

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Mutant } from "./mutant.ts";
+import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 export const SCHEDULE_MUTANTS: readonly Mutant[] = [
   {
@@ -15,7 +15,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
       find: "const schedule = { ...before, number, timing, message };",
       replace: "const schedule = { ...before, timing, message };",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "a schedule has to be declared in the millisecond in which it is fired",
   },
   {
@@ -27,7 +27,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
         "  if (nextMs <= before.lastMs) return changed(tables, { ...schedule, nextMs, isStale: true });\n",
       replace: "",
     }],
-    foundBy: "model",
+    foundBy: MODEL_TEST,
     why: "a schedule has to be declared in the millisecond in which it is fired",
   },
   {
@@ -39,6 +39,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["schedules"],
   },
   {
     name: "overlooks-short-visits",
@@ -48,7 +49,7 @@ export const SCHEDULE_MUTANTS: readonly Mutant[] = [
       find: "    this.#lastUseMs.set(partitionId, nowMs);\n",
       replace: "",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/unused_queue_test.ts" },
     why: "that simulator's queues never expire",
   },
 ];

@@ -1,9 +1,9 @@
 /**
- * Runs a simulator on seeds 1, 2, 3 … until one fails. This script runs inside the copy of the
+ * Runs a simulator on the given seeds until one fails. This script runs inside the copy of the
  * sources, so it imports the mutated code.
  *
  * ```text
- * deno run -A tests/mutants/seed_search.ts cluster|core SEEDS
+ * deno run -A tests/mutants/seed_search.ts cluster|core|amqp SEED…
  * ```
  *
  * Prints a line of JSON after each seed; see {@linkcode SeedResult}.
@@ -11,8 +11,10 @@
  * @module
  */
 
-import { type Counters, simulateRaftCore } from "../simulation/raft_core/raft_core.ts";
+import { simulateRaftCore } from "../simulation/raft_core/raft_core.ts";
 import { runSeed } from "../simulation/simulation.ts";
+import { CLUSTER_RUN } from "./features.ts";
+import type { SimulatorName } from "./mutant.ts";
 
 /** The result of one seed. */
 export interface SeedResult {
@@ -25,41 +27,45 @@ export interface SeedResult {
   };
 }
 
-/** The fault phase of a run, in virtual time. Many short runs find more than a few long ones. */
-const FAULTS_MS = 8_000;
-
 const CORE_STEPS = 4_000;
 
-async function clusterSeed(seed: number): Promise<Error | undefined> {
-  return (await runSeed(seed, { faultsMs: FAULTS_MS })).violation;
-}
+/** Each simulator throws the violation that it finds. */
+const SIMULATORS: Record<SimulatorName, (seed: number) => unknown> = {
+  async cluster(seed: number): Promise<void> {
+    const { violation } = await runSeed(seed, CLUSTER_RUN);
+    if (violation !== undefined) throw violation;
+  },
+  core(seed: number): void {
+    try {
+      simulateRaftCore(seed, CORE_STEPS, new Map());
+    } catch (error) {
+      throw (error as Error).cause ?? error;
+    }
+  },
+  async amqp(seed: number): Promise<void> {
+    // Imported here, so that the other simulators start faster.
+    const { runAmqpScenario } = await import("../simulation/scenarios/amqp/scenario.ts");
+    await runAmqpScenario(seed);
+  },
+};
 
-function coreSeed(seed: number): Error | undefined {
-  const counters: Counters = new Map();
+async function resultOf(simulator: SimulatorName, seed: number): Promise<SeedResult> {
   try {
-    simulateRaftCore(seed, CORE_STEPS, counters);
-    return undefined;
-  } catch (error) {
-    const { cause } = error as Error;
-    return cause instanceof Error ? cause : new Error(String(error));
-  }
-}
-
-async function main(): Promise<void> {
-  const [simulator, seeds] = Deno.args;
-  const run = simulator === "core" ? coreSeed : clusterSeed;
-  for (let seed = 1; seed <= Number(seeds); seed++) {
-    const error = await run(seed);
-    const line: SeedResult = error === undefined
-      ? { seed }
-      : { seed, found: { error: error.name, message: error.message } };
-    console.log(JSON.stringify(line));
-    if (error !== undefined) return;
+    await SIMULATORS[simulator](seed);
+    return { seed };
+  } catch (thrown) {
+    const error = thrown instanceof Error ? thrown : new Error(String(thrown));
+    return { seed, found: { error: error.name, message: error.message } };
   }
 }
 
 if (import.meta.main) {
-  await main();
+  const [simulator, ...seeds] = Deno.args;
+  for (const seed of seeds) {
+    const result = await resultOf(simulator as SimulatorName, Number(seed));
+    console.log(JSON.stringify(result));
+    if (result.found !== undefined) break;
+  }
   // Exit explicitly, because a cluster that failed mid-run leaves work pending.
   Deno.exit(0);
 }

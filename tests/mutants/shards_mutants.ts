@@ -15,7 +15,7 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
       find: "isFounder: member.incarnation === incarnation };",
       replace: "isFounder: true };",
     }],
-    foundBy: "scenarios",
+    foundBy: { file: "tests/simulation/scenarios/shards_test.ts" },
     why: "a disk would have to be replaced just as shards are bootstrapped",
   },
   {
@@ -27,6 +27,7 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
       replace: 'return { kind: "founding", isFounder: true };',
     }],
     foundBy: "cluster",
+    needs: ["replicas", "addedShards"],
   },
   {
     name: "forgets-how-many-shards-it-had",
@@ -37,6 +38,7 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
       replace: 'if (standing !== "member") await',
     }],
     foundBy: "cluster",
+    needs: ["addedShards"],
   },
   {
     name: "threads-do-not-introduce-themselves",
@@ -47,5 +49,6 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
       replace: "nodeState: () => undefined,",
     }],
     foundBy: "cluster",
+    needs: ["replicas", "threads"],
   },
 ];

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Mutant } from "./mutant.ts";
+import { JOURNAL_TEST, type Mutant, STORE_CRASH_TEST } from "./mutant.ts";
 
 /** Why the cluster simulator is not used for journal mutants. */
 const FEW_JOURNALS =
@@ -30,6 +30,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "segment, firstGroup);",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "begins-a-segment-before-the-last-is-synced",
@@ -40,6 +41,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "leaves-what-is-reserved-in-a-full-segment",
@@ -50,6 +52,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "takes-a-failed-sync-for-done",
@@ -69,7 +72,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "await writeDurably(file, this.#path, bytes, position);",
       replace: "writeAll(file, bytes, position);",
     }],
-    foundBy: "journal",
+    foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,
   },
   {
@@ -80,7 +83,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "    await this.#syncLogs();\n    this.#oldest = begin;",
       replace: "    this.#oldest = begin;",
     }],
-    foundBy: "journal",
+    foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,
   },
   {
@@ -91,7 +94,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "    if (this.#oldestRecorded < this.#halfBegin) await this.#append([]);\n",
       replace: "",
     }],
-    foundBy: "journal",
+    foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,
   },
   {
@@ -102,7 +105,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "    await this.release();\n    if (removed.length > 0) this.close();",
       replace: "    if (removed.length > 0) this.close();",
     }],
-    foundBy: "journal",
+    foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,
   },
   {
@@ -113,7 +116,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "    if (this.#ending === undefined) await sync();\n",
       replace: "",
     }],
-    foundBy: "journal",
+    foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,
   },
   {
@@ -124,7 +127,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: '    await attemptAsync("sync", path, () => file.syncData());\n',
       replace: "",
     }],
-    foundBy: "journal",
+    foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,
   },
   {
@@ -145,7 +148,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "file.truncateSync(size));\n    await this.#sync();",
       replace: "file.truncateSync(size));",
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "a truncation and a power cut rarely coincide in a whole cluster",
   },
   {
@@ -156,7 +159,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "        await file.syncData();",
       replace: "",
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "it takes a kill, and then a power cut before anything else is written",
   },
   {
@@ -168,6 +171,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "let last = Math.min(lastIndex, this.#snapshot.index);",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "gives-back-the-log-before-its-snapshot-is-synced",
@@ -178,6 +182,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: 'this.write(header, 0);\n    if (!this.path.endsWith(".snap")) await this.sync();',
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "rewrites-without-delivered-messages",
@@ -188,6 +193,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "(isFresh || isKept)",
     }],
     foundBy: "cluster",
+    needs: ["shortLog"],
   },
   {
     name: "names-a-sparse-segment-before-it-is-synced",
@@ -197,7 +203,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "this.write(header, 0);\n    await this.sync();",
       replace: 'this.write(header, 0);\n    if (!this.path.endsWith(".seg")) await this.sync();',
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "the power cut has to follow a rewrite immediately, and lose that one file",
   },
   {
@@ -208,7 +214,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "await syncDirectory(this.#files, this.#directory);\n    if (this.#isRetired) return;",
       replace: "if (this.#isRetired) return;",
     }],
-    foundBy: "rewriting",
+    foundBy: { file: "storage/log/rewriting_test.ts" },
     why: "the power cut has to fall between two directory changes",
   },
   {
@@ -219,7 +225,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: 'await attemptAsync("sync", spare, () => file.syncData());',
       replace: "",
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "the power cut has to follow a rename immediately",
   },
   {
@@ -230,7 +236,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "if (segment.isReused) await this.#replaceByCopy(segment, size);",
       replace: "",
     }],
-    foundBy: "reuse",
+    foundBy: { file: "storage/log/recycled_segment_test.ts" },
     why: "a truncation and two power cuts rarely coincide",
   },
   {
@@ -241,7 +247,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "if (header.firstGroup === undefined) return size;",
       replace: "return size;",
     }],
-    foundBy: "reuse",
+    foundBy: { file: "storage/log/recycled_segment_test.ts" },
     why: "a client has to predict the next record",
   },
   {
@@ -252,7 +258,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "group !== undefined; group = this.#groupAt(start)) {",
       replace: "group !== undefined; group = undefined) {",
     }],
-    foundBy: "reuse",
+    foundBy: { file: "storage/log/recycled_segment_test.ts" },
     why: "two power cuts have to hit the same offset",
   },
   {
@@ -263,7 +269,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "await syncDirectory(this.#files, this.#directory);",
       replace: "",
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "the power cut has to fall between two directory changes",
   },
   {
@@ -274,7 +280,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "(new|trash)$/",
       replace: "new$/",
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "only disk space is lost",
   },
   {
@@ -285,7 +291,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "if (firstIndex <= coveredIndex) {",
       replace: "if (firstIndex < coveredIndex - 1e9) {",
     }],
-    foundBy: "disk",
+    foundBy: STORE_CRASH_TEST,
     why: "a power cut has to undo the deletion of a file",
   },
   {
@@ -296,7 +302,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: "if (rest === undefined || wasDurable(rest, nextIndex, salt)) {",
       replace: "if (rest === undefined) {",
     }],
-    foundBy: "damage",
+    foundBy: { file: "storage/log/segmented_log_test.ts", name: "finds every flipped bit" },
     why: "clusters find it too, but need dozens of seeds: bit rot rarely hits the middle of a log",
   },
   {
@@ -308,6 +314,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["replicas", "logProbes"],
   },
   {
     name: "keeps-page-checksums-of-a-rewritten-segment",
@@ -318,5 +325,6 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: "cluster",
+    needs: ["shortLog", "logProbes"],
   },
 ];

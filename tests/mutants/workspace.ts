@@ -7,27 +7,8 @@
 import { repositoryRoot } from "../paths.ts";
 import { type Mutant, mutate } from "./mutant.ts";
 
-/** The parts of the repository that the simulators need. */
-const PARTS = [
-  "deno.json",
-  "deno.lock",
-  "mod.ts",
-  "runtime",
-  "text",
-  "raft",
-  "queue",
-  "storage",
-  "wire",
-  "health",
-  "client",
-  "amqp",
-  "broker",
-  "http",
-  "cli",
-  "tests/simulation",
-  "tests/mutants",
-  "tests/paths.ts",
-];
+/** The top-level entries that are not copied: hidden files, build output and broker data. */
+const SKIPPED = /^(\..*|dist|coverage|node_modules|flowmq-.*)$/;
 
 /** A copy of the sources in a temporary directory, which is deleted on disposal. */
 export class Workspace implements Disposable {
@@ -37,7 +18,9 @@ export class Workspace implements Disposable {
 
   constructor() {
     this.root = `${Deno.makeTempDirSync({ prefix: "flowmq-mutants-" })}/`;
-    for (const part of PARTS) copy(repositoryRoot + part, this.root + part);
+    for (const { name } of Deno.readDirSync(repositoryRoot)) {
+      if (!SKIPPED.test(name)) copy(repositoryRoot + name, this.root + name);
+    }
   }
 
   /**

@@ -126,8 +126,27 @@ export async function reportSeed(seed: number, options?: RunOptions): Promise<Se
   };
 }
 
-async function play(world: World, options: RunOptions): Promise<void> {
-  const { random, timeline } = world;
+/** The settings that a seed draws before its run starts. */
+export interface RunPlan {
+  readonly cluster: ClusterSettings;
+  readonly workload: WorkloadSettings;
+}
+
+/** Returns the settings of a seed without running it. */
+export function planOf(seed: number, options: RunOptions = {}): RunPlan {
+  const { cluster, plan } = drawRun(new World(seed), options);
+  return { cluster: cluster.settings, workload: plan };
+}
+
+interface DrawnRun {
+  readonly cluster: SimulatedCluster;
+  readonly plan: WorkloadSettings;
+  readonly faultsMs: number;
+  readonly mistakes: Random | undefined;
+}
+
+function drawRun(world: World, options: RunOptions): DrawnRun {
+  const { random } = world;
   const mistakes = drawMistakenRecovery(world, options);
   const drawn = drawTinyCaches(world, drawCluster(random.fork()));
   // A recovery replays the log with the default limits.
@@ -137,7 +156,12 @@ async function play(world: World, options: RunOptions): Promise<void> {
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
   const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
   const basics = { ...drawWorkload(random.fork(), faultsMs), ...(usesTopics && { usesTopics }) };
-  const plan = drawQueueOptions(world, basics);
+  return { cluster, plan: drawQueueOptions(world, basics), faultsMs, mistakes };
+}
+
+async function play(world: World, options: RunOptions): Promise<void> {
+  const { random, timeline } = world;
+  const { cluster, plan, faultsMs, mistakes } = drawRun(world, options);
   const workload = new Workload(cluster, plan, random.fork());
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);
@@ -155,7 +179,8 @@ async function play(world: World, options: RunOptions): Promise<void> {
   operator?.start();
   mistake?.start();
   // Random bit rot almost never hits a page that is read again.
-  for (const node of nemesis.unreliable) node.rotsNextPage = "pageBytes" in settings.storage;
+  const hasPages = "pageBytes" in cluster.settings.storage;
+  for (const node of nemesis.unreliable) node.rotsNextPage = hasPages;
   await timeline.pass(faultsMs);
   for (const node of nemesis.unreliable) node.rotsNextPage = false;
   operator?.stop();

@@ -1,0 +1,82 @@
+/**
+ * Mutants of the AMQP port.
+ *
+ * @module
+ */
+
+import type { Mutant } from "./mutant.ts";
+
+export const AMQP_MUTANTS: readonly Mutant[] = [
+  {
+    name: "amqp-confirms-before-the-commit",
+    breaks: "a publish is confirmed only after a majority has synced it",
+    edits: [{
+      file: "amqp/publish/copy_sender.ts",
+      find: "    const copy = new Copy(publication, this.#listener);\n",
+      replace:
+        "    const copy = new Copy(publication, () => {});\n    queueMicrotask(() => this.#listener(publication));\n",
+    }],
+    foundBy: "amqp",
+  },
+  {
+    name: "amqp-confirms-after-the-first-copy",
+    breaks: "a publish is confirmed only after all of its queues have stored it",
+    edits: [{
+      file: "amqp/publish/channel_publisher.ts",
+      find: "    if (error === undefined) publication.isRouted = true;\n",
+      replace:
+        "    if (error === undefined && !publication.isRouted && publication.pendingCopies > 1) {\n      this.#confirms?.ack(publication.tag);\n      this.#confirms?.flush();\n    }\n    if (error === undefined) publication.isRouted = true;\n",
+    }],
+    foundBy: "amqp",
+  },
+  {
+    name: "amqp-nack-does-not-requeue",
+    breaks: "basic.nack with requeue redelivers the message",
+    edits: [{
+      file: "amqp/consume/channel_consumers.ts",
+      find: 'multiple, this.#settle, requeue ? "onNack" : REJECT);',
+      replace: "multiple, this.#settle, REJECT);",
+    }],
+    foundBy: "amqp",
+  },
+  {
+    name: "amqp-multiple-ack-covers-later-tags",
+    breaks: "basic.ack with multiple settles no message after its tag",
+    edits: [{
+      file: "amqp/consume/unacked_messages.ts",
+      find: "const last = isAll ? this.#lastTag : tag;",
+      replace: "const last = multiple ? this.#lastTag : tag;",
+    }],
+    foundBy: "amqp",
+  },
+  {
+    name: "amqp-global-prefetch-is-per-consumer",
+    breaks: "the consumers of a channel share a global prefetch limit",
+    edits: [{
+      file: "amqp/consume/channel_consumers.ts",
+      find: "if (global || product === ALWAYS_GLOBAL_PRODUCT)",
+      replace: "if (product === ALWAYS_GLOBAL_PRODUCT)",
+    }],
+    foundBy: "amqp",
+  },
+  {
+    name: "amqp-topic-binding-matches-literally",
+    breaks: "the binding key of a topic exchange is a pattern",
+    edits: [{
+      file: "amqp/topology/binding_filter.ts",
+      find: "return { pattern: routingKey, ...named",
+      replace: "return { routingKey, ...named",
+    }],
+    foundBy: "amqp",
+  },
+  {
+    name: "amqp-publish-overtakes-a-lookup",
+    breaks: "a queue gets a channel's messages in order, across exchanges",
+    edits: [{
+      file: "amqp/publish/channel_publisher.ts",
+      find: "this.#isRouting ? undefined : this.#routing.knownTarget(publication);",
+      replace: "this.#routing.knownTarget(publication);",
+    }],
+    foundBy: "amqp",
+  },
+];
