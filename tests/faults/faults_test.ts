@@ -5,6 +5,7 @@
  */
 
 import { assert, assertEquals, assertGreater } from "@std/assert";
+import { lockMounts } from "../process/file_lock.ts";
 import { program } from "../process/program.ts";
 import { LoopDisk } from "./disks.ts";
 import { fillDisks } from "./full_disk.ts";
@@ -19,6 +20,14 @@ function faultTest(name: string, missing: string | undefined, body: () => Promis
   Deno.test({ name, ignore: missing !== undefined, fn: body });
 }
 
+/** Registers a test that remounts a disk after a power cut. */
+function powerTest(name: string, body: () => Promise<void>): void {
+  faultTest(name, mountsUnavailableReason, async () => {
+    using _mounts = await lockMounts();
+    await body();
+  });
+}
+
 /**
  * Runs a sample of a sweep (one fault at each storage call in turn), and requires a minimum number
  * of injected faults.
@@ -31,7 +40,14 @@ async function sweepSome(
   shards = 1,
 ) {
   const sweep = sweeps.find((one) => one.name === name)!;
-  const result = await runSweep(sweep, { program, first, stride, shards, onTrial: () => {} });
+  const result = await runSweep(sweep, {
+    program,
+    first,
+    stride,
+    shards,
+    missesMax: 1,
+    onTrial: () => {},
+  });
   assertEquals(result.violations, []);
   assertGreater(result.hits, hitsMin - 1);
   assertGreater(result.confirmedBefore, 0);
@@ -65,25 +81,22 @@ faultTest(
   },
 );
 
-faultTest(
+powerTest(
   "data that is lost after a failed sync was never confirmed",
-  mountsUnavailableReason,
   () => {
     return sweepSome("sync-error", 27, 37, 2);
   },
 );
 
-faultTest(
+powerTest(
   "a node that loses power at a storage call keeps confirmed messages",
-  mountsUnavailableReason,
   () => {
     return sweepSome("power", 61, 103, 2);
   },
 );
 
-faultTest(
+powerTest(
   "a node whose shards share syncs keeps confirmed messages",
-  mountsUnavailableReason,
   () => {
     return sweepSome("power", 210, 197, 2, 4);
   },
@@ -119,16 +132,15 @@ faultTest(
   },
 );
 
-faultTest(
+powerTest(
   "three nodes that lose power at once keep confirmed messages",
-  mountsUnavailableReason,
   async () => {
     const { cuts, violations } = await cutPower({ program, nodes: 3, all: true, cuts: 2 });
     assertEquals([cuts, violations], [2, []]);
   },
 );
 
-faultTest("a power cut loses data if syncs are disabled", mountsUnavailableReason, async () => {
+powerTest("a power cut loses data if syncs are disabled", async () => {
   await using disk = await LoopDisk.make();
   const faults = [{ kind: "power", at: 150 }] as const;
   const { violations } = await runTrial({ program, disk, faults, noSyncs: true, stuckMs: 2_000 });

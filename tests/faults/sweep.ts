@@ -57,6 +57,13 @@ export interface SweepOptions {
   readonly first: number;
   /** The node's number of shards. @default {1} */
   readonly shards?: number;
+  /**
+   * The sweep ends after this many trials that never reach their fault. With a small stride, one is
+   * not enough, because the number of calls varies slightly between runs.
+   *
+   * @default {2}
+   */
+  readonly missesMax?: number;
   /** Called after each trial. */
   readonly onTrial: (at: number, report: TrialReport) => void;
 }
@@ -72,12 +79,6 @@ export interface SweepResult {
   /** Each violation, with its call. */
   readonly violations: readonly string[];
 }
-
-/**
- * A sweep ends after this many trials that never reach their fault. One is not enough, because the
- * number of calls varies slightly between runs.
- */
-const missesMax = 2;
 
 /** How soon a process must exit after a disk failure. */
 const endMsMax = 2_000;
@@ -98,7 +99,7 @@ export function diskFor(sweep: Sweep): Promise<TestDisk> {
 
 export async function runSweep(sweep: Sweep, options: SweepOptions): Promise<SweepResult> {
   const { kind, calls = "all", again = false, shortWrites = false, error = "EIO" } = sweep;
-  const { program, stride, first, shards = 1, onTrial } = options;
+  const { program, stride, first, shards = 1, missesMax = 2, onTrial } = options;
   const violations: string[] = [];
   let [hits, trials, laterHits, confirmedBefore, misses] = [0, 0, 0, 0, 0];
   for (let at = first; misses < missesMax; at += stride) {

@@ -2,7 +2,7 @@
  * Gives each node its own network interface on one bridge, so that it can be partitioned. Packets
  * are then dropped silently, as when a switch fails.
  *
- * Needs Linux, root, and the `ip` program.
+ * Needs Linux, root, and the programs `ip` and `nsenter`.
  *
  * @module
  */
@@ -71,9 +71,12 @@ export class IsolatedNetworks implements AsyncDisposable {
     return { ...settings, program: { path: first!, args: [...others, path, ...args] } };
   };
 
-  /** The prefix that runs a command in a node's network. */
+  /**
+   * The prefix that runs a command in a node's network. `ip netns exec` would also create a mount
+   * namespace, which keeps the disks of concurrent tests mounted.
+   */
   inside(node: number): string[] {
-    return ["ip", "netns", "exec", this.#space(node)];
+    return ["nsenter", `--net=/var/run/netns/${this.#space(node)}`];
   }
 
   /** Disconnects a node. */

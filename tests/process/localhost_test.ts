@@ -7,6 +7,7 @@
 
 import { assertEquals, assertNotMatch } from "@std/assert";
 import { freePort } from "../../cli/local_cluster/ports.ts";
+import { lockMounts } from "./file_lock.ts";
 import { processTest } from "./process_test_case.ts";
 
 processTest(
@@ -48,6 +49,7 @@ if (canMount) {
       );
       await node.printed(/ready/);
       await shell.output(`printf '::1 localhost\\n127.0.0.1 localhost\\n' > hosts`);
+      using _mounts = await lockMounts();
       for (const flags of ["", own]) {
         const pub = `flowmq pub jobs x -s localhost:${port} --tls-ca keys/ca.pem ${flags}`;
         await shell.output(`unshare ${inside.join(" ")} "mount --bind hosts /etc/hosts && ${pub}"`);

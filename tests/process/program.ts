@@ -8,62 +8,23 @@
  * @module
  */
 
-import { exists } from "../../cli/terminal/paths.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
 import { COMPILE_COMMAND_VARIABLE, compileCommand } from "../../packaging/compile_command.ts";
+import { isUpToDate } from "../../packaging/up_to_date.ts";
 import { repositoryRoot } from "../paths.ts";
+import { lock } from "./file_lock.ts";
 
-/** Long enough for a slow machine that must download its tools first. */
-const buildSecondsMax = 180;
+/** Detects a hung build. */
+const buildSecondsMax = 600;
 /** The release server counts as unreachable after this timeout. */
 const releaseServerMs = 3_000;
 
 const executable = `${repositoryRoot}dist/flowmq`;
-const folders = [
-  "amqp",
-  "broker",
-  "cli",
-  "client",
-  "dashboard",
-  "health",
-  "http",
-  "queue",
-  "raft",
-  "runtime",
-  "storage",
-  "text",
-  "wire",
-  "tests/simulation",
-];
-const files = ["main.ts", "mod.ts", "deno.json", "deno.lock"];
 
 /** The selected program, and the reason. */
 interface Choice {
   readonly program: SelfCommand;
   readonly reason: string;
-}
-
-/** The latest modification time of the executable's sources. */
-function sourcesChangedAt(): number {
-  let newest = 0;
-  function look(path: string): void {
-    newest = Math.max(newest, Deno.statSync(path).mtime?.getTime() ?? 0);
-  }
-  function walk(folder: string): void {
-    for (const entry of Deno.readDirSync(folder)) {
-      const path = `${folder}/${entry.name}`;
-      if (entry.isDirectory) walk(path);
-      else if (/\.(tsx?|css|html|svg)$/.test(path) && !/_(test|bench)\.ts$/.test(path)) look(path);
-    }
-  }
-  for (const folder of folders) walk(repositoryRoot + folder);
-  for (const file of files) look(repositoryRoot + file);
-  return newest;
-}
-
-function isUpToDate(): boolean {
-  if (!exists(executable)) return false;
-  return (Deno.statSync(executable).mtime?.getTime() ?? 0) > sourcesChangedAt();
 }
 
 /** Whether `deno task compile` would find the runtime base that it needs. */
@@ -108,7 +69,7 @@ async function choose(): Promise<Choice> {
     return { program: chosen, reason: "FLOWMQ_PROGRAM names it" };
   }
   const standalone: SelfCommand = { path: executable, args: [] };
-  if (isUpToDate()) return { program: standalone, reason: "newer than its sources" };
+  if (isUpToDate(executable)) return { program: standalone, reason: "newer than its sources" };
   if (!await canBuild()) {
     const reason =
       `Deno's runtime cannot be downloaded, and ${COMPILE_COMMAND_VARIABLE} is not set`;
@@ -124,6 +85,8 @@ async function choose(): Promise<Choice> {
 const memory = "FLOWMQ_PROCESS_TESTS_PROGRAM";
 
 async function chooseOnce(): Promise<SelfCommand> {
+  // Concurrent test files wait here while the first one builds.
+  using _choosing = await lock("executable");
   const remembered = Deno.env.get(memory);
   if (remembered !== undefined) return JSON.parse(remembered) as SelfCommand;
   const { program, reason } = await choose();

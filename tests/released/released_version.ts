@@ -11,6 +11,7 @@ import { v8Flags } from "../../cli/node/memory.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import type * as Today from "../../mod.ts";
 import { repositoryRoot } from "../paths.ts";
+import { lock } from "../process/file_lock.ts";
 
 /** The client module of a released version. `mod.ts` still has all of its exports. */
 export type ReleasedClient = typeof Today;
@@ -59,8 +60,8 @@ async function release(version: string, commit: string): Promise<Release> {
 /** The checkout is cached across runs, since a commit never changes. */
 async function checkOut(commit: string): Promise<string> {
   const root = `${repositoryRoot}dist/released-${commit}/`;
+  using _extracting = await lock(`released-${commit}`);
   if (exists(root)) return root;
-  await Deno.mkdir(`${repositoryRoot}dist`, { recursive: true });
   const directory = await Deno.makeTempDir({ dir: `${repositoryRoot}dist` });
   try {
     const archive = `${directory}/source.tar`;
