@@ -86,27 +86,27 @@ function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
   return lines;
 }
 
-for (const { version, root: releasedRoot } of releases) {
-  Deno.test(`every client export of ${version} still exists, and accepts the same arguments`, async () => {
-    const released = await exportsOf(`${releasedRoot}mod.ts`);
-    const path = await Deno.makeTempFile({ suffix: ".ts" });
-    try {
-      await Deno.writeTextFile(
-        path,
-        [
-          `import type * as R from "file://${releasedRoot}mod.ts";`,
-          `import type * as T from "file://${repositoryRoot}mod.ts";`,
-          prelude,
-          ...released.flatMap(checksOf),
-        ].join("\n"),
-      );
-      const { success, text } = await deno("check", "--config=deno.json", path);
-      assert(success, text);
-    } finally {
-      await Deno.remove(path);
-    }
-  });
-}
+// One compiler run checks all releases, because most of its time goes to the current sources. Each
+// error names the file, and so the release.
+Deno.test("every client export of every release still exists, and accepts the same arguments", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const directory = await Deno.makeTempDir({ prefix: "flowmq-names-" });
+  cleanup.defer(() => Deno.remove(directory, { recursive: true }));
+  const paths: string[] = [];
+  for (const { version, root } of releases) {
+    const lines = [
+      `import type * as R from "file://${root}mod.ts";`,
+      `import type * as T from "file://${repositoryRoot}mod.ts";`,
+      prelude,
+      ...(await exportsOf(`${root}mod.ts`)).flatMap(checksOf),
+    ];
+    const path = `${directory}/exports-of-${version}.ts`;
+    await Deno.writeTextFile(path, lines.join("\n"));
+    paths.push(path);
+  }
+  const { success, text } = await deno("check", "--config=deno.json", ...paths);
+  assert(success, text);
+});
 
 /** The commands and exit codes of a version. */
 interface Tables {
