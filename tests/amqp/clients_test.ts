@@ -11,6 +11,7 @@ import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { hasConda, succeeds } from "../process/client_programs.ts";
 import { program } from "../process/program.ts";
+import { longSeconds } from "../process/shell.ts";
 import { AmqpPrograms, amqpUrlOf, withAmqp } from "./programs.ts";
 
 const javaClasses = ["amqp-client", "slf4j-api", "slf4j-nop"]
@@ -45,7 +46,7 @@ const clients: Readonly<Record<string, { readonly line: string; readonly isHere:
   },
 };
 
-Deno.test("AMQP clients", async (test) => {
+Deno.test("AMQP clients", { timeout: longSeconds * 1_000 }, async (test) => {
   // Celery 5.6.3 loses `rpc://` results with any broker: https://github.com/celery/celery/issues/10284
   const conda = hasConda ? ["python", "pika", "celery=5.5.3"] : [];
   using programs = await AmqpPrograms.install({ nest: true, conda });
@@ -61,7 +62,7 @@ Deno.test("AMQP clients", async (test) => {
       // Skipped if the client is not installed.
       ignore: !isHere,
       async fn() {
-        const { code, stdout, stderr } = await programs.shell(urls, turn++).run(line, 120);
+        const { code, stdout, stderr } = await programs.shell(urls, turn++).run(line, longSeconds);
         assertEquals(code, 0, stderr + stdout);
         assertStringIncludes(stdout, "done");
       },

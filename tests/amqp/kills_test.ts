@@ -16,7 +16,7 @@ const kills = Number(Deno.env.get("FLOWMQ_AMQP_KILLS") ?? 2);
 
 processTest(
   "leader kills and a rolling restart lose no confirmed AMQP message, and redeliver none whose consumer stays connected",
-  { seconds: 180 + 15 * kills, adapt: withAmqp, serveArguments: ["--shards=2"] },
+  { extraSeconds: 15 * kills, adapt: withAmqp, serveArguments: ["--shards=2"] },
   async (test) => {
     const nemesis = await test.nemesis();
     using programs = await AmqpPrograms.install();

@@ -10,6 +10,7 @@ import {
   chromium,
   type Page,
 } from "npm:playwright-core@1.66.1";
+import { waitSeconds } from "../waiting.ts";
 
 /** Finds Chromium through the environment variable or on the PATH. */
 function findChromium(): string {
@@ -20,9 +21,6 @@ function findChromium(): string {
   if (path !== "") return path;
   throw new Error("There is no chromium on this machine: install it, or name it by CHROMIUM");
 }
-
-/** The timeout for a page to show something, sized for a busy machine. */
-const PATIENCE_MS = 20_000;
 
 export class TestBrowser implements AsyncDisposable {
   readonly #browser: Browser;
@@ -49,8 +47,8 @@ export class TestBrowser implements AsyncDisposable {
       viewport: { width: 1280, height: 900 },
       ...options,
     });
+    context.setDefaultTimeout(waitSeconds * 1_000);
     const page = await context.newPage();
-    page.setDefaultTimeout(PATIENCE_MS);
     page.on("pageerror", (error) => this.problems.push(error.stack ?? error.message));
     page.on("console", (message) => {
       // Failed requests are expected, because tests kill nodes.

@@ -9,11 +9,18 @@ import { startDashboardCluster } from "./dashboard_cluster.ts";
 
 const MANY = 10_000;
 
-/** The time budget for an interaction, short enough that a user does not notice it. */
-const QUICK_MS = 200;
-
-/** The best of this many attempts counts, because a busy machine is occasionally slow. */
+/** The best of this many attempts counts, because the first includes compiling the page's code. */
 const TRIES = 5;
+
+/** Lays out a row for every queue, as a list without virtual scrolling would. */
+const renderAllRows = `
+  const table = document.createElement("table");
+  for (let i = 0; i < ${MANY}; i++) {
+    const row = table.appendChild(document.createElement("tr"));
+    for (const text of ["tenant-" + i, "busy", i % 100]) row.insertCell().textContent = text;
+  }
+  document.body.appendChild(table).offsetHeight;
+  table.remove()`;
 
 function queue(i: number): LiveQueueStats {
   return {
@@ -51,19 +58,27 @@ Deno.test("ten thousand queues are found, sorted and scrolled without a wait", a
   const names = page.locator("tbody a.name");
   await names.first().waitFor();
 
-  /** Runs an action in the page, and measures the time until the result is painted. */
+  const devTools = await page.context().newCDPSession(page);
+  await devTools.send("Performance.enable", { timeDomain: "threadTicks" });
+  const cpuMs = async () => {
+    const { metrics } = await devTools.send("Performance.getMetrics");
+    return metrics.find(({ name }) => name === "ThreadTime")!.value * 1_000;
+  };
+  /** Runs an action in the page, and returns the page's CPU time until the result is painted. */
+  const cpuMsOf = async (act: string) => {
+    const startMs = await cpuMs();
+    await page.evaluate(`(async () => {
+      ${act};
+      await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
+    })()`);
+    return await cpuMs() - startMs;
+  };
+  // The budget is relative, so that it does not depend on the speed of the machine.
+  const budgetMs = await cpuMsOf(renderAllRows) / 8;
   const timed = async (what: string, act: string) => {
     let bestMs = Infinity;
-    for (let i = 0; i < TRIES && bestMs > QUICK_MS; i++) {
-      const ms: number = await page.evaluate(`(async () => {
-        const startMs = performance.now();
-        ${act};
-        await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
-        return performance.now() - startMs;
-      })()`);
-      bestMs = Math.min(bestMs, ms);
-    }
-    assert(bestMs < QUICK_MS, `${what} takes ${bestMs} ms`);
+    for (let i = 0; i < TRIES && bestMs >= budgetMs; i++) bestMs = await cpuMsOf(act);
+    assert(bestMs < budgetMs, `${what} takes ${bestMs} ms of CPU time, of ${budgetMs} ms allowed`);
     assert(await names.count() < 100, "only rows in sight are there");
   };
   const search = (text: string) => `

@@ -22,6 +22,8 @@ await client.relay({
   dialect: "postgres",
   batchSize: 10,
   leaseMs: 1,
+  // A poll during a slow publish would add statements, and so move the points.
+  pollMs: 3_600_000,
   async query(sql, values) {
     pass();
     const result = await pool.query(sql, values);

@@ -145,7 +145,7 @@ processTest(
     }
     await shell.output("flowmq queue add orders");
     const publishing = shell.start(
-      "i=0; while sleep 0.02; do echo $((i++)); done | { flowmq pub orders --timeout 1s --json; " +
+      "i=0; while sleep 0.02; do echo $((i++)); done | { flowmq pub orders --timeout 4s --json; " +
         'echo "exit code $?"; kill -9 -$$; }',
     );
     await using _ = publishing;

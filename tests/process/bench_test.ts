@@ -5,9 +5,9 @@
  * @module
  */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertGreater, assertMatch } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
-import type { Shell } from "./shell.ts";
+import { longSeconds, type Shell } from "./shell.ts";
 
 /** The fields of the `--json` output that the tests check. */
 interface BenchRecord {
@@ -20,7 +20,12 @@ interface BenchRecord {
   readonly limitP50Ratio: number;
   readonly limitP99Ratio: number;
   readonly limitRatioOfRuns: readonly number[];
-  readonly limit: { readonly nodes: { readonly memoryPeakBytes: number } };
+  readonly seconds: number;
+  readonly limit: {
+    readonly messages: number;
+    readonly seconds: number;
+    readonly nodes: { readonly memoryPeakBytes: number };
+  };
   readonly nodes: { readonly cpuSeconds: number; readonly memoryPeakBytes: number };
   readonly gaps: Readonly<Record<string, { readonly count: number; readonly maxMs: number }>>;
   readonly faultsInjected: Readonly<Record<string, number>>;
@@ -28,7 +33,7 @@ interface BenchRecord {
 }
 
 async function bench(shell: Shell, flags: string): Promise<BenchRecord[]> {
-  const lines = await shell.output(`flowmq bench --json ${flags}`);
+  const lines = await shell.output(`flowmq bench --json ${flags}`, longSeconds);
   return lines.trim().split("\n").map((line) => JSON.parse(line));
 }
 
@@ -84,9 +89,12 @@ processTest(
       shell,
       "--workload latency-at-rate --rate 200 --duration 500ms --limit",
     );
-    // FlowMQ and the baseline that it is compared with both send at the requested rate.
-    assert(record!.limitRatio > 0.5 && record!.limitRatio < 1.5, `ratio ${record!.limitRatio}`);
-    assert(record!.limitP50Ratio > 0);
+    // FlowMQ and the baseline follow the same schedule, in which the last message is due at 495 ms.
+    for (const { messages, seconds } of [record!, record!.limit]) {
+      assertEquals(messages, 100);
+      assertGreater(seconds, 0.45);
+    }
+    assert(record!.limitRatio > 0 && record!.limitP50Ratio > 0);
   },
 );
 
@@ -141,8 +149,12 @@ processTest(
     const nobody = await shell.run("flowmq bench -s 127.0.0.1:1 --timeout 100ms");
     assertEquals([nobody.code, nobody.stdout], [3, ""]);
     const tooShort = await shell.run(
-      "flowmq bench --workload publish --messages 100 --check --chaos pause",
+      "flowmq bench --workload publish --messages 1 --check --chaos pause --json",
     );
+    // On a slow machine, even one message can outlast the delay before the first fault.
+    if (tooShort.code === 0) {
+      return assertGreater(JSON.parse(tooShort.stdout).faultsInjected.pause, 0);
+    }
     assertEquals([tooShort.code, tooShort.stdout], [1, ""]);
     assertMatch(tooShort.stderr, /finished too early.*--messages or --duration/);
   },

@@ -20,6 +20,7 @@ import type { History } from "./history.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { Nemesis } from "./nemesis.ts";
 import { program } from "./program.ts";
+import { longSeconds } from "./shell.ts";
 import { until } from "../waiting.ts";
 import { Workload } from "./workload.ts";
 
@@ -193,7 +194,7 @@ export async function fillUntilSnapshot(cluster: LocalCluster): Promise<void> {
   await until("every node has a snapshot", async () => {
     await Promise.all(Array.from({ length: 16 }, () => queue.publish(body)));
     return cluster.nodes.every(hasSnapshot);
-  });
+  }, longSeconds);
 }
 
 if (import.meta.main) {

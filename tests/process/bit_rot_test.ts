@@ -10,7 +10,7 @@ import { processTest } from "./process_test_case.ts";
 
 processTest(
   "a flipped bit in any kind of file is detected, reported and repaired under load",
-  { seconds: 180 },
+  { serveArguments: ["--snapshot-bytes=16MiB"] },
   async ({ cluster }) => {
     await fillUntilSnapshot(cluster);
     const flips: Flip[] = [];

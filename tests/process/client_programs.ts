@@ -5,7 +5,8 @@
  */
 
 import { repositoryRoot } from "../paths.ts";
-import { Shell } from "./shell.ts";
+import { lock } from "./file_lock.ts";
+import { longSeconds, Shell } from "./shell.ts";
 
 /** Whether a command line succeeds. Used to detect installed programs. */
 export function succeeds(line: string): boolean {
@@ -15,6 +16,19 @@ export function succeeds(line: string): boolean {
 
 /** Whether conda-forge packages can be installed. */
 export const hasConda: boolean = succeeds("command -v micromamba");
+
+/** Installs packages from conda-forge in a folder of the shell's directory. */
+export async function installFromConda(
+  shell: Shell,
+  folder: string,
+  packages: readonly string[],
+): Promise<void> {
+  // Concurrent installations would download the same index and packages into one cache.
+  using _cache = await lock("conda");
+  // Python compiles the few modules that it imports, instead of all of them in advance.
+  const create = `micromamba create --yes --quiet --no-pyc --prefix ./${folder} -c conda-forge`;
+  await shell.output(`${create} ${packages.join(" ")}`, longSeconds);
+}
 
 /** The dependencies of client programs. */
 export interface ClientPackages {
@@ -37,9 +51,9 @@ export async function installClients(
   const shell = Shell.withoutProgram(directory, {});
   const lines = [`cp ${repositoryRoot}${folder}/* .`];
   if (npm.length > 0) lines.push(`npm install --no-audit --no-fund --no-save ${npm.join(" ")}`);
-  if (conda.length > 0) {
-    lines.push(`micromamba create -y -q -p ./conda -c conda-forge ${conda.join(" ")}`);
-  }
-  await Promise.all(lines.map((line) => shell.output(line, 300)));
+  await Promise.all([
+    ...lines.map((line) => shell.output(line, longSeconds)),
+    conda.length > 0 && installFromConda(shell, "conda", conda),
+  ]);
   return directory;
 }

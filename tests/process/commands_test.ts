@@ -6,7 +6,6 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
-import { until } from "../waiting.ts";
 
 /** Parses newline-delimited JSON. */
 function jsonLines(text: string): Record<string, unknown>[] {
@@ -105,9 +104,9 @@ processTest("several flowmq sub share a queue, message by message", { nodes: 1 }
   await shell.output("flowmq queue add shared");
   const subs = ["a", "b"].map(() => shell.start("exec flowmq sub shared"));
   try {
-    const consumers = async () =>
-      Number(jsonLines(await shell.output("flowmq queue info shared --json"))[0]!.consumers);
-    await until("both have attached", async () => await consumers() === 2);
+    await shell.until("both have attached", "flowmq queue info shared --json", ({ stdout }) => {
+      return JSON.parse(stdout).consumers === 2;
+    });
     await shell.output("seq 1 100 | flowmq pub shared");
     for (const sub of subs) await sub.printed(/(\d+\n){50}/);
     for (const sub of subs) sub.signal("SIGINT");
@@ -163,9 +162,7 @@ processTest(
     const { shell } = test;
     const nemesis = await test.nemesis();
     await nemesis.leader();
-    await until("all nodes take part", async () => {
-      return (await shell.run("flowmq cluster status")).code === 0;
-    });
+    await shell.until("the cluster is healthy", "flowmq cluster status");
     const nodes = jsonLines(await shell.output("flowmq cluster status --json"));
     assertEquals(nodes.map(({ node }) => node), [1, 2, 3]);
     assertEquals(nodes.map(({ up }) => up), [true, true, true]);

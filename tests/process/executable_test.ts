@@ -5,6 +5,6 @@ import { tryProgram } from "../install/new_user.ts";
 
 processTest(
   "the executable passes the release checks",
-  { nodes: 0, seconds: 600 },
+  { nodes: 0 },
   ({ shell }) => tryProgram(shell, "flowmq"),
 );

@@ -4,15 +4,18 @@
  * @module
  */
 
-import { assert, assertEquals, assertGreater, assertNotEquals } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertGreater,
+  assertLessOrEqual,
+  assertNotEquals,
+} from "@std/assert";
 import type { History } from "./history.ts";
 import { processTest } from "./process_test_case.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
-import { Workload } from "./workload.ts";
-
-/** Fast enough to keep messages in every stage, and slow enough for two cores. */
-const pace = { ratePerSecond: 2_000 } as const;
+import { steadyLoad, Workload } from "./workload.ts";
 
 /**
  * Checks that every message was confirmed, delivered once and acked, and that nothing else
@@ -42,7 +45,7 @@ processTest(
   {},
   async (test) => {
     const nemesis = await test.nemesis();
-    await using work = await Workload.start((name) => test.connect(name), pace);
+    await using work = await Workload.start((name) => test.connect(name), steadyLoad);
     await nemesis.killInTurn(10, () => work.progressed(500));
     await work.finish();
     assertKeptPromises(work.history);
@@ -51,7 +54,7 @@ processTest(
 
 processTest("three leader kills lose nothing", {}, async (test) => {
   const nemesis = await test.nemesis();
-  await using work = await Workload.start((name) => test.connect(name), pace);
+  await using work = await Workload.start((name) => test.connect(name), steadyLoad);
   for (let kill = 0; kill < 3; kill++) {
     await nemesis.killAndRestart(await nemesis.leadingNode(), () => work.progressed(500));
   }
@@ -64,7 +67,7 @@ processTest(
   {},
   async (test) => {
     const nemesis = await test.nemesis();
-    await using work = await Workload.start((name) => test.connect(name), pace);
+    await using work = await Workload.start((name) => test.connect(name), steadyLoad);
     for (let round = 0; round < 4; round++) {
       await work.progressed(1_000);
       await nemesis.killAllAndRestart();
@@ -101,7 +104,7 @@ processTest(
   {},
   async (test) => {
     const nemesis = await test.nemesis();
-    await using work = await Workload.start((name) => test.connect(name), pace);
+    await using work = await Workload.start((name) => test.connect(name), steadyLoad);
     for (let round = 0; round < 2; round++) {
       await work.progressed(500);
       const { before, after } = await nemesis.pauseLeader(() => work.progressed(500));
@@ -120,7 +123,7 @@ processTest(
 
 processTest("a paused follower blocks nothing, and catches up afterward", {}, async (test) => {
   const nemesis = await test.nemesis();
-  await using work = await Workload.start((name) => test.connect(name), pace);
+  await using work = await Workload.start((name) => test.connect(name), steadyLoad);
   await work.progressed(500);
   await nemesis.pauseFollower(() => work.progressed(2_000));
   await work.finish();
@@ -132,21 +135,24 @@ processTest(
   {},
   async (test) => {
     const nemesis = await test.nemesis();
-    await using work = await Workload.start((name) => test.connect(name), pace);
+    const probe = (await test.connect("probe")).queue("probe");
+    await using work = await Workload.start((name) => test.connect(name), steadyLoad);
     for (let round = 0; round < 2; round++) {
       await work.progressed(500);
+      // The workload's window may be full of earlier messages, so a separate client publishes too.
+      await probe.publish("with a majority");
+      let probed: Promise<unknown> | undefined;
       const dead = await nemesis.isolateAndKillLeader(async () => {
-        // Responses that the followers sent before the pause may still confirm messages, so wait
-        // them out.
-        await sleep(300);
-        const { confirmed } = work.history.totals;
-        await sleep(500);
-        assertEquals(
-          work.history.totals.confirmed,
-          confirmed,
-          "there was no majority to confirm it",
-        );
+        // The followers may have stored earlier messages, but none that is published from now on.
+        const { published } = work.history.totals;
+        let isConfirmed = false;
+        probed = probe.publish("without a majority").then(() => isConfirmed = true);
+        probed.catch(() => {});
+        await sleep(800);
+        assert(!isConfirmed, "there was no majority to confirm it");
+        assertLessOrEqual(work.history.totals.confirmed, published);
       });
+      await probed;
       // Continue without the killed node: nothing may depend on entries that only it had.
       await work.progressed(500);
       await nemesis.restart(dead);

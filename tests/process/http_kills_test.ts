@@ -16,7 +16,7 @@ const kills = Number(Deno.env.get("FLOWMQ_HTTP_KILLS") ?? 2);
 
 processTest(
   "HTTP clients lose and duplicate nothing when leaders are killed",
-  { seconds: 60 + 15 * kills },
+  { extraSeconds: 15 * kills },
   async (test) => {
     const nemesis = await test.nemesis();
     const client = await test.connect("maker");

@@ -13,6 +13,9 @@ const LEASE_MS = 6_000;
 /** The request timeout. A request that exceeds it is retried. */
 const PATIENCE_MS = 10_000;
 
+/** Limits the load, which would otherwise use all CPU time while nodes restart. */
+const PUBLISH_PAUSE_MS = 10;
+
 /** A message as returned by `messages:receive`. */
 interface Received {
   readonly id: string;
@@ -49,6 +52,7 @@ export class HttpLoad {
       const text = `${name}-${number}`;
       await this.#ask("messages", text, { "idempotency-key": text, "content-type": "text/plain" });
       this.confirmed.add(text);
+      await sleep(PUBLISH_PAUSE_MS);
     }
   }
 

@@ -34,20 +34,20 @@ processTest(
       killed.signal("SIGKILL");
       await killed.result();
     }
-    const areUp = async () => {
-      const { stdout } = await shell.run(`flowmq cluster status -s ${address}`);
-      return stdout.includes(": 2 of 2 nodes up");
-    };
+    const untilBothAreUp = () =>
+      shell.until("both nodes are up", `flowmq cluster status -s ${address}`, ({ stdout }) => {
+        return stdout.includes(": 2 of 2 nodes up");
+      });
     {
       await using second = serve("b", 1, join);
       await second.printed(/ready: node 2, /);
-      await until("both nodes are up", areUp);
+      await untilBothAreUp();
       second.signal("SIGKILL");
       await second.result();
     }
     await using moved = serve("b", 2);
     const [, elsewhere] = await moved.printed(/ready: node 2, clients (\S+),/);
-    await until("both nodes are up again", areUp);
+    await untilBothAreUp();
     const numbers = await shell.output(`flowmq sub numbers -s ${elsewhere} --no-wait | wc -l`);
     assertEquals(numbers.trim(), "100");
     const logLine = "Updated this node's address in the member list";

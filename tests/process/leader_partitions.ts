@@ -9,11 +9,12 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { findLeader, statusOf } from "../../cli/messages/cluster_view.ts";
+import { statusOf } from "../../cli/messages/cluster_view.ts";
 import { GapMeter } from "../../cli/bench/gap_meter.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
-import { type Client, connect } from "../../mod.ts";
+import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { IsolatedNetworks } from "./isolated_networks.ts";
+import { Nemesis } from "./nemesis.ts";
 import { program } from "./program.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
@@ -21,9 +22,8 @@ import { until } from "../waiting.ts";
 /** The limit on unconfirmed messages per publisher. */
 const IN_FLIGHT = 200;
 
-/** How long a leader stays partitioned, and how long the cluster is healthy between partitions. */
-const CUT_MS = 3_000;
-const WHOLE_MS = 1_500;
+/** The pause after each confirmation, which limits the load. */
+const PAUSE_MS = 50;
 
 /** The result of a run. */
 export interface LeaderPartitionReport {
@@ -34,13 +34,20 @@ export interface LeaderPartitionReport {
   readonly failures: readonly string[];
 }
 
-/** Repeatedly partitions the leader of a three-node cluster. */
-export async function partitionLeaders(cuts: number): Promise<LeaderPartitionReport> {
+/**
+ * Repeatedly partitions the leader of a three-node cluster, each time until publishing resumes.
+ *
+ * @param options For the publishing client.
+ */
+export async function partitionLeaders(
+  cuts: number,
+  options: ConnectOptions = {},
+): Promise<LeaderPartitionReport> {
   await using networks = await IsolatedNetworks.make(3);
   const { hosts, ports, adapt } = networks;
   await using cluster = await LocalCluster.start({ nodes: 3, hosts, ports, adapt, program });
   await using watcher = await connect(cluster.servers, { name: "watcher" });
-  await using client = await connect(cluster.servers, { name: "publisher" });
+  await using client = await connect(cluster.servers, { name: "publisher", ...options });
   const meter = new GapMeter();
   const failures: string[] = [];
   let confirmed = 0;
@@ -52,20 +59,31 @@ export async function partitionLeaders(cuts: number): Promise<LeaderPartitionRep
         confirmed++;
         meter.event(performance.now());
       }, (error) => void failures.push(String(error)));
+      await sleep(PAUSE_MS);
     }
   }));
+  /** Waits for more confirmations than the messages in flight can account for. */
+  const progressed = (what: string) => {
+    const goal = confirmed + 2 * IN_FLIGHT;
+    return until(what, () => confirmed >= goal);
+  };
+  const nemesis = new Nemesis(cluster, watcher);
   const gapsMs: number[] = [];
-  for (let i = 0; i < cuts; i++) {
-    await sleep(WHOLE_MS);
-    await until("all nodes keep up", () => isHealthy(watcher, cluster.servers));
-    const leader = (await findLeader(watcher, cluster.servers, 0))!.nodeId;
-    meter.restart();
-    await networks.cut(leader);
-    await sleep(CUT_MS);
-    gapsMs.push(meter.longestMs(performance.now()));
-    await networks.repair(leader);
+  try {
+    for (let i = 0; i < cuts; i++) {
+      await until("all nodes keep up", () => isHealthy(watcher, cluster.servers));
+      await progressed("messages are confirmed");
+      const leader = await nemesis.leadingNode();
+      meter.restart();
+      await networks.cut(leader.id);
+      await progressed(`messages are confirmed without node ${leader.id}`);
+      gapsMs.push(meter.longestMs(performance.now()));
+      await networks.repair(leader.id);
+      await nemesis.untilLevel(leader);
+    }
+  } finally {
+    isOver = true;
   }
-  isOver = true;
   await publishing;
   return { gapsMs, confirmed, failures };
 }

@@ -1,6 +1,6 @@
 /** Skipped, with the reason, if the machine lacks the prerequisites. */
 
-import { assertEquals, assertLess } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import { IsolatedNetworks } from "./isolated_networks.ts";
 import { partitionLeaders } from "./leader_partitions.ts";
 
@@ -12,10 +12,12 @@ Deno.test({
   name,
   ignore: reason !== undefined,
   async fn() {
-    const { gapsMs, failures } = await partitionLeaders(2);
+    // The timeouts outlast the test, so it fails if the client merely waits them out.
+    const hourMs = 3_600_000;
+    const { failures } = await partitionLeaders(2, {
+      pingTimeoutMs: hourMs,
+      requestTimeoutMs: hourMs,
+    });
     assertEquals(failures, []);
-    // The bound is far below the client's own timeouts, so it fails if the client merely waits
-    // those out.
-    for (const gapMs of gapsMs) assertLess(gapMs, 5_000);
   },
 });

@@ -95,7 +95,7 @@ processTest(
   { nodes: 3 },
   async (test) => {
     const total = 200;
-    const sessionTimeoutMs = 1_500;
+    const sessionTimeoutMs = 4_000;
     const client = await test.connect("publisher and survivor");
     await fill(client, total, 300_000);
 

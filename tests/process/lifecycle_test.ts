@@ -6,6 +6,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
+import { longSeconds } from "./shell.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import { freePort } from "../../cli/local_cluster/ports.ts";
 import { until } from "../waiting.ts";
@@ -25,13 +26,14 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
         await shell.output(`seq 1 1000 | flowmq pub numbers -s ${address}`);
         // A client that stays connected must not block the shutdown.
         await shell.output(`flowmq queue add other -s ${address}`);
-        await using _reader = shell.start(`exec flowmq sub other -s ${address} --timeout 1s`);
-        await until("the client has attached", async () => {
-          const info = await shell.output(`flowmq queue info other -s ${address} --json`);
-          return JSON.parse(info).consumers === 1;
-        });
+        await using _reader = shell.start(`exec flowmq sub other -s ${address}`);
+        await shell.until(
+          "the client has attached",
+          `flowmq queue info other -s ${address} --json`,
+          ({ stdout }) => JSON.parse(stdout).consumers === 1,
+        );
         server.signal(signal);
-        const { code, stdout, stderr } = await server.result(20);
+        const { code, stdout, stderr } = await server.result();
         assertEquals(code, 0, stderr);
         assertEquals(stdout.trim().split("\n").length, 1, "stdout has the line of readiness only");
         const events = stderr.trim().split("\n").map((text) => JSON.parse(text));
@@ -71,7 +73,7 @@ processTest(
     };
     const stop = async (dev: ReturnType<typeof shell.start>) => {
       dev.signal("SIGINT");
-      const { code, stderr } = await dev.result(20);
+      const { code, stderr } = await dev.result();
       assertEquals(code, 0, stderr);
     };
     const areGone = (pids: readonly number[]) => pids.every((pid) => !exists(`/proc/${pid}`));
@@ -80,7 +82,7 @@ processTest(
     await using firstDev = first.dev;
     assertEquals(first.nodes.map(({ node }) => node), [1, 2, 3]);
     await shell.output(`seq 1 100 | flowmq pub numbers -s ${first.servers}`);
-    await shell.output(`flowmq cluster status -s ${first.servers}`);
+    await shell.until("the cluster is healthy", `flowmq cluster status -s ${first.servers}`);
     await stop(firstDev);
     await until("its nodes are gone", () => areGone(first.nodes.map(({ pid }) => pid)));
 
@@ -106,9 +108,9 @@ processTest(
 
 processTest(
   "flowmq demo loses its leader and no message",
-  { nodes: 0, seconds: 90 },
+  { nodes: 0 },
   async ({ shell }) => {
-    const result = JSON.parse(await shell.output("flowmq demo --lines 5000 --json", 80));
+    const result = JSON.parse(await shell.output("flowmq demo --lines 5000 --json", longSeconds));
     console.log(`the demo's publish pause was ${Math.round(result.pauseMs)} ms`);
     assertEquals(result.verdict, {
       published: 5_000,
@@ -130,8 +132,8 @@ processTest(
   },
 );
 
-processTest("flowmq demo narrates each step", { nodes: 0, seconds: 90 }, async (test) => {
-  const text = await test.shell.output("flowmq demo --lines 500 --rate 500", 80);
+processTest("flowmq demo narrates each step", { nodes: 0 }, async (test) => {
+  const text = await test.shell.output("flowmq demo --lines 500 --rate 500", longSeconds);
   assertMatch(text, /kill -9 node \d, the leader/);
   assertMatch(text, /publishing paused for/);
   assertMatch(text, /Nothing lost, and no acked message was redelivered/);

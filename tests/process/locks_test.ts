@@ -54,6 +54,6 @@ processTest("a long-running flowmq log dump does not block a node", {
   // The dump is still reading every segment that the node discards meanwhile.
   for (let i = 0; i < 3; i++) {
     await shell.output("flowmq sub numbers --no-wait > /dev/null");
-    await shell.output("seq 1 20000 | flowmq pub numbers --timeout 10s");
+    await shell.output("seq 1 20000 | flowmq pub numbers");
   }
 });

@@ -8,7 +8,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { processTest } from "./process_test_case.ts";
-import { Workload } from "./workload.ts";
+import { steadyLoad, Workload } from "./workload.ts";
 
 // Use one shard, so that a single node is the leader and has every confirmed message.
 processTest(
@@ -19,7 +19,7 @@ processTest(
     const nemesis = await test.nemesis();
     await using work = await Workload.start((name) => {
       return test.connect(name, { requestTimeoutMs: 90_000 });
-    });
+    }, steadyLoad);
     await work.progressed(1_000);
     const last = await nemesis.leadingNode();
     const lost = cluster.nodes.filter((node) => node !== last);

@@ -6,20 +6,19 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { allocateAddresses } from "../loopback.ts";
-import { until } from "../waiting.ts";
 import { processTest } from "./process_test_case.ts";
-import { Workload } from "./workload.ts";
+import { steadyLoad, Workload } from "./workload.ts";
 
 /** The time limit for one change. */
 const STEP_SECONDS = 90;
 
 processTest(
   "clients are unaffected while a cluster grows to five nodes, shrinks to three, and replaces each, one after its loss",
-  { serveArguments: ["--shards=4"], seconds: 600 },
+  { serveArguments: ["--shards=4"] },
   async (test) => {
     const { shell, cluster } = test;
     await using running = new AsyncDisposableStack();
-    await using work = await Workload.start((name) => test.connect(name));
+    await using work = await Workload.start((name) => test.connect(name), steadyLoad);
     await work.progressed(200);
 
     /** The client addresses of all nodes, including those that join later. */
@@ -76,9 +75,7 @@ processTest(
     const ends = await Promise.all(cluster.nodes.map((node) => node.ended()));
     assertEquals(ends, ["exit code 0", "exit code 0", "SIGKILL"]);
     const where = servers.slice(-3).join(",");
-    await until("all nodes are whole", async () => {
-      return (await shell.run(`flowmq cluster status -s ${where}`)).code === 0;
-    });
+    await shell.until("the cluster is healthy", `flowmq cluster status -s ${where}`);
     await shell.output(`flowmq verify -s ${where}`);
   },
 );

@@ -14,6 +14,14 @@ import { until, within } from "../waiting.ts";
 /** Waits until the workload has made progress during a fault. */
 export type Progress = () => Promise<void>;
 
+/** A process keeps running after SIGSTOP until the scheduler lets it handle the signal. */
+async function untilPaused({ id, pid }: LocalNode): Promise<void> {
+  const state = new Deno.Command("ps", { args: ["-o", "state=", "-p", `${pid}`] });
+  await until(`node ${id} is paused`, async () => {
+    return new TextDecoder().decode((await state.output()).stdout).includes("T");
+  });
+}
+
 export class Nemesis {
   readonly #cluster: LocalCluster;
   readonly #watcher: Client;
@@ -110,6 +118,7 @@ export class Nemesis {
     const followers = this.othersThan(leader);
     for (const follower of followers) follower.pause();
     try {
+      await Promise.all(followers.map(untilPaused));
       await meanwhile();
       await leader.kill();
     } finally {

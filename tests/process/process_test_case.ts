@@ -10,8 +10,8 @@ import { type Client, connect, type ConnectOptions } from "../../mod.ts";
 import { Nemesis } from "./nemesis.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { program } from "./program.ts";
-import { Shell } from "./shell.ts";
-import { within } from "../waiting.ts";
+import { longSeconds, Shell } from "./shell.ts";
+import { waitSeconds, within } from "../waiting.ts";
 
 export interface ProcessTestOptions {
   /** The number of nodes to start; 0 for a test that starts its own. @default {3} */
@@ -20,8 +20,8 @@ export interface ProcessTestOptions {
   readonly serveArguments?: readonly string[];
   /** Changes how a node is started. */
   readonly adapt?: LocalClusterOptions["adapt"];
-  /** The test's timeout. @default {120} */
-  readonly seconds?: number;
+  /** Extends the timeout, for a test whose size is configurable. @default {0} */
+  readonly extraSeconds?: number;
 }
 
 /** The environment of a test. */
@@ -72,8 +72,10 @@ export function processTest(
   options: ProcessTestOptions,
   body: (test: ProcessTest) => Promise<void>,
 ): void {
-  Deno.test(name, async () => {
-    const { nodes = 3, seconds = 120, serveArguments = [], adapt } = options;
+  const { nodes = 3, extraSeconds = 0, serveArguments = [], adapt } = options;
+  // Each wait has its own timeout. This one detects a hang elsewhere, and leaves time to clean up.
+  const seconds = longSeconds + extraSeconds;
+  Deno.test(name, { timeout: (seconds + 2 * waitSeconds) * 1_000 }, async () => {
     const directory = await Deno.makeTempDir({ prefix: "flowmq-process-test-" });
     let failed = true;
     try {

@@ -5,9 +5,8 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { until } from "../waiting.ts";
 import { processTest } from "./process_test_case.ts";
-import { Workload } from "./workload.ts";
+import { steadyLoad, Workload } from "./workload.ts";
 
 processTest(
   "a cluster adds shards under load while nodes are killed in turn",
@@ -16,7 +15,7 @@ processTest(
     const connect = (name: string) => test.connect(name);
     const nemesis = await test.nemesis();
     const operator = await test.connect("operator", { requestTimeoutMs: 60_000 });
-    await using work = await Workload.start(connect);
+    await using work = await Workload.start(connect, steadyLoad);
     await work.progressed(200);
     for (const [i, node] of test.cluster.nodes.entries()) {
       const adding = operator.editCluster({ shards: 2 + 2 * i });
@@ -30,9 +29,7 @@ processTest(
     console.log(work.history.summary());
     assertEquals(work.history.check(), []);
     // Every node is a voter in every shard, and has the same state.
-    await until("all nodes are whole", async () => {
-      return (await test.shell.run("flowmq cluster status")).code === 0;
-    });
+    await test.shell.until("the cluster is healthy", "flowmq cluster status");
     await test.shell.output("flowmq verify");
   },
 );
@@ -43,7 +40,7 @@ processTest(
   async (test) => {
     const nemesis = await test.nemesis();
     const operator = await test.connect("operator", { requestTimeoutMs: 60_000 });
-    await using work = await Workload.start((name) => test.connect(name));
+    await using work = await Workload.start((name) => test.connect(name), steadyLoad);
     await work.progressed(200);
     const queue = operator.queue("work");
     const shardOf = async () => (await queue.info()).partitions[0]!.shard;

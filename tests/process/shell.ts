@@ -6,10 +6,20 @@
  */
 
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
+import { sleep } from "../../cli/terminal/waiting.ts";
 import { until, waitSeconds } from "../waiting.ts";
 
 /** Output is truncated to this length in messages and the log. */
 const shownMax = 2_000;
+
+/**
+ * The timeout for commands whose duration depends on the CPU or the network, such as builds,
+ * installations and simulations. It only detects a hang.
+ */
+export const longSeconds = 900;
+
+/** The pause before a command line is repeated, because each start costs CPU time. */
+const repeatMs = 300;
 
 /** The result of a command line. */
 export interface ShellResult {
@@ -130,7 +140,7 @@ export class Shell {
     const bin = `${directory}/bin`;
     await Deno.mkdir(bin, { recursive: true });
     const words = [program.path, ...program.args].map(quote).join(" ");
-    await Deno.writeTextFile(`${bin}/flowmq`, `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
+    await writeScript(`${bin}/flowmq`, `#!/bin/sh\nexec ${words} "$@"\n`);
     return new Shell(directory, {
       PATH: `${bin}:${Deno.env.get("PATH") ?? ""}`,
       ...(servers.length === 0 ? {} : { FLOWMQ_SERVER: servers.join(",") }),
@@ -170,6 +180,29 @@ export class Shell {
     }
     return stdout;
   }
+
+  /** Repeats a command line until its result is the expected one, by default until it succeeds. */
+  async until(
+    what: string,
+    line: string,
+    isExpected = (result: ShellResult): boolean => result.code === 0,
+  ): Promise<void> {
+    await until(what, async () => {
+      if (isExpected(await this.run(line))) return true;
+      await sleep(repeatMs);
+      return false;
+    });
+  }
+}
+
+/**
+ * Writes from a child process. If this process opened the file, a process that another test file
+ * forks could inherit the descriptor, and running the script would fail with ETXTBSY.
+ */
+async function writeScript(path: string, text: string): Promise<void> {
+  const args = ["-c", 'printf %s "$1" > "$0" && chmod 755 "$0"', path, text];
+  const { success } = await new Deno.Command("sh", { args, stderr: "inherit" }).output();
+  if (!success) throw new Error(`Cannot write ${path}`);
 }
 
 function quote(word: string): string {

@@ -38,7 +38,7 @@ async function publish(queue: Queue, name: string, end: AbortSignal): Promise<st
 
 processTest(
   "a worker runs each job once despite node failures",
-  { seconds: 120 + 20 * kills + 2 * outageSeconds },
+  { extraSeconds: 20 * kills + 2 * outageSeconds },
   async (test) => {
     const nemesis = await test.nemesis();
     const client = await test.connect("maker");

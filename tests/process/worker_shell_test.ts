@@ -7,15 +7,16 @@ processTest(
   { nodes: 1 },
   async ({ shell }) => {
     await shell.output("seq 2 | flowmq pub jobs");
-    const command = "echo $$ > pid; echo begun; sleep 1; echo goes on; sleep 60; echo is over";
-    await using worker = shell.start(`exec flowmq sub jobs --exec '${command}'`);
+    await shell.output("mkfifo proceed");
+    const command = "echo $$ > pid; echo begun; cat proceed; sleep 600";
+    await using worker = shell.start(`exec flowmq sub jobs --grace 10m --exec '${command}'`);
     await worker.printed(/begun/);
     worker.signal("SIGINT");
+    await until("the worker waits for its command", () => worker.stderr.includes("second Ctrl-C"));
+    await shell.output("echo goes on > proceed");
     await worker.printed(/goes on/);
     worker.signal("SIGINT");
     assertEquals((await worker.result()).code, 130);
-    await until("the command has ended", async () => {
-      return (await shell.run("kill -0 $(cat pid)")).code !== 0;
-    });
+    await shell.until("the command has ended", "! kill -0 $(cat pid)");
   },
 );

@@ -23,8 +23,14 @@ export interface WorkloadOptions {
   readonly prefetch?: number;
 }
 
-/** The timer interval of rate-limited publishers. */
-const paceMs = 5;
+/**
+ * A load that keeps messages in every stage during a fault. An unlimited one would use all CPU time
+ * while a test waits for an election or a restart.
+ */
+export const steadyLoad: WorkloadOptions = { ratePerSecond: 1_000 };
+
+/** The timer interval of rate-limited publishers. Each tick costs every node a sync. */
+const paceMs = 20;
 
 /** Publishes at the configured rate until stopped. */
 class Publisher {

@@ -7,6 +7,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Client, Delivery, PeekedMessage, QueueReport } from "../../mod.ts";
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
+import { longSeconds } from "../process/shell.ts";
 import { until } from "../waiting.ts";
 import { isAtLeast, type Release, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
@@ -156,7 +157,7 @@ async function untilRewritten({ shell, cluster }: ProcessTest, client: Client): 
     await work(client, "bulk");
     const { snapshot, segments } = JSON.parse(await shell.output(inspect));
     return snapshot !== null && segments.some((one: { sparse: boolean }) => one.sparse);
-  });
+  }, longSeconds);
 }
 
 for (const release of releases) {
@@ -165,7 +166,6 @@ for (const release of releases) {
     `a directory of ${release.version} opens with every message, state and count, and gets more shards`,
     {
       nodes: 1,
-      seconds: 300,
       adapt: versions.adapt,
       serveArguments: ["--segment-bytes=128KiB", "--snapshot-bytes=256KiB"],
     },

@@ -15,7 +15,6 @@ import { firstRelease, latestRelease } from "./released_version.ts";
 for (const release of [firstRelease, latestRelease]) {
   processTest(`a program with the client of ${release.version} works with a current node`, {
     nodes: 1,
-    seconds: 300,
   }, async (test) => {
     const released = await release.client();
     const client = await test.connect("program", {}, released.connect);
@@ -107,7 +106,6 @@ for (const release of [firstRelease, latestRelease]) {
     `scripts for the command line of ${release.version} get the same results from current nodes and commands`,
     {
       nodes: 1,
-      seconds: 300,
     },
     async ({ cluster }) => {
       const [server] = cluster.servers as [string];

@@ -38,7 +38,7 @@ function adapt(settings: LocalNodeSettings): LocalNodeSettings {
 
 processTest(
   `all nodes can roll back to ${release.version} before finalization, and afterward a downgraded node is rejected as too old`,
-  { adapt, seconds: 120 },
+  { adapt },
   async (test) => {
     const nemesis = await test.nemesis();
     const client = await test.connect("worker");
@@ -97,7 +97,7 @@ const sameLevel = new Versions(latestRelease);
 
 processTest(
   `all nodes can roll back to ${latestRelease.version} without --hold-upgrade`,
-  { adapt: sameLevel.adapt, seconds: 120 },
+  { adapt: sameLevel.adapt },
   async (test) => {
     const nemesis = await test.nemesis();
     const client = await test.connect("worker");

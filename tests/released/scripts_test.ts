@@ -203,7 +203,6 @@ async function resultsOf(
 for (const release of [firstRelease, latestRelease]) {
   processTest(`scripts for ${release.version} get the same results, line by line`, {
     nodes: 1,
-    seconds: 300,
   }, async ({ cluster }) => {
     const [server] = cluster.servers as [string];
     const released = await commandLineOf(release.root, server);

@@ -4,12 +4,13 @@
  * @module
  */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import type { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import type { LocalNode } from "../../cli/local_cluster/local_node.ts";
 import type { Client } from "../../mod.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { Workload } from "../process/workload.ts";
+import { until } from "../waiting.ts";
 import { useQueue } from "./exercise_queue.ts";
 import { firstRelease, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
@@ -25,6 +26,20 @@ async function assertSameState(client: Client): Promise<void> {
   }
 }
 
+/** Checks the reason of a rejection. Repeats a request whose short timeout expired before any response. */
+async function assertNeedsUpgrade(request: () => Promise<unknown>, reason: RegExp): Promise<void> {
+  await until(`${request} fails with ${reason}`, async () => {
+    for (
+      let error: unknown = await assertRejects(request);
+      error instanceof Error;
+      error = error.cause
+    ) {
+      if (reason.test(error.message)) return true;
+    }
+    return false;
+  });
+}
+
 function assertAllRun({ nodes }: LocalCluster): void {
   assertEquals(nodes.filter(({ running }) => !running).map(({ id }) => id), [], "nodes ended");
 }
@@ -37,7 +52,6 @@ for (const release of releases) {
       adapt: versions.adapt,
       // The other version must also read snapshots and rewritten segments.
       serveArguments: ["--segment-bytes=256KiB", "--snapshot-bytes=256KiB"],
-      seconds: 300,
     },
     async (test) => {
       const released = await release.client();
@@ -72,11 +86,8 @@ for (const release of releases) {
       await restart(second, "today");
       const operator = await test.connect("operator");
       if (release === firstRelease) {
-        const early = await assertRejects(() =>
-          operator.editCluster({ shards: 3, timeoutMs: 1_000 })
-        );
-        assertMatch(
-          `${early} ${(early as Error).cause}`,
+        await assertNeedsUpgrade(
+          () => operator.editCluster({ shards: 3, timeoutMs: 1_000 }),
           /all nodes .*(have|run|running) FlowMQ 0\.2\.0 or later/,
         );
       }
@@ -109,7 +120,7 @@ const mixed = new Versions(firstRelease);
 
 processTest(
   "new features are unavailable until no node runs the released version",
-  { adapt: mixed.adapt, seconds: 120 },
+  { adapt: mixed.adapt },
   async (test) => {
     const nemesis = await test.nemesis();
     const [old, ...others] = test.cluster.nodes as [LocalNode, ...LocalNode[]];
@@ -126,8 +137,10 @@ processTest(
       await nemesis.restart(old);
     }
     assertEquals(others.includes(await nemesis.leadingNode()), true);
+    const patient = await test.connect("user");
+    await patient.createQueue("jobs");
+    // A request is retried until its timeout, and then fails with the last rejection.
     const client = await test.connect("operator", { requestTimeoutMs: 1_000 });
-    await client.createQueue("jobs");
     const attempts: (() => Promise<unknown>)[] = [
       () => client.editCluster({ shards: 3 }),
       () => client.queue("jobs").move(),
@@ -142,13 +155,14 @@ processTest(
       () => client.queue("jobs").purge({ leased: true }),
     ];
     for (const attempt of attempts) {
-      let reason = await assertRejects(attempt) as Error;
-      while (reason.cause instanceof Error) reason = reason.cause;
-      assertMatch(reason.message, /all nodes .*(have|run|running) FlowMQ 0\.[23]\.0 or later/);
+      await assertNeedsUpgrade(
+        attempt,
+        /all nodes .*(have|run|running) FlowMQ 0\.[23]\.0 or later/,
+      );
     }
-    await client.queue("jobs").publish("still at work");
+    await patient.queue("jobs").publish("still at work");
     // Until all nodes are upgraded, a release falls back to a nack with the same delay.
-    await using consumer = client.queue("jobs").consume();
+    await using consumer = patient.queue("jobs").consume();
     const { failure } = await (await consumer.next()).value!.release({ delayMs: 200 });
     assertEquals(failure, undefined);
     assertEquals((await consumer.next()).value!.deliveryCount, 2);

@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { AwsClient } from "npm:aws4fetch@1.0.20";
 import { freePort } from "../../cli/local_cluster/ports.ts";
+import { sleep } from "../../cli/terminal/waiting.ts";
 import { connect } from "../../mod.ts";
 import { HttpNode } from "../cluster/http_port.ts";
 import { repositoryRoot } from "../paths.ts";
@@ -41,7 +42,13 @@ async function statusOf(url: string, init?: RequestInit): Promise<number> {
   return response.status;
 }
 
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+/** Waits until a node handles this many HTTP requests, not counting the one for its metrics. */
+function untilInFlight(node: HttpNode, requests: number): Promise<void> {
+  return until(`${requests} requests are in flight`, async () => {
+    const metrics = await (await node.ask("GET /metrics")).text();
+    return Number(/^flowmq_http_requests_in_flight\S* (\d+)$/m.exec(metrics)![1]) === requests + 1;
+  });
+}
 
 for (const proxy of ["nginx", "haproxy"]) {
   const program = find(proxy);
@@ -81,7 +88,7 @@ for (const proxy of ["nginx", "haproxy"]) {
 
       await test.step("a long poll gets a message with the largest headers", async () => {
         const polling = fetch(`${queue}/messages:receive?wait=50s&lease=1h`, post);
-        await pause(300);
+        await untilInFlight(node, 1);
         const long = "x".repeat(8_000);
         await jobs.publish("late", { headers: { "ce-a": long, "ce-b": long, other: long } });
         const response = await within("the poll returns", polling);
@@ -90,11 +97,17 @@ for (const proxy of ["nginx", "haproxy"]) {
       });
 
       await test.step("an abandoned poll leases nothing", async () => {
-        const signal = AbortSignal.timeout(500);
-        await assertRejects(() => fetch(`${queue}/messages:receive?wait=50s`, { ...post, signal }));
-        await pause(500);
+        await untilInFlight(node, 0);
+        const abandon = new AbortController();
+        const { signal } = abandon;
+        const polling = fetch(`${queue}/messages:receive?wait=50s`, { ...post, signal });
+        await untilInFlight(node, 1);
+        abandon.abort();
+        await assertRejects(() => polling);
+        await untilInFlight(node, 0);
         await jobs.publish("next");
-        await pause(200);
+        // Leave time for a wrong delivery.
+        await sleep(200);
         assertEquals((await jobs.info()).ready, 1);
       });
 
@@ -103,18 +116,19 @@ for (const proxy of ["nginx", "haproxy"]) {
           ...post,
           headers: { "content-type": "application/jsonl" },
           body: `{"body":"${"x".repeat(240)}"}\n`.repeat(20_000),
-          signal: AbortSignal.timeout(40_000),
         });
-        assertEquals((await response.text()).match(/"offset"/g)?.length, 20_000);
+        assertEquals(
+          (await within("the bulk publish ends", response.text())).match(/"offset"/g)?.length,
+          20_000,
+        );
       });
 
       await test.step("events are not buffered", async () => {
-        const response = await fetch(`${base}/v1/watch?every=1h`, {
-          headers: { accept: "text/event-stream" },
-          signal: AbortSignal.timeout(8_000),
-        });
+        const headers = { accept: "text/event-stream" };
+        const watching = fetch(`${base}/v1/watch?every=1h`, { headers });
+        const response = await within("the stream starts", watching);
         const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
-        assertMatch((await reader.read()).value!, /^data: /);
+        assertMatch((await within("an event arrives", reader.read())).value!, /^data: /);
         await reader.cancel();
       });
 

@@ -9,6 +9,8 @@ import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { program } from "../process/program.ts";
 import { hasConda, succeeds } from "../process/client_programs.ts";
+import { longSeconds } from "../process/shell.ts";
+import { until } from "../waiting.ts";
 import { SqsPrograms } from "./programs.ts";
 
 /** The number of tasks for the Celery worker. */
@@ -45,10 +47,18 @@ const clients: Readonly<Record<string, { readonly line: string; readonly isHere:
   },
 };
 
+async function isReady(url: string): Promise<boolean> {
+  const response = await fetch(`${url}/readyz`).catch(() => undefined);
+  await response?.body?.cancel();
+  return response?.ok ?? false;
+}
+
 Deno.test("clients of SQS", async (test) => {
   using programs = await SqsPrograms.install();
   await using cluster = await LocalCluster.start({ nodes: 3, ...allocateAddresses(3), program });
   const urls = cluster.servers.map((server) => `http://${server.replace(/\d+$/, "7401")}`);
+  // A node opens its default HTTP port after it reports ready.
+  for (const url of urls) await until(`${url} is ready`, () => isReady(url));
   let turn = 0;
   for (const [name, { line, isHere }] of Object.entries(clients)) {
     await test.step({
@@ -56,7 +66,7 @@ Deno.test("clients of SQS", async (test) => {
       // Skipped if the client is not installed.
       ignore: !isHere,
       async fn() {
-        const { code, stdout, stderr } = await programs.run(line, urls[turn++ % 3]!, 300);
+        const { code, stdout, stderr } = await programs.run(line, urls[turn++ % 3]!, longSeconds);
         assertEquals(code, 0, stderr + stdout);
         assertStringIncludes(stdout, "done");
       },

@@ -18,7 +18,7 @@ const kills = Number(Deno.env.get("FLOWMQ_SQS_KILLS") ?? 2);
 
 processTest(
   "SQS clients lose nothing when leaders are killed and nodes restarted",
-  { seconds: 120 + 15 * kills },
+  { extraSeconds: 15 * kills },
   async (test) => {
     const nemesis = await test.nemesis();
     const nodes = test.cluster.nodes.map(({ clientAddress }) => {

@@ -1,5 +1,6 @@
 // Sends and receives with the AWS SDK until SIGTERM. Any error is fatal, because the
 // SDK already retries transient errors. Prints the message count at the end.
+import { setTimeout as sleep } from "node:timers/promises";
 import * as sdk from "@aws-sdk/client-sqs";
 
 const sqs = new sdk.SQSClient({ endpoint: process.env.SQS_URL });
@@ -16,6 +17,7 @@ async function send(name) {
     const { Failed } = await sqs.send(new sdk.SendMessageBatchCommand({ QueueUrl, Entries }));
     if (Failed?.length > 0) throw new Error(JSON.stringify(Failed));
     for (const body of bodies) sent.add(body);
+    await sleep(25);
   }
 }
 

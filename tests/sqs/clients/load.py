@@ -28,6 +28,7 @@ def send():
         for group in range(GROUPS):
             sqs.send_message(QueueUrl=queue, MessageBody=f"{group} {sent[group]}", MessageGroupId=str(group))
             sent[group] += 1
+        is_ending.wait(0.1)
 
 
 def receive():
