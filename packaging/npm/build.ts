@@ -2,6 +2,9 @@
  * Builds the npm package in `dist/npm/`: the client with its types, and the program, each as one
  * self-contained file, and the test broker. Deno can also load them by URL.
  *
+ * `--if-stale` keeps a package that is newer than its sources. npm runs the `prepare` script twice
+ * when it installs from git.
+ *
  * @module
  */
 
@@ -9,6 +12,7 @@ import { repositoryRoot } from "../../tests/paths.ts";
 import { bundleTypes } from "../client_module.ts";
 import { finish, packParts } from "../compile.ts";
 import { licenses } from "../licenses.ts";
+import { isUpToDate } from "../up_to_date.ts";
 import { bundleTesting, linkTesting, polyfillsSource } from "./testing.ts";
 
 /**
@@ -58,6 +62,10 @@ async function rewriteWorkerUrls(program: string): Promise<void> {
   await Deno.writeTextFile(`${folder}/${program}`, named);
 }
 
+// The manifest is written last, so an interrupted build counts as stale.
+const manifestPath = `${folder}/package.json`;
+if (Deno.args.includes("--if-stale") && isUpToDate(manifestPath, "README.md")) Deno.exit();
+
 await Deno.remove(folder, { recursive: true }).catch(() => {});
 await bundle("packaging/npm/program.ts", "flowmq.js");
 await rewriteWorkerUrls("flowmq.js");
@@ -84,4 +92,4 @@ const text = await Deno.readTextFile(`${repositoryRoot}package.json`);
 const { scripts: _scripts, files: _files, ...manifest } = JSON.parse(
   text.replaceAll("dist/npm/", ""),
 );
-await Deno.writeTextFile(`${folder}/package.json`, JSON.stringify(manifest, null, 2) + "\n");
+await Deno.writeTextFile(manifestPath, JSON.stringify(manifest, null, 2) + "\n");

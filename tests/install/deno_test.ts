@@ -3,16 +3,17 @@
 import { assertStringIncludes } from "@std/assert";
 import { serveCheckout } from "../cluster/checkout_server.ts";
 import { repositoryRoot } from "../paths.ts";
+import { longSeconds } from "../process/shell.ts";
 import { newUserTest, sendMessage } from "./new_user.ts";
 
 newUserTest("deno install from a path", async (shell) => {
-  await shell.output(`deno install -g -A -n flowmq ${repositoryRoot}main.ts`);
+  await shell.output(`deno install -g -A -n flowmq ${repositoryRoot}main.ts`, longSeconds);
   await sendMessage(shell, "flowmq");
 });
 
 newUserTest("deno install from a URL", async (shell) => {
   await using checkout = serveCheckout();
-  await shell.output(`deno install -g -A -n flowmq ${checkout.url}/main.ts`);
+  await shell.output(`deno install -g -A -n flowmq ${checkout.url}/main.ts`, longSeconds);
   await sendMessage(shell, "flowmq");
 });
 
@@ -20,10 +21,10 @@ newUserTest("deno run of a URL, which starts clusters as well", async (shell) =>
   await using checkout = serveCheckout();
   const program = `deno run -A ${checkout.url}/main.ts`;
   await sendMessage(shell, program);
-  const output = await shell.output(`${program} demo --lines=200 --rate=100`, 120);
+  const output = await shell.output(`${program} demo --lines=200 --rate=100`, longSeconds);
   assertStringIncludes(output, "Nothing lost");
   await using cluster = shell.start(`exec ${program} dev --base-port=27400`);
-  await cluster.printed(/flowmq cluster status/, 120);
+  await cluster.printed(/flowmq cluster status/, longSeconds);
   cluster.signal("SIGINT");
   await cluster.result();
 });

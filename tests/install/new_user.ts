@@ -8,13 +8,10 @@
 import { assertEquals } from "@std/assert";
 import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
-import { Shell } from "../process/shell.ts";
+import { longSeconds, Shell } from "../process/shell.ts";
 
 /** A PATH with the real Deno first, because npm's wrapper script does not forward signals. */
 const path = `${Deno.execPath().replace(/\/[^/]*$/, "")}:${Deno.env.get("PATH")}`;
-
-/** An installation takes up to three minutes, and CI runs it at a low priority beside other tests. */
-const TEST_TIMEOUT_MS = 15 * 60_000;
 
 /** Registers a test with a shell in an empty home directory, with or without Deno. */
 export function newUserTest(
@@ -22,7 +19,7 @@ export function newUserTest(
   body: (shell: Shell, home: string) => Promise<void>,
   { hasDeno = true } = {},
 ): void {
-  Deno.test(name, { timeout: TEST_TIMEOUT_MS }, async () => {
+  Deno.test(name, { timeout: longSeconds * 1_000 }, async () => {
     const home = await Deno.makeTempDir({ prefix: "flowmq-new-user-" });
     const places = hasDeno ? path : await pathWithoutDeno(`${home}/programs`);
     const shell = Shell.withoutProgram(home, {
@@ -58,7 +55,10 @@ async function pathWithoutDeno(directory: string): Promise<string> {
 
 /** Runs the release checks on a program. */
 export async function tryProgram(shell: Shell, program: string): Promise<void> {
-  const { code, stderr } = await shell.run(`${repositoryRoot}packaging/try.sh ${program}`, 600);
+  const { code, stderr } = await shell.run(
+    `${repositoryRoot}packaging/try.sh ${program}`,
+    longSeconds,
+  );
   assertEquals([code, stderr.match(/.*warning.*/i)], [0, null], stderr);
 }
 
@@ -67,7 +67,7 @@ export async function sendMessage(shell: Shell, program: string): Promise<void> 
   await using node = shell.start(
     `exec ${program} serve --data=data --listen=127.0.0.1:0 --peer=127.0.0.1:0`,
   );
-  const [, server] = await node.printed(/clients (\S+),/, 120);
+  const [, server] = await node.printed(/clients (\S+),/, longSeconds);
   await shell.output(`echo hello | ${program} pub greetings --server=${server}`);
   const message = await shell.output(`${program} sub greetings --count=1 --server=${server}`);
   assertEquals(message, "hello\n");

@@ -1,11 +1,13 @@
 /** Every way to build and install the npm package, with the client on Node and the program. */
 
 import { assertEquals, assertMatch } from "@std/assert";
+import { runProgram } from "../../packaging/run_program.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { repositoryRoot } from "../paths.ts";
-import type { Shell } from "../process/shell.ts";
+import { longSeconds, type Shell } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { newUserTest, sendMessage, tryProgram } from "./new_user.ts";
+import { npmPackage } from "./npm_package.ts";
 
 const script = `
 import { connect } from "@flowmq/flowmq";
@@ -33,9 +35,9 @@ async function stopByNpx(shell: Shell): Promise<void> {
   await using npx = shell.start(
     "exec npx flowmq serve --data=data --listen=127.0.0.1:0 --peer=127.0.0.1:0",
   );
-  await npx.printed(/ready/, 120);
+  await npx.printed(/ready/, longSeconds);
   npx.signal("SIGTERM");
-  const { stderr } = await npx.result(120);
+  const { stderr } = await npx.result();
   assertMatch(stderr, /stopped node=1/);
 }
 
@@ -51,17 +53,16 @@ async function installFromRelease(shell: Shell, home: string): Promise<void> {
   const release = `http://127.0.0.1:${server.addr.port}`;
   await shell.output(
     `npm install -g --prefix=global --allow-remote=root ${release}/flowmq-flowmq-0.5.0.tgz`,
-    300,
+    longSeconds,
   );
-  await shell.output("global/bin/flowmq version", 120);
+  await shell.output("global/bin/flowmq version", longSeconds);
 }
 
 newUserTest(
   "npm pack: the client, and the program on a machine without Deno",
   async (shell, home) => {
-    const build = `${repositoryRoot}packaging/npm/build.ts`;
-    await shell.output(`${Deno.execPath()} run -A --no-lock ${build}`, 300);
-    await shell.output(`npm pack ${repositoryRoot}dist/npm`, 300);
+    const folder = await npmPackage();
+    await shell.output(`npm pack ${folder}`, longSeconds);
     const files = await shell.output("tar -tzf flowmq-flowmq-*.tgz");
     assertEquals(files.trim().split("\n").toSorted(), [
       "package/LICENSE",
@@ -79,30 +80,29 @@ newUserTest(
       "package/testing.d.ts",
       "package/testing.js",
     ]);
-    const { code, stderr } = await shell.run("npm install ./flowmq-flowmq-*.tgz", 300);
+    const { code, stderr } = await shell.run("npm install ./flowmq-flowmq-*.tgz", longSeconds);
     assertEquals([code, stderr.match(/warn.*/)], [0, null]);
     await useClient(shell, home);
     await sendMessage(shell, "node_modules/.bin/flowmq");
     await stopByNpx(shell);
     await installFromRelease(shell, home);
     // A release also ships the program as a single file for Deno.
-    await shell.output(`cp ${repositoryRoot}dist/npm/flowmq.js .`);
+    await shell.output(`cp ${folder}/flowmq.js .`);
     await tryProgram(shell, `${Deno.execPath()} run -A --no-config flowmq.js`);
   },
   { hasDeno: false },
 );
 
 newUserTest("npm install of a git repository", async (shell, home) => {
-  await shell.output(`npm install --allow-git=root "git+file://${repositoryRoot}"`, 600);
+  await shell.output(`npm install --allow-git=root "git+file://${repositoryRoot}"`, longSeconds);
   await useClient(shell, home);
   await tryProgram(shell, "node_modules/.bin/flowmq");
 });
 
 newUserTest("deno pack: the client", async (shell, home) => {
-  await shell.output(
-    `cd ${repositoryRoot} && deno pack --allow-dirty --output="$HOME/client.tgz"`,
-    300,
-  );
-  await shell.output("npm install ./client.tgz", 300);
+  // A maintainer packs the checkout, so this uses the real Deno cache instead of an empty one.
+  const pack = ["pack", "--quiet", "--allow-dirty", `--output=${home}/client.tgz`];
+  await runProgram(Deno.execPath(), pack);
+  await shell.output("npm install ./client.tgz", longSeconds);
   await useClient(shell, home);
 });

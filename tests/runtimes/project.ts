@@ -9,8 +9,9 @@ import { silentLogger } from "../../broker/mod.ts";
 import { serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import { repositoryRoot } from "../paths.ts";
-import { Shell, type ShellResult } from "../process/shell.ts";
+import { npmPackage } from "../install/npm_package.ts";
+import { installFromConda } from "../process/client_programs.ts";
+import { longSeconds, Shell, type ShellResult } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { tracingFiles, tracingPackages } from "./tracing.ts";
 import { testBrokerFiles } from "./test_broker_files.ts";
@@ -49,7 +50,7 @@ const manifest = {
 /** A client program in syntax that every runtime and tool supports. */
 const use = `
 async function use(connect) {
-  const client = await connect(process.env.FLOWMQ_SERVER, { requestTimeoutMs: 10_000 });
+  const client = await connect(process.env.FLOWMQ_SERVER);
   const queue = client.queue("greetings");
   const { signal } = new AbortController();
   const publish = () => queue.publish(Buffer.from("hello"), { at: new Date(), signal });
@@ -157,11 +158,9 @@ export class Project {
       await Deno.mkdir(path.replace(/[^/]*$/, ""), { recursive: true });
       await Deno.writeTextFile(path, text);
     }
-    const build = `${repositoryRoot}packaging/npm/build.ts`;
     const shell = project.#shell({});
-    await shell.output(`'${Deno.execPath()}' run -A --no-lock ${build}`, 600);
-    await shell.output(`mv "$(npm pack --silent ${repositoryRoot}dist/npm)" flowmq.tgz`, 600);
-    await shell.output("npm install --no-audit --no-fund", 600);
+    await shell.output(`mv "$(npm pack --silent ${await npmPackage()})" flowmq.tgz`, longSeconds);
+    await shell.output("npm install --no-audit --no-fund", longSeconds);
     return project;
   }
 
@@ -177,10 +176,15 @@ export class Project {
       return await this.#shell({
         FLOWMQ_SERVER: formatAddress(cluster.address(1)),
         FLOWMQ_HTTP: `http://${formatAddress(http.address)}`,
-      }).run(line, 300);
+      }).run(line, longSeconds);
     } finally {
       await http.close();
     }
+  }
+
+  /** Installs packages from conda-forge in a folder of the project. */
+  installFromConda(folder: string, packages: readonly string[]): Promise<void> {
+    return installFromConda(this.#shell({}), folder, packages);
   }
 
   remove(): void {

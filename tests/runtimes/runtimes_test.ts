@@ -5,6 +5,7 @@
  */
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
+import { hasConda } from "../process/client_programs.ts";
 import { Project } from "./project.ts";
 import { checkTracingOnDeno, checkTracingOnNode } from "./tracing.ts";
 
@@ -13,13 +14,10 @@ let project: Project;
 Deno.test.beforeAll(async () => {
   project = await Project.make();
 });
-Deno.test.afterAll(() => project.remove());
-
-const micromamba = new Deno.Command("sh", { args: ["-c", "command -v micromamba"] });
+Deno.test.afterAll(() => project?.remove());
 
 /** Cases that some machines must skip. */
 const ignored: Readonly<Record<string, boolean>> = {
-  "Node 26, from micromamba": !micromamba.outputSync().success,
   "Bun": Deno.build.os !== "linux",
 };
 
@@ -36,9 +34,6 @@ function nextJs(bundler: string): string {
 const ways: Readonly<Record<string, string>> = {
   "Node, by import": "node program.mjs",
   "Node, by require()": "node program.cjs",
-  "Node 26, from micromamba":
-    "micromamba create --quiet --yes --prefix ./node26 --channel conda-forge nodejs=26 && " +
-    "node26/bin/node program.mjs",
   "Node, over WebSocket": "FLOWMQ_SERVER=$FLOWMQ_HTTP node program.mjs",
   "a worker of Cloudflare": "node edge.mjs",
   "Bun": "node_modules/bun-*/bin/bun program.mjs",
@@ -56,16 +51,23 @@ const ways: Readonly<Record<string, string>> = {
   "a bundle of ncc": "ncc build program.mjs --quiet --out out/ncc && node out/ncc/index.mjs",
 };
 
-for (const [name, line] of Object.entries(ways)) {
-  Deno.test({
-    name: `the client works in ${name}`,
-    ignore: ignored[name] ?? false,
-    async fn() {
-      const { stdout, stderr } = await project.run(line);
-      assertEquals([stdout, stderr], ["greeted 20 times\n", ""]);
-    },
-  });
+async function assertGreets(line: string): Promise<void> {
+  const { stdout, stderr } = await project.run(line);
+  assertEquals([stdout, stderr], ["greeted 20 times\n", ""]);
 }
+
+for (const [name, line] of Object.entries(ways)) {
+  Deno.test(
+    `the client works in ${name}`,
+    { ignore: ignored[name] ?? false },
+    () => assertGreets(line),
+  );
+}
+
+Deno.test("the client works in Node 26, from micromamba", { ignore: !hasConda }, async () => {
+  await project.installFromConda("node26", ["nodejs=26"]);
+  await assertGreets("node26/bin/node program.mjs");
+});
 
 Deno.test("a long-lived signal retains nothing from finished operations", async () => {
   const { stdout, stderr } = await project.run("node signal.mjs");
