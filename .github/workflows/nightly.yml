@@ -31,7 +31,7 @@ jobs:
             # Each run starts at seeds that no earlier run has reached.
             command: deno task test:sim --seed "${GITHUB_RUN_NUMBER}000000" --duration 60m --keep-going
           - name: AMQP simulator
-            command: FLOWMQ_AMQP_SEEDS=200 deno test -A tests/simulation/scenarios/amqp_test.ts
+            command: FLOWMQ_AMQP_SEEDS=200 deno test -A tests/simulation/scenarios/amqp_faults_test.ts
           - name: queue model
             command: FLOWMQ_MODEL_RUNS=20000 deno test -A queue/machine/model_test.ts
     runs-on: ubuntu-24.04
