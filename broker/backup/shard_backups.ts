@@ -120,7 +120,10 @@ export class ShardBackups {
     isChosen: QueueSelector | undefined,
     done: CaptureCallback,
   ): void {
-    for (const [other, reading] of this.#captures) if (reading.link === link) this.#forget(other);
+    for (const [other, reading] of this.#captures) {
+      // The audit log gives each request its own link, and closes that of the previous capture.
+      if (reading.link === link || reading.link.closed) this.#forget(other);
+    }
     if (this.#captures.has(mark) || this.#captures.size >= CAPTURES_MAX) {
       return done(`Too many concurrent backups of shard ${this.#shard.id}`);
     }

@@ -1,56 +1,26 @@
 import { assertEquals } from "@std/assert";
 import { ManualClock } from "../../runtime/_testing.ts";
-import { runningShard, shardHost } from "../cluster/_testing.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { ShardHost } from "../cluster/shard_host.ts";
+import type { RunningShard } from "../common/running_shard.ts";
 import { ShardBackups } from "./shard_backups.ts";
 
-/** Records a leader's actions in order. */
-function rig() {
-  const clock = new ManualClock();
-  const shard = { id: 0, term: 3 };
-  const backups = new ShardBackups(runningShard(shard), shardHost({ clock }), () => {});
-  const done: string[] = [];
-  /** Simulates a command from another shard. */
-  const ask = (what: string) => {
-    const work = () => void done.push(what);
-    if (!backups.defer(work)) work();
-  };
-  const release = (mark: number) => backups.release(mark, () => done.push(`mark ${mark}`));
-  return { clock, shard, backups, done, ask, release };
+/** Requests five captures, each through its own link, and returns those that exceeded the limit. */
+function rejectedMarks({ closesLinks }: { closesLinks: boolean }): number[] {
+  const host = { clock: new ManualClock(), nodeId: 1 } as unknown as ShardHost;
+  const backups = new ShardBackups({ id: 0 } as RunningShard, host, () => {});
+  const rejected: number[] = [];
+  for (let mark = 1; mark <= 5; mark++) {
+    const link = { closed: false };
+    backups.requestCapture(mark, link as ClientLink, undefined, (result) => {
+      if (String(result).startsWith("Too many")) rejected.push(mark);
+    });
+    link.closed = closesLinks;
+  }
+  return rejected;
 }
 
-Deno.test("a leader defers commands from other shards until its mark is in the log", () => {
-  const { backups, done, ask, release } = rig();
-  ask("a");
-  assertEquals(backups.hold(7), true);
-  assertEquals(backups.hold(7), true);
-  ask("b");
-  ask("c");
-  assertEquals(done, ["a"]);
-  assertEquals([backups.hold(8), release(8)], [false, false]);
-  assertEquals(release(7), true);
-  ask("d");
-  assertEquals(done, ["a", "mark 7", "b", "c", "d"]);
-  assertEquals(release(7), false);
-});
-
-Deno.test("a hold times out after two seconds, and the backup is notified", async () => {
-  const { clock, backups, done, ask, release } = rig();
-  backups.hold(7);
-  ask("a");
-  await clock.advance(1_999);
-  assertEquals(done, []);
-  await clock.advance(1);
-  assertEquals(done, ["a"]);
-  assertEquals(release(7), false);
-});
-
-Deno.test("a mark is rejected if there may have been a failover during the hold", () => {
-  const { shard, backups, done, ask, release } = rig();
-  backups.hold(7);
-  ask("a");
-  shard.term = 5;
-  assertEquals(release(7), false);
-  assertEquals(backups.hold(8), true);
-  assertEquals(done, ["a"]);
-  assertEquals(release(8), true);
+Deno.test("the abandoned attempts of a backup do not count as concurrent backups", () => {
+  assertEquals(rejectedMarks({ closesLinks: false }), [5]);
+  assertEquals(rejectedMarks({ closesLinks: true }), []);
 });
