@@ -257,8 +257,7 @@ class FrozenFile implements FileHandle {
     for (let end = this.#size; end > 0; end -= chunkBytes) {
       const start = Math.max(0, end - chunkBytes);
       const length = readFull(this, chunk.subarray(0, end - start), start);
-      const last = chunk.subarray(0, length).findLastIndex((byte) => byte !== 0);
-      if (last >= 0) return start + last + 1;
+      for (let i = length; i > 0; i--) if (chunk[i - 1] !== 0) return start + i;
     }
     return 0;
   }

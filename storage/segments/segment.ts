@@ -229,7 +229,8 @@ export function wasDurable(bytes: Uint8Array, index: number, salt: number): bool
 
 /** Whether the bytes are unused preallocated space. */
 export function isReserved(bytes: Uint8Array): boolean {
-  return bytes.every((byte) => byte === 0);
+  for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
+  return true;
 }
 
 /**
