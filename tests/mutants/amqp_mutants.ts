@@ -6,6 +6,11 @@
 
 import type { Mutant } from "./mutant.ts";
 
+const CONFIRMS = {
+  foundBy: { file: "tests/simulation/scenarios/amqp_confirms_test.ts" },
+  why: "a node would have to die between the confirm and the commit",
+} as const;
+
 export const AMQP_MUTANTS: readonly Mutant[] = [
   {
     name: "amqp-confirms-before-the-commit",
@@ -16,7 +21,7 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
       replace:
         "    const copy = new Copy(publication, () => {});\n    queueMicrotask(() => this.#listener(publication));\n",
     }],
-    foundBy: "amqp",
+    ...CONFIRMS,
   },
   {
     name: "amqp-confirms-after-the-first-copy",
@@ -27,7 +32,7 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
       replace:
         "    if (error === undefined && !publication.isRouted && publication.pendingCopies > 1) {\n      this.#confirms?.ack(publication.tag);\n      this.#confirms?.flush();\n    }\n    if (error === undefined) publication.isRouted = true;\n",
     }],
-    foundBy: "amqp",
+    ...CONFIRMS,
   },
   {
     name: "amqp-nack-does-not-requeue",
