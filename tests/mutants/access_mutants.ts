@@ -18,7 +18,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "queue/machine/session_commands.ts",
       find: "if (before.user === undefined || before.user === user) return true;",
-      replace: "return true;",
+      replace: 'if (before.user === undefined || before.user !== "") return true;',
     }],
     ...MODEL,
   },
@@ -42,7 +42,7 @@ export const ACCESS_MUTANTS: readonly Mutant[] = [
     }, {
       file: "queue/tables/access.ts",
       find: "const token = after.tokens.find((token) => token.hash === hash);",
-      replace: "const token = after.tokens.find((token) => token.hash === hash) ?? {};",
+      replace: "const token = after.tokens.find((token) => token.hash === hash) ?? { endsAtMs };",
     }],
     ...MODEL,
   },

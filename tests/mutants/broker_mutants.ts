@@ -78,7 +78,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         "    frame.correlationId,\n" +
         "  ));\n" +
         "  shard.propose(frame.payload, (outcome) => {\n" +
-        "    if (index > 0) return;\n" +
+        "    if (early >= 0) return;\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +
         '    if (reply.kind !== "published")',

@@ -77,11 +77,22 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "debounce-replaces-a-running-job",
     breaks: "only a message that was never delivered is replaced",
     edits: [{
-      file: "queue/partition/debounce.ts",
-      find: "{ offset, term, endsAtDelivery: true, burstAtMs }",
-      replace: "{ offset, term, endsAtDelivery: false, burstAtMs }",
+      file: "queue/messages/deduplicator.ts",
+      find: "this.#awaitsDelivery(owner.offset, nowMs) ? owner",
+      replace: "this.#messages.has(owner.offset) ? owner",
     }],
     foundBy: { file: "queue/partition/debounce_test.ts" },
+    why: "its publishers do not debounce",
+  },
+  {
+    name: "debounced-key-outlives-its-delivery",
+    breaks: "the delivery of a debounced message frees its deduplication key",
+    edits: [{
+      file: "queue/partition/debounce.ts",
+      find: "{ offset, term, endsAtDelivery: true, burstAtMs }",
+      replace: "{ offset, term, burstAtMs }",
+    }],
+    foundBy: { file: "queue/partition/debounce_key_test.ts" },
     why: "its publishers do not debounce",
   },
   {

@@ -222,7 +222,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "queue/partition/partition.ts",
       find: "consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)",
-      replace: "consumer === undefined || messages.leaseOf(offset) === NO_SLOT",
+      replace: "consumer === undefined || this.#messages.leaseOf(offset) === NO_SLOT",
     }],
     foundBy: "cluster",
   },
@@ -274,7 +274,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "queue/partition/dispatcher.ts",
       find: "      if (consumer.held < consumer.prefetch) ring.rotate();",
-      replace: "      if (deliveryCount === 1) this.#outcomes.return(offset, nowMs);\n" +
+      replace: "      if (deliveryCount === 1) this.#outcomes.return(offset, consumer, nowMs);\n" +
         "      if (consumer.held < consumer.prefetch) ring.rotate();",
     }],
     foundBy: "cluster",

@@ -245,7 +245,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "storage/segments/record_group.ts",
       find: "if (header.firstGroup === undefined) return size;",
-      replace: "return size;",
+      replace: "if (header.firstGroup === undefined || size >= 0) return size;",
     }],
     foundBy: { file: "storage/log/recycled_segment_test.ts" },
     why: "a client has to predict the next record",
