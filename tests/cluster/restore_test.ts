@@ -402,8 +402,11 @@ Deno.test("a restore survives failovers, and its queue is unavailable until it c
     },
     endRestoration: async (id) => {
       const late = () => to.queue("jobs").publish("new", { timeoutMs: 300 });
-      const { cause } = await assertRejects(late, RequestTimeoutError);
-      assertMatch(String(cause), /Queue "jobs" is being restored from a backup/);
+      // During a failover, a publish can time out before any node has rejected it.
+      await until("a publish is rejected because of the restore", async () => {
+        const { cause } = await assertRejects(late, RequestTimeoutError);
+        return String(cause).includes('Queue "jobs" is being restored from a backup');
+      });
       await Promise.all(stopping);
       await restoration.endRestoration(id);
     },

@@ -25,9 +25,21 @@ export const SLOW_TESTS: readonly string[] = [
   "cli/process_test.ts",
   "deploy/deploy_test.ts",
   "http/module/mod_test.ts",
+  "tests/allow_net_test.ts",
+  "tests/cluster/examples_test.ts",
+  "tests/cluster/url_import_test.ts",
   "tests/doc_samples_test.ts",
-  // These simulate whole clusters under random faults, as `test:sim` does.
+  "tests/packaging/systemd_test.ts",
+  // These start many threads, or restart whole clusters on real disks.
+  "broker/recovery/recover_node_test.ts",
+  "cli/commands/cluster/cluster_recover_test.ts",
+  "tests/cluster/nodes_test.ts",
+  "tests/cluster/threads_test.ts",
+  "tests/cluster/upgrade_test.ts",
+  // These simulate whole clusters for a long time, as `test:sim` does.
   "tests/simulation/scenarios/amqp_faults_test.ts",
+  "tests/simulation/scenarios/backup_test.ts",
+  "tests/simulation/scenarios/clock_test.ts",
   "tests/simulation/simulation_test.ts",
 ];
 

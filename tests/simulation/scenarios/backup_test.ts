@@ -13,7 +13,6 @@ import { type Client, coreOf } from "../../../client/client.ts";
 import { FlowMQError } from "../../../client/common/errors.ts";
 import { concatBytes } from "../../../wire/mod.ts";
 import { HEALTHY_NETWORK } from "../world/network.ts";
-import { searchSize } from "../../search_size.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 const QUEUES = ["a", "b", "c"];
@@ -80,15 +79,12 @@ async function makeBackups(
 }
 
 Deno.test("each backup contains each message once, even while messages are in transit", async () => {
-  for (let seed = 1; seed <= searchSize(2); seed++) {
-    assertEquals(await makeBackups(seed, () => {}), BACKUPS);
-  }
+  for (let seed = 1; seed <= 2; seed++) assertEquals(await makeBackups(seed, () => {}), BACKUPS);
 });
 
 Deno.test("each backup contains each message once despite leader crashes and connection resets", async () => {
-  const seeds = searchSize(4);
   let made = 0;
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = 1; seed <= 4; seed++) {
     made += await makeBackups(seed, (stage) => {
       const node = stage.world.random.pick(stage.cluster.nodes);
       if (stage.world.random.chance(0.5)) return stage.reset(node.machine);
@@ -96,5 +92,5 @@ Deno.test("each backup contains each message once despite leader crashes and con
       void stage.pass(300).then(() => node.start());
     });
   }
-  assertEquals(made > seeds * BACKUPS / 2, true, `${made} backups`);
+  assertEquals(made > 2 * BACKUPS, true, `${made} backups`);
 });

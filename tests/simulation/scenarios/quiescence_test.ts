@@ -6,6 +6,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { SimulatedNode } from "../cluster.ts";
+import { searchSize } from "../../search_size.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /** Maximum time until an idle cluster quiesces, in milliseconds. */
@@ -52,7 +53,7 @@ Deno.test("quiesced nodes release memory, and busy nodes do not", async () => {
 });
 
 Deno.test("a quiesced leader that dies silently is replaced in time", async () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= searchSize(10); seed++) {
     const { stage, client } = await setUp(seed);
     const { leader } = stage;
     await stage.wait(client.close());
@@ -68,7 +69,7 @@ Deno.test("a quiesced leader that dies silently is replaced in time", async () =
 });
 
 Deno.test("a request to a dead quiesced leader causes a failover at the usual speed", async () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = 1; seed <= searchSize(10); seed++) {
     const { stage } = await setUp(seed);
     const { leader, followers: [follower] } = stage;
     const { client } = await stage.connect([follower!], { name: "asks" });
@@ -86,7 +87,7 @@ Deno.test("a request to a dead quiesced leader causes a failover at the usual sp
 
 Deno.test("followers that wake with their leader detect its failure at the usual speed", async () => {
   let slowestMs = 0;
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= searchSize(20); seed++) {
     const { stage } = await setUp(seed);
     const { leader } = stage;
     const { client } = await stage.connect([leader], { name: "asks" });
@@ -105,7 +106,7 @@ Deno.test("followers that wake with their leader detect its failure at the usual
 
 Deno.test("between two messages, nodes do little work and detect a leader failure at the usual speed", async () => {
   let slowestMs = 0;
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= searchSize(20); seed++) {
     const { stage, client, heartbeats } = await setUp(seed);
     await stage.wait(stage.publish(client, "queue"));
     const [before, planned] = [heartbeats(), stage.world.timeline.planned];
@@ -173,7 +174,7 @@ const FAULTS:
   ];
 
 Deno.test("a quiesced cluster keeps serving after any single-node fault, and quiesces again", async () => {
-  for (let seed = 1; seed <= RUNS; seed++) {
+  for (let seed = 1; seed <= searchSize(RUNS); seed++) {
     const { stage, heartbeats } = await setUp(seed);
     const { random } = stage.world;
     for (let turn = 0; turn < 3; turn++) {

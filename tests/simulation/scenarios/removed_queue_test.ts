@@ -12,7 +12,8 @@ import { ScenarioHarness } from "./harness.ts";
 Deno.test("messages published to a repeatedly deleted queue are stored once and in order", async () => {
   let taken = 0;
   let doubts = 0;
-  for (let seed = 1; seed <= searchSize(5); seed++) {
+  const seeds = searchSize(5);
+  for (let seed = 1; seed <= seeds; seed++) {
     const stage = new ScenarioHarness(seed);
     await stage.start();
     const { nodes } = stage.cluster;
@@ -50,5 +51,5 @@ Deno.test("messages published to a repeatedly deleted queue are stored once and 
     await stage.end();
   }
   // Most publishes must succeed, or the test would prove little.
-  assert(taken > 1_500 && doubts < 100, `${taken} were taken, ${doubts} in doubt`);
+  assert(taken > 300 * seeds && doubts < 20 * seeds, `${taken} were taken, ${doubts} in doubt`);
 });
