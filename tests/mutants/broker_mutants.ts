@@ -292,8 +292,8 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "",
     }],
     foundBy: {
-      file: "tests/simulation/scenarios/clock_test.ts",
-      name: "stalls repeatedly at startup",
+      file: "broker/cluster/cluster_clock_test.ts",
+      name: "a long round trip",
     },
     why: "a clock that is off by a few seconds stays within the tolerance of its checks",
   },
