@@ -12,10 +12,12 @@
 import { brotliCompressSync, constants } from "node:zlib";
 import { findCommit } from "../cli/terminal/commit.ts";
 import { v8Flags } from "../cli/node/memory.ts";
+import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "../tests/paths.ts";
 import {
   type CompileCommand,
   compileCommand,
+  CompileError,
   exitOnCompileError,
   runCompileCommand,
 } from "./compile_command.ts";
@@ -126,16 +128,27 @@ export async function compile(
   if (warnings !== "") console.error(warnings);
 }
 
+function modifiedMs(path: string): number | undefined {
+  return exists(path) ? Deno.statSync(path).mtime?.getTime() : undefined;
+}
+
 async function main(): Promise<void> {
   const command = compileCommand();
   console.error(`Compiling with ${command.description}`);
+  const output = `${repositoryRoot}dist/flowmq`;
+  const previousMs = modifiedMs(output);
   const folder = await bundle();
   try {
-    await compile(command, folder, `${repositoryRoot}dist/flowmq`);
+    await compile(command, folder, output);
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
-  const { size } = await Deno.stat(`${repositoryRoot}dist/flowmq`);
+  if (modifiedMs(output) === previousMs) {
+    throw new CompileError(
+      `${command.path} succeeded, but did not write dist/flowmq. It must honor --output.`,
+    );
+  }
+  const { size } = await Deno.stat(output);
   console.log(`dist/flowmq is ready: ${(size / 2 ** 20).toFixed(0)} MiB`);
 }
 
