@@ -6,7 +6,7 @@
  * workers are not guarded; `.ci/run` covers them by running a node beside the tests.
  *
  * Deno reports this file as the location of every test, and the test runner loads many files into
- * one isolate. The name of each test therefore starts with its file.
+ * one isolate. The name of each test therefore starts with its file and line.
  *
  * @module
  */
@@ -80,9 +80,9 @@ guard(globalThis, ["fetch", "WebSocket"], checkUrl);
 const fileCalls = "open mkdir readDir readFile readTextFile writeFile writeTextFile remove rename";
 guard(Deno, fileCalls.split(" ").flatMap((name) => [name, `${name}Sync`]), checkPath);
 
-/** The test file that is registering a test, as a prefix for the test's name. */
+/** The file and line that is registering a test, as a prefix for the test's name. */
 function filePrefix(): string {
-  const url = /file:\S+_test\.[jt]sx?(?=:\d)/.exec(new Error().stack ?? "")?.[0];
+  const url = /file:\S+_test\.[jt]sx?:\d+/.exec(new Error().stack ?? "")?.[0];
   return url === undefined ? "" : `${fromFileUrl(new URL(url)).replace(repositoryRoot, "")}: `;
 }
 

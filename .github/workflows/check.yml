@@ -18,7 +18,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [ok, "test:slow", "test:process", "test:install", "test:sim --seeds 2000 --duration 5m"]
+        task: [
+          ok,
+          "test:slow",
+          "test:process",
+          "test:install",
+          "test:sim --seeds 2000 --duration 5m",
+        ]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:

@@ -81,7 +81,7 @@ export class TestCluster implements AsyncDisposable {
    * directory or several threads, which cannot share a disk in memory.
    */
   static start(
-    count: number,
+    count = 1,
     settings: Partial<NodeConfig> = {},
     settingsFor?: SettingsFor,
   ): Promise<TestCluster> {

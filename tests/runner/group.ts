@@ -6,14 +6,25 @@
 
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
+import { pathToFileURL } from "node:url";
 import { stripVTControlCharacters } from "node:util";
+import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
+
+export interface GroupOptions {
+  /** More flags for `deno test`. */
+  readonly flags: readonly string[];
+  /** Receives each test's result as it arrives. */
+  readonly print: (line: string) => void;
+  /** Terminates the process. */
+  readonly signal?: AbortSignal;
+}
 
 export interface GroupResult {
   readonly passed: number;
   readonly failed: number;
   readonly ignored: number;
-  /** Deno's report of the failures; empty if there are none. */
+  /** The report of the failures; empty if there are none. */
   readonly errors: string;
 }
 
@@ -27,36 +38,63 @@ const TEST_ARGUMENTS = [
   "--preload=tests/fixed_seed.ts",
 ];
 
-/** Prints each test's result as it arrives, and returns the failures for the final report. */
-export async function runGroup(
-  args: readonly string[],
-  print: (line: string) => void,
+/** Runs test files, given by their absolute paths, in one isolate. */
+export async function runFiles(
+  paths: readonly string[],
+  options: GroupOptions,
 ): Promise<GroupResult> {
+  const entry = Deno.makeTempFileSync({ prefix: "flowmq-test-group-", suffix: ".js" });
+  const imports = paths.map((path) => `import ${JSON.stringify(pathToFileURL(path))};\n`);
+  // Deno reports success if a file exits with 0 while it loads. The entry then still exists.
+  Deno.writeTextFileSync(entry, `${imports.join("")}Deno.removeSync(import.meta.filename);\n`);
+  const result = await runDenoTest([entry], options);
+  if (!exists(entry)) return result;
+  Deno.removeSync(entry);
+  if (result.failed > 0) return result;
+  const errors = `One of these files exited while loading, so none ran:\n${paths.join("\n")}`;
+  return { ...result, failed: 1, errors };
+}
+
+/** Runs the examples in the comments of modules, and in Markdown pages. */
+export function runExamples(paths: readonly string[], options: GroupOptions): Promise<GroupResult> {
+  return runDenoTest(["--doc", ...paths], options);
+}
+
+async function runDenoTest(args: readonly string[], options: GroupOptions): Promise<GroupResult> {
   const child = new Deno.Command(Deno.execPath(), {
-    args: [...TEST_ARGUMENTS, ...args],
+    args: [...TEST_ARGUMENTS, ...options.flags, ...args],
     cwd: repositoryRoot,
     stdin: "null",
     stdout: "piped",
     stderr: "piped",
+    ...(options.signal && { signal: options.signal }),
   }).spawn();
   const stderr = new Response(child.stderr).text();
   const report: string[] = [];
-  let summary = "";
+  let [planned, summary, lastTest] = [0, "", "none"];
   for await (const line of createInterface({ input: Readable.from(child.stdout) })) {
     const plain = stripVTControlCharacters(line);
-    if (/^(ok|FAILED) \| \d+ passed/.test(plain)) summary = plain;
+    const plan = /^running (\d+) tests? from /.exec(plain);
+    lastTest = /^(\S.*?) \.\.\./.exec(plain)?.[1] ?? lastTest;
+    if (plan !== null) planned += Number(plan[1]);
+    else if (/^(ok|FAILED) \| \d+ passed/.test(plain)) summary = plain;
     else if (report.length > 0 || plain.trim() === "ERRORS") report.push(line);
-    else if (!/^(running \d+ tests? from .*)?$/.test(plain)) print(line);
+    else if (plain !== "") options.print(line);
   }
   const { success, code, signal } = await child.status;
   const count = (word: string): number => Number(summary.match(`(\\d+) ${word}`)?.[1] ?? 0);
   const result = { passed: count("passed"), failed: count("failed"), ignored: count("ignored") };
-  if (result.failed > 0 || success && summary !== "") {
-    return { ...result, errors: report.join("\n") };
+  const isComplete = summary !== "" && result.passed + result.ignored >= planned;
+  if (result.failed === 0 && !(success && isComplete)) {
+    result.failed = 1;
+    report.push(
+      await stderr,
+      `deno test ended with ${signal ?? `exit code ${code}`}, and may not have run all tests. ` +
+        `The last one that started: ${lastTest}`,
+    );
   }
-  // The process crashed, a module did not load, or a test exited: the remaining tests did not run.
-  report.push(await stderr, `deno test ended early, with ${signal ?? `exit code ${code}`}`);
-  return { ...result, failed: 1, errors: report.join("\n") };
+  // The name of each test has its real location.
+  return { ...result, errors: report.join("\n").replaceAll(/=> \S*guards\.ts:\d+:\d+/g, "") };
 }
 
 /** The failures of all groups, followed by one summary line in the format of `deno test`. */
