@@ -15,6 +15,9 @@ import type { Address, ClientRuntime, Clock, Dialer } from "../runtime.ts";
 /** The longest delay that Deno's timers support. A longer one would fire immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
+/** How long an aborted dial may continue. */
+const CANCEL_DELAY_MS = 100;
+
 /** The system's clock. */
 export const denoClock: Clock = {
   now: () => Date.now(),
@@ -60,9 +63,26 @@ async function dialOne(
   // Some Deno versions cannot cancel a dial. The connection is then closed once it opens.
   const conn = signal === undefined
     ? await Deno.connect({ hostname, port })
-    : await abortableDial(Deno.connect({ hostname, port, signal }), signal);
+    : await abortableDial(cancelableConnect({ hostname, port }, signal), signal);
   conn.setNoDelay(true);
   return conn;
+}
+
+/**
+ * `Deno.connect()` leaks the socket if its signal aborts just as the connection opens. So a dial is
+ * canceled only if it is still pending a little later, which a dial to a live host rarely is.
+ */
+async function cancelableConnect(address: Address, signal: AbortSignal): Promise<Deno.TcpConn> {
+  const cancel = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const cancelLater = (): void => void (timer = setTimeout(() => cancel.abort(), CANCEL_DELAY_MS));
+  signal.addEventListener("abort", cancelLater, { once: true });
+  try {
+    return await Deno.connect({ ...address, signal: cancel.signal });
+  } finally {
+    signal.removeEventListener("abort", cancelLater);
+    clearTimeout(timer);
+  }
 }
 
 /**
