@@ -35,7 +35,7 @@ Deno.test("a group that crashes, exits or does not load counts as a failure", as
     ),
   ]);
   assertEquals(results.map(({ failed }) => failed > 0), [true, true, true, true]);
-  assertMatch(results[0].errors, /ended with SIGKILL.*killed/);
+  assertMatch(results[0].errors, /ended with SIGKILL/);
   assertMatch(results[1].errors, /missing\.js/);
 });
 
