@@ -13,7 +13,7 @@
 
 import { Server, Socket } from "node:net";
 import { resolve, sep } from "node:path";
-import { canCallLibc, giveBackMemory } from "../runtime/platforms/deno_libc.ts";
+import "./load_libc.ts";
 import { fromFileUrl, repositoryRoot } from "./paths.ts";
 
 const DEFAULT_PORTS: ReadonlySet<number> = new Set([7400, 7401, 7402]);
@@ -22,10 +22,6 @@ const DEFAULT_DATA = resolve("flowmq-data");
 /** Tests in these folders build or install programs first. */
 const isSlow = /\/tests\/(process|released|faults|browser|runtimes|sqs)\//.test(Deno.mainModule);
 const TIMEOUT_MS = (isSlow ? 20 : 5) * 60_000;
-
-// A node loads the C library once, and never closes it. If that happened during a test, the resource
-// sanitizer would report a leak.
-if (canCallLibc()) giveBackMemory();
 
 const violations: Error[] = [];
 

@@ -6,6 +6,7 @@
  * @module
  */
 
+import "./load_libc.ts";
 import { freePorts, type NodePorts } from "../cli/local_cluster/ports.ts";
 
 /** Hosts and ports for the nodes of a cluster. */

@@ -1,3 +1,4 @@
+import "../../tests/load_libc.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { until } from "../../tests/waiting.ts";
 import { Renewable } from "../renewable.ts";

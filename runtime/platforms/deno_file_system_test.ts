@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import "../../tests/load_libc.ts";
 import { entriesFrom, plain, randomFrom, soloConfiguration } from "../../storage/_testing.ts";
 import { DataDirectory } from "../../storage/shard/data_dir.ts";
 import { denoFileSystem } from "./deno_file_system.ts";

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { statfsSync } from "node:fs";
+import "../../tests/load_libc.ts";
 import { capacityOf, giveBackMemory, tryLock } from "./deno_libc.ts";
 
 /** A test that needs the C library of Linux. */

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import "../../tests/load_libc.ts";
 import { acceptAll } from "../../broker/listeners/accept.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
 import { silentLogger } from "../../broker/common/logger.ts";

@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import tls from "node:tls";
+import "../../tests/load_libc.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
 import { denoUnrefRuntime } from "./deno_client_runtime.ts";

@@ -4,6 +4,7 @@ import {
   createAuthority,
   createCertificate,
 } from "../../cli/node/certificates.ts";
+import "../../tests/load_libc.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
 import { RefusedStreamError } from "../refused_stream.ts";
 import { Renewable } from "../renewable.ts";

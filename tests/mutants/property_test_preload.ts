@@ -5,5 +5,6 @@
  */
 
 import fc from "fast-check";
+import "../load_libc.ts";
 
 fc.configureGlobal({ seed: 1, endOnFailure: true });
