@@ -20,6 +20,7 @@ import {
   PublishBatch,
 } from "../../wire/mod.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { until } from "../../tests/waiting.ts";
 import type { ClusterClient, TransferResponse } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { addTransferred, OutboxReconciler } from "./outbox_reconciler.ts";
@@ -161,16 +162,16 @@ Deno.test("OutboxReconciler transfers messages unchanged and in order", async ()
 });
 
 Deno.test("OutboxReconciler looks a queue up again for an unknown partition", async () => {
-  const rig = new Rig([
-    ...transfers(1),
-    { id: 2, target: { queue: "next", partition: 1 }, entryIndex: 12, position: 0 },
-  ]);
-  // The queue gets its second partition right after it was looked up.
-  const before = rig.partitions;
-  let looks = 0;
-  Object.defineProperty(rig, "partitions", {
-    get: () => looks++ === 0 ? before : [...before, { id: 10, number: 1, shard: 0 }],
-  });
+  const added = { queue: "next", partition: 1 };
+  const rig = new Rig([...transfers(1), { id: 2, target: added, entryIndex: 12, position: 0 }]);
+  // The second lane opens only after the queue was looked up with one partition.
+  const { outbox } = rig.machine;
+  const lanes = [...outbox.lanes].slice(0, 1);
+  Object.defineProperty(outbox, "lanes", { value: lanes, configurable: true });
+  rig.reconciler.setLeading(true);
+  Reflect.deleteProperty(outbox, "lanes");
+  await until("the first message has arrived", () => outbox.size === 1);
+  rig.partitions = [...rig.partitions, { id: 10, number: 1, shard: 0 }];
   rig.applyAtTarget({
     kind: "createPartition",
     partitionId: 10,
@@ -180,7 +181,7 @@ Deno.test("OutboxReconciler looks a queue up again for an unknown partition", as
     settings: queueSettings(),
   });
   await rig.finish();
-  assertEquals(rig.bodies.toSorted(), ["- 11/1", "k 12/0"]);
+  assertEquals(rig.bodies, ["- 11/1", "k 12/0"]);
 });
 
 Deno.test("OutboxReconciler stores each message once despite lost responses", async () => {

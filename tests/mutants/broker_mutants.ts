@@ -41,8 +41,11 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         'this.#reads.begin((context) => this.#raft.readIndex(context).kind === "accepted", done);',
       replace: "done(true);",
     }],
-    foundBy: "cluster",
-    needs: ["replicas", "readers"],
+    foundBy: {
+      file: "tests/simulation/scenarios/read_test.ts",
+      name: "cut off from its followers",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "answers-a-read-before-its-index-is-applied",
@@ -161,7 +164,11 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "    if (!predecessor.isIdle) {",
       replace: "    if (predecessor === this) {",
     }],
-    foundBy: "cluster",
+    foundBy: {
+      file: "tests/simulation/scenarios/client_test.ts",
+      name: "a publish after a timeout does not overtake",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "does-not-attach-its-consumers-again",
@@ -356,6 +363,10 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "void link.flushed().then(() => FRAMES.release(memory));",
       replace: "FRAMES.release(memory);",
     }],
-    foundBy: "cluster",
+    foundBy: {
+      file: "broker/clients/delivery_sender_test.ts",
+      name: "a large frame's buffer is reused only after the",
+    },
+    why: "few of its seeds reach this case",
   },
 ];

@@ -63,8 +63,11 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       find: "  messages.sort((a, b) => a.batch.orderOf(a.at) - b.batch.orderOf(b.at));\n",
       replace: "",
     }],
-    foundBy: "cluster",
-    needs: ["management"],
+    foundBy: {
+      file: "tests/simulation/scenarios/growing_test.ts",
+      name: "publisher order holds while a queue grows twice,",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "places-again-before-all-is-known",
@@ -97,7 +100,10 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       replace:
         "    const queue = this.#queues.get(name) ?? await this.#find(target);\n    if (queue === undefined) return",
     }],
-    foundBy: "cluster",
-    needs: ["management", "fanOut"],
+    foundBy: {
+      file: "broker/reconcilers/outbox_reconciler_test.ts",
+      name: "looks a queue up again",
+    },
+    why: "few of its seeds reach this case",
   },
 ];

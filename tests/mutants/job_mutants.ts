@@ -15,8 +15,11 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       find: "  if (at === list.length) return results;\n",
       replace: "  if (at === list.length) return results.map(() => results[0]!);\n",
     }],
-    foundBy: "cluster",
-    needs: ["jobResults"],
+    foundBy: {
+      file: "tests/cluster/jobs_test.ts",
+      name: "an HTTP worker reports progress and a result,",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "cancellation-does-not-abort-the-signal",

@@ -62,8 +62,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       find: "failures >= maxDeliveries &&",
       replace: "failures > maxDeliveries &&",
     }],
-    foundBy: "cluster",
-    needs: ["deliveryLimit"],
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "moves-a-dead-letter-twice",
@@ -118,8 +118,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace:
         "    this.#liveKeys = undefined;\n    this.#windows?.releaseBudget();\n    this.#windows = undefined;\n",
     }],
-    foundBy: "cluster",
-    needs: ["deduplication"],
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "leaves-unique-texts-out-of-the-snapshot",
@@ -152,8 +152,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
       replace:
         "    if (delayMs === 0) this.#setReleaseCount(offset, (this.#releaseCounts.get(offset) ?? 0) + 1);\n",
     }],
-    foundBy: "cluster",
-    needs: ["deliveryLimit", "releases"],
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "a-partition-takes-the-whole-rate",

@@ -28,8 +28,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "(holder ?? sharedHolder) === sharedHolder",
       replace: "true",
     }],
-    foundBy: "cluster",
-    needs: ["receivers"],
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "gives-a-poison-candidate-to-a-receiver-with-others",
@@ -144,8 +144,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "const isSpared = isCauseUnknown && !this.poisonCandidates.has(offset);",
       replace: "const isSpared = false;",
     }],
-    foundBy: "cluster",
-    needs: ["deliveryLimit"],
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "delivers-what-was-removed",
@@ -204,7 +204,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "if (this.#size < this.#capacityMax) {",
       replace: "if (this.#size < CAPACITY_MIN) {",
     }],
-    foundBy: "cluster",
+    foundBy: { file: "queue/sessions/producer_window_test.ts" },
+    why: "few of its seeds reach this case",
   },
   {
     name: "answers-a-repeat-with-another-receipt",
@@ -224,7 +225,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)",
       replace: "consumer === undefined || this.#messages.leaseOf(offset) === NO_SLOT",
     }],
-    foundBy: "cluster",
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "leases-end-without-a-leader",
@@ -323,8 +325,11 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "const end = at === this.#chunks.length - 1 ? this.#length : chunk.length;",
       replace: "const end = chunk.length;",
     }],
-    foundBy: "cluster",
-    needs: ["shortLog"],
+    foundBy: {
+      file: "queue/structures/batch_index_test.ts",
+      name: "BatchIndex.capture() is unaffected by later",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "dead-messages-keep-their-bytes",
@@ -376,7 +381,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       replace: "    if (deliveryCount > 3) return this.#messages.end(offset);\n" +
         "    if (waitMs > 0) this.#messages.delay",
     }],
-    foundBy: "cluster",
+    foundBy: MODEL_TEST,
+    why: "few of its seeds reach this case",
   },
   {
     name: "a-restored-lease-is-not-counted",

@@ -136,8 +136,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       replace:
         "  core.electionElapsed = 0;\n  if (message.term > core.term) {\n    if (!handleHigherTerm",
     }],
-    foundBy: "cluster",
-    needs: ["replicas"],
+    foundBy: { file: "raft/elections_test.ts" },
+    why: "few of its seeds reach this case",
   },
   {
     name: "cuts-its-log-at-a-stale-append",
@@ -199,8 +199,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       find: "if (isOnlyVoter(core)) {",
       replace: "if (core.termCommitted) {",
     }],
-    foundBy: "cluster",
-    needs: ["replicas", "readers"],
+    foundBy: { file: "raft/reads_test.ts", name: "readIndex() on a leader completes after a" },
+    why: "few of its seeds reach this case",
   },
   {
     name: "reads-before-its-term-is-established",
@@ -243,7 +243,10 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       find: "total > core.settings.uncommittedBytesMax",
       replace: "total < 0",
     }],
-    foundBy: "cluster",
-    needs: ["smallWindows"],
+    foundBy: {
+      file: "raft/replication_test.ts",
+      name: "Proposals are rejected while too many bytes are",
+    },
+    why: "few of its seeds reach this case",
   },
 ];

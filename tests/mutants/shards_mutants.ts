@@ -26,8 +26,11 @@ export const SHARDS_MUTANTS: readonly Mutant[] = [
       find: 'return { kind: "founding", isFounder: false };',
       replace: 'return { kind: "founding", isFounder: true };',
     }],
-    foundBy: "cluster",
-    needs: ["replicas", "addedShards"],
+    foundBy: {
+      file: "queue/machine/shard_count_test.ts",
+      name: "a node bootstraps new shards once: not after a",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "forgets-how-many-shards-it-had",

@@ -62,7 +62,11 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
       find: 'attemptAsync("sync", path, () => this.#file!.syncData());',
       replace: 'attemptAsync("sync", path, () => this.#file!.syncData().catch(() => {}));',
     }],
-    foundBy: "cluster",
+    foundBy: {
+      file: "storage/shard/shard_store_test.ts",
+      name: "ShardStore rejects pending and later writes after",
+    },
+    why: "few of its seeds reach this case",
   },
   {
     name: "skips-the-sync-of-the-journal",

@@ -1,11 +1,11 @@
 /**
- * Scenario test for reads on a leader that has more entries to apply than fit in one event loop
- * turn.
+ * Scenario tests for linearizable reads.
  *
  * @module
  */
 
-import { assert } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { RequestTimeoutError } from "../../../mod.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import { ScenarioHarness } from "./harness.ts";
 
@@ -48,5 +48,21 @@ Deno.test("a read waits until all earlier committed entries are applied", async 
   });
   // Some reads must have arrived before the log was applied, or the test would prove nothing.
   assert(early > 0);
+  await stage.end();
+});
+
+Deno.test("a leader that is cut off from its followers answers no read", async () => {
+  const stage = new ScenarioHarness(1);
+  await stage.start();
+  const { leader, followers } = stage;
+  const { client } = await stage.connect([leader], { name: "reader" });
+  await stage.wait(client.createQueue("jobs"));
+  assertEquals((await stage.wait(client.queues())).length, 1);
+  stage.cut([leader.machine], followers.map(({ machine }) => machine));
+  // The timeout is shorter than the time after which the leader steps down.
+  await stage.wait(assertRejects(() => client.queues({ timeoutMs: 100 }), RequestTimeoutError));
+  assertEquals(stage.leader, leader);
+  stage.cluster.network.healAll();
+  await stage.wait(client.close());
   await stage.end();
 });
