@@ -15,10 +15,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       find: "  if (at === list.length) return results;\n",
       replace: "  if (at === list.length) return results.map(() => results[0]!);\n",
     }],
-    foundBy: {
-      file: "tests/cluster/jobs_test.ts",
-      name: "an HTTP worker reports progress and a result,",
-    },
+    foundBy: { file: "wire/commands/job_results_test.ts" },
     why: "few of its seeds reach this case",
   },
   {
