@@ -4,6 +4,7 @@
  * @module
  */
 
+import { until } from "../waiting.ts";
 import { buildShim } from "./fault_injection.ts";
 
 /** Storage for a node's data. */
@@ -68,6 +69,22 @@ async function tool(name: string, args: readonly string[], good: readonly number
   throw new Error(`${name} ${args.join(" ")}: exit code ${code}: ${words.trim()}`);
 }
 
+/**
+ * Waits while the file system is busy. A program that another test file is starting briefly shares
+ * all open files of this process.
+ */
+function unmount(path: string): Promise<void> {
+  return until(`${path} is no longer busy`, async () => {
+    try {
+      await tool("umount", [path]);
+      return true;
+    } catch (error) {
+      if (String(error).includes("busy")) return false;
+      throw error;
+    }
+  });
+}
+
 /** The exit codes of `e2fsck` for a clean and for a repaired file system. */
 const fsckDone = [0, 1];
 
@@ -109,7 +126,7 @@ export class LoopDisk implements TestDisk {
   }
 
   async recover(): Promise<void> {
-    await tool("umount", [this.mount]);
+    await unmount(this.mount);
     // A mount namespace that was created meanwhile keeps the old file system alive, and mounting the
     // same file again would return that one, still shut down.
     await tool("cp", ["--sparse=always", `${this.#base}/image`, `${this.#base}/copy`]);
@@ -119,7 +136,7 @@ export class LoopDisk implements TestDisk {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await tool("umount", [this.mount]);
+    await unmount(this.mount);
     await Deno.remove(this.#base, { recursive: true });
   }
 
@@ -174,7 +191,7 @@ export class SmallDisk implements TestDisk {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await tool("umount", [this.mount]);
+    await unmount(this.mount);
     await Deno.remove(this.mount);
   }
 }
