@@ -76,13 +76,14 @@ processTest(
     const other = leader === old ? nodes[0]! : leader;
     await old.stop();
     versions.set(old.id, "released");
-    assertMatch(String(await assertRejects(() => old.start())), /feature level 3/);
-    assertMatch(
-      await Deno.readTextFile(other.settings.logPath),
-      new RegExp(
-        `Node ${old.id} runs a version that is too old .*upgrade it to FlowMQ 0\\.4\\.0 or later`,
-      ),
+    const rejection = new RegExp(
+      `Node ${old.id} runs a version that is too old .*upgrade it to FlowMQ 0\\.4\\.0 or later`,
     );
+    // The old node can exit before it has reached a peer, so it is restarted as by a supervisor.
+    await until("a peer rejects the old node", async () => {
+      assertMatch(String(await assertRejects(() => old.start())), /feature level 3/);
+      return rejection.test(await Deno.readTextFile(other.settings.logPath));
+    });
     const status = await test.shell.run("flowmq cluster status");
     assertMatch(
       status.stdout,
