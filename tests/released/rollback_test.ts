@@ -1,6 +1,6 @@
 /**
- * Rollback. Nodes can always return to a release with the current feature level. They can return to
- * the previous level while finalization is deferred, and not afterward.
+ * Rollback. Nodes can return to the previous feature level while finalization is deferred, and not
+ * afterward.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { LocalNode, LocalNodeSettings } from "../../cli/local_cluster/local
 import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
-import { latestRelease, releases } from "./released_version.ts";
+import { releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
 /** The release that introduced the previous feature level. */
@@ -54,7 +54,8 @@ processTest(
     assertEquals(check.code, 0, check.stdout + check.stderr);
     assertStringIncludes(
       check.stdout,
-      `version 0.3.0, feature level 2\nready to upgrade to ${currentVersion}\n\n` +
+      `version ${release.version}, feature level ${FEATURE_LEVEL - 1}\n` +
+        `ready to upgrade to ${currentVersion}\n\n` +
         `Once all nodes run ${currentVersion}, a downgrade `,
     );
     for (const version of ["today", "released", "today"] as const) {
@@ -69,7 +70,7 @@ processTest(
     };
     await until(
       "all nodes have the new level",
-      async () => (await levels()).every((level) => level === 3),
+      async () => (await levels()).every((level) => level === FEATURE_LEVEL),
     );
 
     const [leader, old] = [await nemesis.leadingNode(), nodes.at(-1)!];
@@ -77,54 +78,22 @@ processTest(
     await old.stop();
     versions.set(old.id, "released");
     const rejection = new RegExp(
-      `Node ${old.id} runs a version that is too old .*upgrade it to FlowMQ 0\\.4\\.0 or later`,
+      `Node ${old.id} runs a version that is too old .*upgrade it to FlowMQ ${currentVersion} or later`,
     );
     // The old node can exit before it has reached a peer, so it is restarted as by a supervisor.
     await until("a peer rejects the old node", async () => {
-      assertMatch(String(await assertRejects(() => old.start())), /feature level 3/);
+      assertMatch(
+        String(await assertRejects(() => old.start())),
+        new RegExp(`feature level ${FEATURE_LEVEL}`),
+      );
       return rejection.test(await Deno.readTextFile(other.settings.logPath));
     });
     const status = await test.shell.run("flowmq cluster status");
     assertMatch(
       status.stdout,
-      /^Node \d runs a version that is too old .* upgrade it to FlowMQ 0\.4\.0/m,
+      new RegExp(`^Node \\d runs a version that is too old .* FlowMQ ${currentVersion}`, "m"),
     );
     await move(old, "today");
     assertEquals((await client.queues()).map(({ name }) => name), ["jobs"]);
-  },
-);
-
-const sameLevel = new Versions(latestRelease);
-
-processTest(
-  `all nodes can roll back to ${latestRelease.version} without --hold-upgrade`,
-  { adapt: sameLevel.adapt },
-  async (test) => {
-    const nemesis = await test.nemesis();
-    const client = await test.connect("worker");
-    const jobs = client.queue("jobs");
-    assertEquals(
-      await test.shell.output("flowmq cluster upgrade check"),
-      `version ${latestRelease.version}, feature level ${FEATURE_LEVEL}\n` +
-        `ready to upgrade to ${currentVersion}\n`,
-    );
-    const published: string[] = [];
-    for (const version of ["today", "released"] as const) {
-      for (const node of test.cluster.nodes) {
-        await node.stop();
-        sameLevel.set(node.id, version);
-        await nemesis.restart(node);
-        await nemesis.untilLevel(node);
-        assertEquals(
-          (await client.nodeStatus(node.clientAddress)).version,
-          version === "today" ? currentVersion : latestRelease.version,
-        );
-        published.push(`${version} ${node.id}`);
-        await jobs.publish(published.at(-1)!);
-      }
-      await client.finishUpgrade();
-    }
-    assertEquals(await Array.fromAsync(jobs.peek(), (message) => message.text()), published);
-    await test.shell.output("flowmq verify");
   },
 );

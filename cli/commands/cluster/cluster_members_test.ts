@@ -182,7 +182,7 @@ Deno.test("a node that is lost during a deferred upgrade can be removed, and the
   assertStringIncludes(blocked.stderr.join("\n"), "flowmq cluster replace or remove first");
   assertEquals((await call("remove 3")).code, ExitCode.ok);
   assertStringIncludes((await call("status")).stdout, "feature level 2");
-  assertEquals((await call("upgrade finish")).stdout, "the cluster is now at feature level 3\n");
+  assertEquals((await call("upgrade finish")).stdout, "the cluster is now at feature level 4\n");
 });
 
 Deno.test("upgrade finish --lost skips a node that was lost before there was a member list", async () => {
@@ -199,6 +199,6 @@ Deno.test("upgrade finish --lost skips a node that was lost before there was a m
   assertEquals((await call("remove 3")).code, ExitCode.ok);
   await until(
     "all shards follow",
-    async () => (await call("status")).stdout.includes("feature level 3"),
+    async () => (await call("status")).stdout.includes("feature level 4"),
   );
 });
