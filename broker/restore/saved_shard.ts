@@ -14,6 +14,7 @@ import {
   SettleOperation,
   type ShardMachine,
 } from "../../queue/mod.ts";
+import { hasByteLimit, QUEUE_SETTINGS } from "../../queue/format/settings.ts";
 import type { Entry } from "../../raft/mod.ts";
 import { decodeCommand, stampCommand } from "../../wire/mod.ts";
 import type { MessageSource } from "../reconcilers/packed_partition.ts";
@@ -123,10 +124,14 @@ export class SavedShard implements MessageSource {
     this.apply({ kind: "createPartition", ...partition, settings, revision });
   }
 
-  /** Removes a partition's size limits. */
+  /**
+   * Raises a partition's size limits out of reach. A byte limit stays, because the partition tracks
+   * sizes only while it has one, and needs them when the restore gives it its own limits back.
+   */
   liftLimits(partitionId: number): void {
     const { settings } = this.machine.identity(partitionId)!;
-    const noLimits = { maxMessages: 0, maxBytes: 0, maxReady: -1, maxReadyBytes: -1 };
+    const maxBytes = hasByteLimit(settings) ? QUEUE_SETTINGS.maxBytes.max : 0;
+    const noLimits = { maxMessages: 0, maxBytes, maxReady: -1, maxReadyBytes: -1 };
     this.#update(partitionId, { settings: { ...settings, ...noLimits } });
   }
 

@@ -139,6 +139,19 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         assertMatch(notes, /\d+ confirmed messages in transit to partitions that the backup lacks/);
       });
 
+      await t.step("a queue at a byte limit is restored with the copies in transit", async () => {
+        for (const limit of ["maxBytes", "maxReadyBytes"]) {
+          const f = await fixture("feeds", limit);
+          await client.editQueue(f.target, { maxMessages: 0, [limit]: 1 });
+          await client.queue(f.source).publish("in transit");
+          await f.backup(f.target);
+          const copy = client.queue(`${f.target}-copy`);
+          assertEquals((await f.restore(`--queue ${f.target} --as ${copy.name}`)).messages, 2);
+          const bodies = await Array.fromAsync(copy.peek(), (one) => one.text());
+          assertEquals(bodies, ["first", "in transit"]);
+        }
+      });
+
       await t.step("pendingCopies includes the copies in the outbox", async () => {
         const f = await fixture("topic", "e");
         await client.topic("e").publishBatch([{ body: "0" }, { body: "1" }, { body: "2" }]);

@@ -251,6 +251,11 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       const topicsAndJobsOf = await fillTopicsAndJobs(release, source);
       const topicsAndJobs = await topicsAndJobsOf(source);
       const before = await restorableContentsOf(source);
+      // The copy stays in transit, because its target is at its byte limit.
+      await source.createQueue("full", { maxBytes: 1 });
+      await source.queue("full").publish("first");
+      await source.createQueue("hub", { feeds: [{ queue: "full" }] });
+      await source.queue("hub").publish("in transit");
       const { token } = await source.users.add("ann", ["admin"]);
       const { path, args } = release.program;
       const released = [path, ...args].map((word) => `'${word}'`).join(" ");
@@ -266,7 +271,10 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       await test.shell.output("flowmq restore old.backup");
 
       const target = await test.connect("restored", { token }, connect);
-      assertEquals(await restorableContentsOf(target), before);
+      const { full: _, hub: __, ...restored } = await restorableContentsOf(target);
+      assertEquals(restored, before);
+      const arrived = await Array.fromAsync(target.queue("full").peek(), (one) => one.text());
+      assertEquals(arrived, ["first", "in transit"]);
       assertEquals(await topicsAndJobsOf(target), topicsAndJobs);
       assertEquals((await target.users.list()).map(({ name }) => name), ["ann"]);
       const again = await target.queue("plain")
@@ -276,11 +284,8 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq topic add news`);
       await test.shell.output(`FLOWMQ_TOKEN=${token} flowmq backup new.backup`);
       const check = `${released} backup check new.backup 2>&1`;
-      if (isAtLeast(release, "0.4.0")) await test.shell.output(check);
-      else {
-        // A version without topics rejects the backup, instead of restoring them as queues.
-        assertMatch(await test.shell.output(`! ${check}`), /use that version, or a later one/i);
-      }
+      // A release rejects a backup of a higher feature level, instead of misreading its state.
+      assertMatch(await test.shell.output(`! ${check}`), /use that version(, or a| or) later/i);
     },
   );
 }
