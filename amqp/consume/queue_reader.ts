@@ -117,7 +117,7 @@ export class QueueReader {
     const { core } = this.#host;
     while (!this.#isEnded && !core.isClosed) {
       try {
-        const queue = await core.queues.refresh(this.name);
+        const queue = await core.queues.refresh(this.name, {}, "consume");
         if (queue.id !== this.#queueId || this.#isEnded) return;
         this.#addPartitions(queue);
         if (this.partitions.length >= partitionCount) return;

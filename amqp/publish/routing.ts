@@ -103,7 +103,7 @@ export class Routing {
   /** Returns the queue, or nothing if there is none. */
   async #lookUp(target: Target): Promise<readonly Target[]> {
     try {
-      const queue = await coreOf(this.#channel.client).queues.refresh(target.name, WAIT);
+      const queue = await coreOf(this.#channel.client).queues.refresh(target.name, WAIT, "publish");
       return queue.topic === undefined ? [target] : [];
     } catch (error) {
       if (error instanceof QueueNotFoundError) return [];

@@ -19,7 +19,8 @@
  * - The permissions of the topic NAME are those of `topic:NAME`. A subscription or fallback also needs
  *   `publish` or `manage` on its target. A user who manages either end may remove a subscription.
  *
- * A denial does not reveal whether a named queue exists. A partition of an invisible queue is
+ * A denial names a permission that, once granted, removes it. It does not reveal whether a named
+ * queue exists. A partition of an invisible queue is
  * reported as not found.
  *
  * @module
@@ -50,6 +51,7 @@ import {
   type RequestOf,
 } from "../../wire/mod.ts";
 import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
+import { denialText, type MissingPermission } from "./denial_text.ts";
 
 /**
  * A publish or settle request. Its session and partition are encoded in the command that it
@@ -125,9 +127,9 @@ export const PERMISSIONS: {
   trend: ["login"],
   purgePartition: ["partition", "manage"],
   emptyPartition: ["partition", "manage"],
-  removeMessage: ["partition", "manage"],
+  removeMessage: ["partition", "cancel", "manage"],
   promoteMessage: ["partition", "manage"],
-  cancelJob: ["partition", "manage"],
+  cancelJob: ["partition", "cancel", "manage"],
   replay: ["partition", "manage"],
 
   createTopic: ["topic", "manage"],
@@ -153,7 +155,7 @@ export const PERMISSIONS: {
 
   createBatch: ["partition", "publish"],
   sealBatch: ["partition", "publish"],
-  cancelBatch: ["partition", "publish", "manage"],
+  cancelBatch: ["partition", "cancel", "publish", "manage"],
   findBatch: ["partition", ...VERBS],
   listBatches: ["partition", ...VERBS],
 
@@ -239,23 +241,39 @@ export function denialOf(
   request: ClientRequest,
   machine: ShardMachine,
 ): Denial | undefined {
-  const { access } = machine;
   const sessionId = sessionOf(request);
   if (sessionId !== undefined && !ownsSession(user, sessionId, machine)) {
     return { name: "sessionNotFound", message: `Session ${sessionId} not found` };
   }
+  const missing = missingFor(user, request, machine);
+  if (missing === undefined) return undefined;
+  if ("partitionId" in missing) {
+    const message = `Partition ${missing.partitionId} not found in this shard`;
+    return { name: "partitionNotFound", message };
+  }
+  const message = denialText(user, missing, machine.level);
+  return { name: "permissionDenied", message };
+}
+
+/** Returns the first permission that a user lacks for a request, or an invisible partition. */
+function missingFor(
+  user: string,
+  request: ClientRequest,
+  machine: ShardMachine,
+): MissingPermission | { readonly partitionId: number } | undefined {
+  const { access } = machine;
   if (request.kind === "incoming" && request.count === 0) {
     // A request for the count alone reveals no messages, so it is allowed if the user can see
     // either the queue or the source of its dead letters.
     const isVisible = [request.queue, request.diedIn ?? sourceQueueOf(request.queue)]
       .some((queue) => access.sees(user, queue));
-    return isVisible ? undefined : denied(user, VERBS, request.queue);
+    return isVisible ? undefined : { verbs: VERBS, queue: request.queue };
   }
   if (request.kind === "listSubscriptions") {
     const { topic, target } = request;
     const hidden = [topic === undefined ? undefined : topicTarget(topic), target]
       .find((name) => name !== undefined && !access.sees(user, name));
-    return hidden === undefined ? undefined : denied(user, VERBS, hidden);
+    return hidden === undefined ? undefined : { verbs: VERBS, queue: hidden };
   }
   if (request.kind === "joinCluster" && access.joinsLeft(user) !== undefined) return undefined;
   if (isReplyByName(request, machine) && access.allowsSome(user, "consume")) return undefined;
@@ -265,28 +283,30 @@ export function denialOf(
   if (about === "login") return undefined;
   if (about === "cluster") {
     const [verb] = verbs as [Verb];
-    return access.allowsSome(user, verb) ? undefined : denied(user, verbs);
+    return access.allowsSome(user, verb) ? undefined : { verbs };
   }
-  if (about === "topic") return topicDenial(user, request as TopicRequest, verbs, machine);
+  if (about === "topic") return missingForTopic(user, request as TopicRequest, verbs, machine);
   const mayUse = (queue: string) => verbs.some((verb) => access.allows(user, verb, queue));
   if (about === "queue") {
     const queue = (request as { name?: string }).name ?? (request as { queue: string }).queue;
     const hasValidSettings = !isReplyQueue(queue) || hasReplySettings(request) ||
       access.allowsSome(user, "admin");
-    if (!mayUse(queue) || !hasValidSettings) return denied(user, verbs, queue);
+    if (!hasValidSettings) return { verbs: ["admin"], queue };
+    if (!mayUse(queue)) {
+      return request.kind === "findQueue" ? missingForLookup(request) : { verbs, queue };
+    }
     const forbidden = "settings" in request
       ? targetQueuesOf(request.settings).find((name) => !access.allows(user, "publish", name))
       : undefined;
-    if (forbidden !== undefined) return denied(user, ["publish"], forbidden);
-    return "settings" in request ? deadLetterDenial(user, request.settings, machine) : undefined;
+    if (forbidden !== undefined) return { verbs: ["publish"], queue: forbidden };
+    return "settings" in request
+      ? missingForDeadLetters(user, request.settings, machine)
+      : undefined;
   }
   for (const partitionId of partitionsOf(request)) {
     const queue = machine.identity(partitionId)?.queueName;
-    if (queue === undefined || !access.sees(user, queue)) {
-      const message = `Partition ${partitionId} not found in this shard`;
-      return { name: "partitionNotFound", message };
-    }
-    if (!mayUse(queue)) return denied(user, verbs, queue);
+    if (queue === undefined || !access.sees(user, queue)) return { partitionId };
+    if (!mayUse(queue)) return { verbs, queue };
   }
   // An awaited redrive (one whose client waits for the result) skips this check. It instead reports
   // each dead letter that its user may not publish.
@@ -299,15 +319,31 @@ export function denialOf(
     const home = settings.forDeadLetters ? undefined : sourceQueueOf(queueName);
     const to = request.to ?? request.diedIn ?? (home === queueName ? undefined : home);
     if (to !== undefined) {
-      return access.allows(user, "publish", to) ? undefined : denied(user, ["publish"], to);
+      return access.allows(user, "publish", to) ? undefined : { verbs: ["publish"], queue: to };
     }
     const canMoveAny = !settings.forDeadLetters || access.allowsSome(user, "publish");
-    return canMoveAny ? undefined : denied(user, ["publish"], "QUEUE");
+    return canMoveAny ? undefined : {
+      verbs: ["publish"],
+      action: `redrive the dead letters in ${JSON.stringify(queueName)}`,
+      on: "a queue that they came from",
+    };
   }
   if (request.kind !== "settleAndPublish") return undefined;
   const forbidden = decodeSettleAndPublish(request.command).targets
     .find(({ queue }) => !isReplyQueue(queue) && !access.allows(user, "publish", queue));
-  return forbidden === undefined ? undefined : denied(user, ["publish"], forbidden.queue);
+  return forbidden === undefined ? undefined : { verbs: ["publish"], queue: forbidden.queue };
+}
+
+/** Any permission allows a lookup, so the denial names the one that the next request needs. */
+function missingForLookup(
+  { name, needs = [], forReply }: RequestOf<"findQueue">,
+): MissingPermission {
+  if (forReply && isReplyQueue(name)) {
+    const action = `reply to ${JSON.stringify(name)}`;
+    return { verbs: ["consume"], action, on: "the queue of the request" };
+  }
+  const verbs = [...new Set(needs)].flatMap((need) => VERBS.filter((verb) => verb === need));
+  return { verbs: verbs.length === 0 ? VERBS : verbs, queue: name };
 }
 
 /**
@@ -328,16 +364,16 @@ type TopicRequest = RequestOf<
   "createTopic" | "deleteTopic" | "findTopic" | "subscribe" | "unsubscribe" | "route"
 >;
 
-function topicDenial(
+function missingForTopic(
   user: string,
   request: TopicRequest,
   verbs: readonly Verb[],
   { access }: ShardMachine,
-): Denial | undefined {
-  const denialOn = (name: string, required: readonly Verb[]) =>
+): MissingPermission | undefined {
+  const missingOn = (name: string, required: readonly Verb[]) =>
     required.some((verb) => access.allows(user, verb, name))
       ? undefined
-      : denied(user, required, name);
+      : { verbs: required, queue: name };
   const topic = topicTarget("subscription" in request ? request.subscription.topic : request.topic);
   const target = "subscription" in request
     ? request.subscription.target
@@ -345,21 +381,21 @@ function topicDenial(
   const managesAnEnd = request.kind === "unsubscribe" &&
     [topic, target!].some((name) => access.allows(user, "manage", name));
   if (managesAnEnd) return undefined;
-  return denialOn(topic, verbs) ??
-    (target === undefined ? undefined : denialOn(target, ["publish", "manage"]));
+  return missingOn(topic, verbs) ??
+    (target === undefined ? undefined : missingOn(target, ["publish", "manage"]));
 }
 
 /** Checks the permission to publish to every destination that dead letters may be routed to. */
-function deadLetterDenial(
+function missingForDeadLetters(
   user: string,
   settings: Partial<QueueSettings>,
   { access }: ShardMachine,
-): Denial | undefined {
+): MissingPermission | undefined {
   // Invalid settings are rejected later.
   if (queueSettingsProblem(settings) !== undefined) return undefined;
   const { deadLetterTopic: topic, deadLetterForward: forward } = settings;
   if (topic && !access.allows(user, "publish", topicTarget(topic))) {
-    return denied(user, ["publish"], topicTarget(topic));
+    return { verbs: ["publish"], queue: topicTarget(topic) };
   }
   if (!forward) return undefined;
   const prefix = forwardPrefixOf(forward);
@@ -367,7 +403,7 @@ function deadLetterDenial(
   // every routing key.
   return access.allows(user, "publish", prefix === undefined ? forward : `${prefix}\0`)
     ? undefined
-    : denied(user, ["publish"], prefix === undefined ? forward : `${prefix}*`);
+    : { verbs: ["publish"], queue: prefix === undefined ? forward : `${prefix}*` };
 }
 
 /** The queues that these settings route messages to. */
@@ -407,28 +443,4 @@ function ownsSession(user: string, sessionId: number, machine: ShardMachine): bo
   return session === undefined
     ? sessionId <= machine.appliedIndex
     : (session.user ?? user) === user;
-}
-
-const ACTIONS: { readonly [V in Verb]: string } = {
-  publish: "publish to",
-  consume: "consume from",
-  manage: "manage",
-  monitor: "see",
-  admin: "administer",
-};
-
-function denied(user: string, verbs: readonly Verb[], queue?: string): Denial {
-  const isAny = verbs.length === VERBS.length;
-  const action = isAny ? "access" : ACTIONS[verbs[0]!];
-  // A lookup does not show what the caller intends, so the examples depend on the name alone.
-  const isForDeadLetters = queue !== undefined && sourceQueueOf(queue) !== queue;
-  const examples: readonly Verb[] = isForDeadLetters ? ["consume"] : ["publish", "consume"];
-  const names = (isAny ? examples : verbs)
-    .map((verb) => queue === undefined ? verb : `${verb}=${queue}`);
-  const what = queue === undefined ? "the cluster" : JSON.stringify(queue);
-  const required = `${isAny ? "a permission such as" : "the permission"} ${names.join(" or ")}`;
-  return {
-    name: "permissionDenied",
-    message: `User ${user} is not allowed to ${action} ${what}: this requires ${required}`,
-  };
 }

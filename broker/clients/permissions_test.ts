@@ -1,6 +1,8 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { VERBS } from "../../queue/tables/access.ts";
 import { type Command, type QueueSettings, queueSettings, ShardMachine } from "../../queue/mod.ts";
+import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
+import { namedPermission } from "../../tests/cluster/named_permissions.ts";
 import type { GivenSettings } from "../../queue/format/settings.ts";
 import {
   type ClientRequest,
@@ -12,6 +14,7 @@ import {
   replyQueueOf,
   RequestType,
 } from "../../wire/mod.ts";
+import { denialText } from "./denial_text.ts";
 import { denialOf, PERMISSIONS } from "./permissions.ts";
 
 /** Partition 1 belongs to the queue orders, partition 2 to payments. */
@@ -34,7 +37,7 @@ function apply(command: Command): void {
   if (kind === "refused") throw new Error(`${command.kind} was refused`);
 }
 
-apply({ kind: "raiseLevel", level: 2 });
+apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
 const partition = {
   kind: "createPartition",
   partitionNumber: 0,
@@ -287,11 +290,11 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     trend: everybody,
     purgePartition: "manage admin",
     emptyPartition: "manage admin",
-    removeMessage: "manage admin",
+    removeMessage: "cancel manage admin",
     promoteMessage: "manage admin",
     findJob: "publish consume admin",
     reportProgress: "consume admin",
-    cancelJob: "manage admin",
+    cancelJob: "cancel manage admin",
     replay: "manage admin",
     addSchedule: "publish admin",
     ensureSchedule: "publish admin",
@@ -310,7 +313,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     unsubscribe: "manage admin",
     listSubscriptions: whoSees,
     route: "publish admin",
-    cancelBatch: "publish manage admin",
+    cancelBatch: "publish cancel manage admin",
     findBatch: whoSees,
     listBatches: whoSees,
     startRedrive: "consume admin",
@@ -580,5 +583,44 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
   assertEquals([make({}), make({ ...settings, maxMessages: 1 })], [
     "permissionDenied",
     "permissionDenied",
+  ]);
+});
+
+Deno.test("granting the permission that a denial names removes that denial, for every request", () => {
+  const secret = "1".repeat(32);
+  const queues = ["plain", "plain.dead", replyQueueOf(secret, "ann"), replyQueueOf(secret, "bob")];
+  const grant = (allow: string[]) => apply({ kind: "setUser", name: "ann", create: false, allow });
+  apply({ kind: "setUser", name: "ann", create: true, allow: [] });
+  apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test", user: "ann" });
+  const sessionId = index;
+  for (const [number, queueName] of queues.entries()) {
+    const partitionId = 10 + number;
+    apply({ ...partition, partitionId, queueId: partitionId, queueName });
+    const requests = [{ maxDeliveries: 0, removeUnusedMs: 1_000 }, { feeds: [{ queue: "fed" }] }]
+      .flatMap((settings) =>
+        Object.values(requestsOf(sessionId, queueName, partitionId, settings))
+      );
+    requests.push({ kind: "findQueue", name: queueName, forReply: true });
+    for (const request of requests) {
+      for (const start of [[], ["monitor"], ["publish=other", "monitor"]]) {
+        const allow = [...start];
+        for (;;) {
+          grant(allow);
+          const denial = denialOf("ann", request, machine);
+          if (denial?.name !== "permissionDenied") break;
+          const permission = namedPermission(denial.message);
+          assert(!allow.includes(permission), `${request.kind} with ${allow}: ${denial.message}`);
+          allow.push(permission);
+        }
+      }
+    }
+  }
+});
+
+Deno.test("a denial does not name the cancel permission before it can be granted", () => {
+  const missing = { verbs: ["cancel", "manage"], queue: "jobs" } as const;
+  assertEquals([3, 4].map((level) => denialText("ann", missing, level).split(": ")[1]), [
+    "this requires the permission manage=jobs",
+    "this requires the permission cancel=jobs or manage=jobs",
   ]);
 });

@@ -64,9 +64,9 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "msg get Q/0/2": ["consume"],
   "msg history Q/0/0": ["consume"],
   "msg promote Q/0/2": ["manage"],
-  "msg rm Q/0/2": ["manage"],
+  "msg rm Q/0/2": ["cancel", "manage"],
   "job get Q/0/2": ["publish", "consume"],
-  "job cancel Q/0/2": ["manage"],
+  "job cancel Q/0/2": ["cancel", "manage"],
   "batch create Q": ["publish"],
   "batch ls Q": ALL,
   "explain Q": ALL,
@@ -96,7 +96,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
 const OTHERS =
   /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|batch (seal|get|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
 
-/** Runs a test with an admin client, and a function that runs commands as a given user. */
+/** Runs a test with an admin client, and a function that runs commands as a user, given by name or token. */
 function withUsers(
   test: (
     admin: Client,
@@ -112,7 +112,7 @@ function withUsers(
       tokens.set(verb, (await admin.users.add(verb, [`${verb}=q*`, `${verb}=topic:q*`])).token);
     }
     tokens.set("nobody", (await admin.users.add("nobody", ["publish=other"])).token);
-    await test(admin, (user, command) => call(`${command} --token ${tokens.get(user)}`));
+    await test(admin, (user, command) => call(`${command} --token ${tokens.get(user) ?? user}`));
   });
 }
 

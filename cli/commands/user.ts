@@ -25,7 +25,7 @@ import { formatTimestamp } from "../messages/schedule_text.ts";
 const userArgument = { name: "NAME", help: "The user." } as const;
 
 const allow = permissionsFlag({
-  help: "All permissions of the user: admin, or any of publish, consume, manage and " +
+  help: "All permissions of the user: admin, or any of publish, consume, cancel, manage and " +
     "monitor. Add =QUEUE to limit one to a queue, where * matches any characters.",
 });
 
@@ -41,7 +41,8 @@ const tokenFlags = {
 };
 
 const permissionsNote =
-  "Permissions: publish (send messages), consume (receive and settle messages), manage (create, " +
+  "Permissions: publish (send messages), consume (receive and settle messages), " +
+  "cancel (cancel jobs and remove messages by id), manage (cancel, and create, " +
   "edit, purge and delete queues), monitor (view queues and nodes, but not messages) and admin " +
   "(everything).";
 

@@ -154,7 +154,7 @@ export async function runQueueWorker(
 async function createIfMissing(client: Client, queue: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     try {
-      return void await coreOf(client).queues.findOrCreate(queue, { signal });
+      return void await coreOf(client).queues.findOrCreate(queue, { signal }, "consume");
     } catch (error) {
       if (!signal.aborted && !(error instanceof RequestTimeoutError)) throw error;
     }

@@ -21,11 +21,13 @@ import {
   hasCode,
   QueueNotFoundError,
   RequestTimeoutError,
+  withPermission,
 } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
+import type { Verb } from "../../queue/tables/access.ts";
 import { isReplyQueue } from "../../wire/commands/request_headers.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Shards } from "./shards.ts";
@@ -102,14 +104,25 @@ export class QueueCache {
   }
 
   /** Finds a queue. The result may be cached and stale. */
-  async find(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
-    return this.#entries.get(name)?.info ?? await this.refresh(name, options);
+  async find(name: string, options: WaitOptions = {}, ...needs: Verb[]): Promise<QueueInfo> {
+    return this.#entries.get(name)?.info ?? await this.refresh(name, options, ...needs);
   }
 
-  /** Fetches a queue from the cluster. Throws a `QueueNotFoundError` if it does not exist. */
-  async refresh(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
+  /**
+   * Fetches a queue from the cluster. Throws a `QueueNotFoundError` if it does not exist.
+   *
+   * @param needs The verbs that allow the caller's operation, for a denial to name. Omit them if
+   *   any permission is enough.
+   */
+  async refresh(name: string, options: WaitOptions = {}, ...needs: Verb[]): Promise<QueueInfo> {
     const purpose = this.findsForReply && isReplyQueue(name) && { forReply: true };
-    const queue = await this.request("look up", { kind: "findQueue", name, ...purpose }, options);
+    const request = {
+      kind: "findQueue",
+      name,
+      ...purpose,
+      ...needs.length > 0 && { needs },
+    } as const;
+    const queue = await this.request("look up", request, options);
     if (queue.state === "deleting") throw new QueueNotFoundError(name);
     // The queue is not ready yet. Send a `createQueue` too, because its response waits until it is.
     if (queue.state === "creating") return await this.#createImplicitly(name, options);
@@ -117,8 +130,8 @@ export class QueueCache {
   }
 
   /** Like `refresh`, for reports. The partition of a topic would look like an empty queue in them. */
-  async refreshQueueOnly(name: string, options: WaitOptions): Promise<QueueInfo> {
-    const queue = await this.refresh(name, options);
+  async refreshQueueOnly(name: string, options: WaitOptions, ...needs: Verb[]): Promise<QueueInfo> {
+    const queue = await this.refresh(name, options, ...needs);
     if (queue.topic === undefined) return queue;
     throw new QueueNotFoundError(name, {
       detail: "it is a topic. Inspect it with: flowmq topic info",
@@ -148,13 +161,20 @@ export class QueueCache {
   }
 
   /** Finds a queue, or creates it with the default settings. */
-  async findOrCreate(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
+  async findOrCreate(
+    name: string,
+    options: WaitOptions = {},
+    need: "publish" | "consume" = "publish",
+  ): Promise<QueueInfo> {
     try {
-      return await this.find(name, options);
+      return await this.find(name, options, need);
     } catch (error) {
       if (!(error instanceof QueueNotFoundError)) throw error;
-      return await this.#createImplicitly(name, options);
     }
+    return await this.#createImplicitly(name, options).catch((error) => {
+      // Several verbs allow the creation, but only one allows the caller's operation too.
+      throw isReplyQueue(name) ? error : withPermission(error, "create", need, name);
+    });
   }
 
   /**

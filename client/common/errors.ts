@@ -260,6 +260,25 @@ export function isForbidden(error: unknown): error is FlowMQError {
   return hasCode(error, loginRequired, loginFailed, permissionDenied);
 }
 
+/**
+ * Replaces the denial of a preparatory request by one that names the permission which the whole
+ * operation needs. Returns other errors unchanged.
+ */
+export function withPermission(
+  error: unknown,
+  action: string,
+  verb: string,
+  queue: string,
+): unknown {
+  if (!hasCode(error, ErrorCode.permissionDenied)) return error;
+  return new FlowMQError(
+    `Not allowed to ${action} ${
+      JSON.stringify(queue)
+    }: this requires the permission ${verb}=${queue}`,
+    { code: error.code, cause: error },
+  );
+}
+
 /** Whether a request can succeed once its session is attached again. */
 export function needsAttach({ code }: FlowMQError): boolean {
   return isRetryable(code) || code === ErrorCode.sessionNotFound;

@@ -446,10 +446,10 @@ export class Consumer<Value = unknown>
 
   async #findQueue(wait: WaitOptions): Promise<QueueInfo> {
     try {
-      return await this.#core.queues.refresh(this.queue, wait);
+      return await this.#core.queues.refresh(this.queue, wait, "consume");
     } catch (error) {
       if (!this.#options.create || !(error instanceof QueueNotFoundError)) throw error;
-      return await this.#core.queues.findOrCreate(this.queue, wait);
+      return await this.#core.queues.findOrCreate(this.queue, wait, "consume");
     }
   }
 
@@ -460,7 +460,7 @@ export class Consumer<Value = unknown>
     const { runtime: { clock }, cluster: { closed } } = this.#core;
     while (!this.#isEnded) {
       try {
-        const info = await this.#core.queues.refresh(this.queue);
+        const info = await this.#core.queues.refresh(this.queue, {}, "consume");
         if (info.id !== this.#queueId) return;
         if (!this.#isEnded) this.#consumePartitions(info);
       } catch (error) {

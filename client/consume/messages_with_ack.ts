@@ -9,7 +9,6 @@ import {
   argumentRangeError,
   argumentTypeError,
   COMMAND_BOUNDS,
-  ErrorCode,
   isReplyQueue,
   type MessageHeaders,
   partitionOfKey,
@@ -24,7 +23,7 @@ import {
   fitted,
 } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { FlowMQError, hasCode, MessageTooLargeError } from "../common/errors.ts";
+import { MessageTooLargeError } from "../common/errors.ts";
 import type { MessageToQueue } from "./delivery.ts";
 import { propertyNames } from "../publish/message_properties.ts";
 import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
@@ -123,22 +122,12 @@ function batchOf(checked: readonly CheckedMessage[]): PublishBatch {
   return messages;
 }
 
-async function findTarget(
+function findTarget(
   core: ClientCore,
   message: MessageToQueue<MessageBody>,
 ): Promise<QueueInfo> {
   const { queue, create = true } = message;
   // Refetch old queue info, because the queue may have gained partitions or been deleted since.
   core.queues.evict(queue, cacheAgeMsMax);
-  try {
-    return await findDestination(core, queue, message, create);
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
-    // The broker sees only a lookup, so its error also suggests permissions that would not help.
-    throw new FlowMQError(
-      `Not allowed to publish to ${JSON.stringify(queue)} with an ack: this requires the ` +
-        `permission publish=${queue}`,
-      { code: ErrorCode.permissionDenied, cause: error },
-    );
-  }
+  return findDestination(core, queue, message, create);
 }

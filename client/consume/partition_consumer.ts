@@ -565,7 +565,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#isVerifyingPartition = true;
     while (this.#state === "open" && this.#isVerifyingPartition) {
       try {
-        const { partitions } = await this.#core.queues.refresh(queue);
+        const { partitions } = await this.#core.queues.refresh(queue, {}, "consume");
         if (!partitions.some(({ id }) => id === partitionId)) throw new QueueNotFoundError(queue);
         this.#isVerifyingPartition = false;
       } catch (thrown) {

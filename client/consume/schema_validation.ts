@@ -61,7 +61,7 @@ export async function validationFailureOf<Value>(
 
 async function settingsOf(core: ClientCore, queue: string) {
   try {
-    return (await core.queues.find(queue)).settings;
+    return (await core.queues.find(queue, {}, "consume")).settings;
   } catch {
     // When in doubt, redeliver rather than risk dropping the message.
     return { forDeadLetters: true };

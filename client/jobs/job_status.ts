@@ -206,14 +206,14 @@ export async function locateJob(
     askPartition(core, place, partition, options, ms);
   let home: LocatedJob | undefined;
   try {
-    const cached = homeIn(await queues.find(place.queue, options));
+    const cached = homeIn(await queues.find(place.queue, options, "publish", "consume"));
     home = cached && await ask(cached, waitMs);
   } catch (error) {
     // The cached queue may have been deleted, recreated or moved.
     if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
   }
   if (home !== undefined && !mayContinue(home.found)) return home;
-  const queue = await queues.refresh(place.queue, options);
+  const queue = await queues.refresh(place.queue, options, "publish", "consume");
   const partition = homeIn(queue);
   if (partition === undefined) throw notFound(place);
   if (home?.partition.id !== partition.id) home = await ask(partition, waitMs);

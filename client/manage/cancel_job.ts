@@ -54,7 +54,7 @@ export async function cancelJob(
         `Cannot cancel job ${
           formatMessageId(place)
         }: its message has left the queue, and checking ` +
-          "whether the job was redriven needs the publish or consume permission on the queue",
+          `whether the job was redriven requires the permission publish=${place.queue} or consume=${place.queue}`,
         { code: ErrorCode.permissionDenied, cause: error },
       );
     });

@@ -135,7 +135,10 @@ export async function scanDeadLetters(
 ): Promise<ScanCursor> {
   const lanes =
     (await inEachLocation(await locateDeadLetters(core, queue, wait), async (location) => {
-      const info = await ifQueueExists(core.queues.refresh(location.queue, wait), undefined);
+      const info = await ifQueueExists(
+        core.queues.refresh(location.queue, wait, "consume"),
+        undefined,
+      );
       if (info === undefined) return [];
       const { id: queueId, partitions } = info;
       const options = { ...wait, pageSize: Math.ceil(SCAN_PAGE / partitions.length) };
@@ -252,7 +255,10 @@ async function purgeLocation(
   }
   // A filtered purge removes messages one by one, which is slow. Record where each partition ends
   // now, so that dead letters that arrive in the meantime are kept.
-  const report = await ifQueueExists(queueReport(core, location.queue, options), undefined);
+  const report = await ifQueueExists(
+    queueReport(core, location.queue, options, "manage"),
+    undefined,
+  );
   const ends = new Map(
     report?.partitions.map(({ partition, published }) => [partition, published]),
   );

@@ -5,6 +5,7 @@
  */
 
 import { ErrorCode, type ReplyTo, type RequestKind, type TypedRequest } from "../../wire/mod.ts";
+import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
@@ -22,9 +23,10 @@ export async function requestFirstPartition<K extends RequestKind>(
   what: string,
   request: (partitionId: number, partitions: number) => TypedRequest<K>,
   options: WaitOptions,
+  ...needs: Verb[]
 ): Promise<ReplyTo<K>> {
   const send = async (find: "find" | "refresh") => {
-    const { partitions } = await core.queues[find](queue, options);
+    const { partitions } = await core.queues[find](queue, options, ...needs);
     const { id, shard } = partitions[0]!;
     return await core.shards.request(what, request(id, partitions.length), options, shard);
   };

@@ -172,13 +172,22 @@ export async function promoteMessage(
   }
 }
 
+/** The permissions that allow each action on a message. */
+const ACTION_VERBS = {
+  "find": ["consume"],
+  "get the history of": ["consume"],
+  "promote": ["manage"],
+  "remove": ["cancel", "manage"],
+  "cancel": ["cancel", "manage"],
+} as const;
+
 /** Sends a request about a message to its shard. */
 async function requestForMessage<
   K extends "findMessage" | "messageHistory" | "removeMessage" | "promoteMessage",
 >(
   core: ClientCore,
   place: MessagePlace,
-  verb: string,
+  verb: keyof typeof ACTION_VERBS,
   kind: K,
   options: WaitOptions,
   precondition?: MessagePrecondition,
@@ -191,11 +200,11 @@ async function requestForMessage<
 export async function locateMessage(
   core: ClientCore,
   place: MessagePlace,
-  verb: string,
+  verb: keyof typeof ACTION_VERBS,
   options: WaitOptions,
   { queueId }: MessagePrecondition = {},
 ): Promise<{ what: string; shard: number; partitionId: number; offset: number }> {
-  const queue = await core.queues.refresh(place.queue, options);
+  const queue = await core.queues.refresh(place.queue, options, ...ACTION_VERBS[verb]);
   // This check cannot race with a re-creation: the request names a partition id, and those
   // are never reused.
   if (queueId !== undefined && queueId !== queue.id) {

@@ -45,7 +45,7 @@ export async function moveQueue(
   { shards, ...options }: MoveOptions,
 ): Promise<MovedPartition[]> {
   checkOptionNames("move", { shards, ...options }, moveOptionNames, ["shards"]);
-  const before = await core.queues.refresh(name, options);
+  const before = await core.queues.refresh(name, options, "manage");
   const request = { kind: "moveQueue", name, ...(shards === undefined ? {} : { shards }) } as const;
   await core.queues.request("move", request, options);
   return await awaitMove(core, before, options);
@@ -58,7 +58,7 @@ export async function cancelMove(
   options: WaitOptions,
 ): Promise<MovedPartition[]> {
   checkOptionNames("cancel a move", options, waitOptionNames);
-  const before = await core.queues.refresh(name, options);
+  const before = await core.queues.refresh(name, options, "manage");
   await core.queues.request("cancel the move of", { kind: "cancelMove", name }, options);
   return await awaitMove(core, before, options);
 }

@@ -120,7 +120,7 @@ export async function* peekQueue(
   options: PeekOptions,
   hold?: (bytes: number) => void,
 ): AsyncGenerator<PeekedMessage, void> {
-  const { partitions } = await core.queues.refreshQueueOnly(name, waitOf(options));
+  const { partitions } = await core.queues.refreshQueueOnly(name, waitOf(options), "consume");
   const wanted = options.partition;
   const chosen = wanted === undefined ? partitions : [partitionOf({ name, partitions }, wanted)];
   const { pageSize = 100 } = options;

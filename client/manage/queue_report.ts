@@ -13,6 +13,7 @@ import {
   type QueueSettings,
   type ReplyTo,
 } from "../../wire/mod.ts";
+import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { RequestTimeoutError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
@@ -115,12 +116,13 @@ export async function queueReport(
   core: ClientCore,
   queueName: string,
   options: WaitOptions = {},
+  ...needs: Verb[]
 ): Promise<QueueReport> {
   const what = `get counts of queue ${JSON.stringify(queueName)}`;
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
   const untilMs = core.nowMs + timeoutMs;
   for (;;) {
-    const queue = await core.queues.refreshQueueOnly(queueName, options);
+    const queue = await core.queues.refreshQueueOnly(queueName, options, ...needs);
     const partitions = await reportPartitions(queue, async (shard, partitionIds) => {
       const request = { kind: "queueStats", partitionIds } as const;
       return (await core.shards.request(what, request, options, shard)).partitions;

@@ -51,7 +51,7 @@ export async function replayQueue(
   }
   const sinceMs = Math.max(0, Math.ceil(requestedMs));
   const what = `replay queue ${JSON.stringify(name)}`;
-  const queue = await core.queues.refresh(name, options);
+  const queue = await core.queues.refresh(name, options, "manage");
   const reports = await requestEachShard(queue, async (shard, partitions) => {
     const partitionIds = partitions.map(({ id }) => id);
     const inspect = { kind: "inspect", partitionIds } as const;

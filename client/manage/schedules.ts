@@ -14,6 +14,7 @@ import {
   type ScheduleTiming,
   type TypedRequest,
 } from "../../wire/mod.ts";
+import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
@@ -162,7 +163,8 @@ export class Schedules<Body = string | Uint8Array> {
     if (isForTopic(this.#queue, message)) {
       await findDestination(this.#core, this.#queue, message, false, waitOf(options));
     }
-    const isRoutable = message.key === undefined || (await this.#list(waitOf(options))).routesKeys;
+    const isRoutable = message.key === undefined ||
+      (await this.#list(waitOf(options), "publish")).routesKeys;
     const { schedule, created, sameAs } = await this.#request(
       `${replace ? "declare" : "add"} schedule ${JSON.stringify(id)}`,
       (partitionId, partitions) => {
@@ -178,6 +180,7 @@ export class Schedules<Body = string | Uint8Array> {
           : { kind: "addSchedule", ...wanted };
       },
       waitOf(options),
+      "publish",
     );
     return { schedule, created, ...(sameAs === undefined ? {} : { sameAs }) };
   }
@@ -206,11 +209,12 @@ export class Schedules<Body = string | Uint8Array> {
     return (await this.#list(options)).schedules;
   }
 
-  #list(options: WaitOptions): Promise<ReplyTo<"listSchedules">> {
+  #list(options: WaitOptions, ...needs: Verb[]): Promise<ReplyTo<"listSchedules">> {
     return this.#request(
       `list the schedules of queue ${JSON.stringify(this.#queue)}`,
       (partitionId) => ({ kind: "listSchedules", partitionId }),
       options,
+      ...needs,
     );
   }
 
@@ -226,6 +230,8 @@ export class Schedules<Body = string | Uint8Array> {
       `remove schedule ${JSON.stringify(id)}`,
       (partitionId) => ({ kind: "removeSchedule", partitionId, id }),
       options,
+      "publish",
+      "manage",
     );
     await awaitRemoval(removal, ErrorCode.scheduleNotFound);
   }
@@ -264,6 +270,8 @@ export class Schedules<Body = string | Uint8Array> {
       `${what} schedule ${JSON.stringify(id)}`,
       (partitionId) => ({ kind, partitionId, id }),
       options,
+      "publish",
+      "manage",
     );
     return schedule;
   }
@@ -273,8 +281,9 @@ export class Schedules<Body = string | Uint8Array> {
     what: string,
     request: (partitionId: number, partitions: number) => TypedRequest<K>,
     options: WaitOptions,
+    ...needs: Verb[]
   ): Promise<ReplyTo<K>> {
-    return await requestFirstPartition(this.#core, this.#queue, what, request, options);
+    return await requestFirstPartition(this.#core, this.#queue, what, request, options, ...needs);
   }
 }
 

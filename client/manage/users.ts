@@ -75,7 +75,7 @@ export class Users {
    *
    * @param name 1 to 100 letters, digits, dots, dashes, underscores and @.
    * @param allow The permissions, such as `["publish=orders.*", "monitor"]`. The verbs are
-   *   `publish`, `consume`, `manage`, `monitor` and `admin`.
+   *   `publish`, `consume`, `cancel`, `manage`, `monitor` and `admin`.
    * @param options The token's label and expiry, timeout and abort signal.
    * @returns The user and the token.
    * @throws {FlowMQError} with code `userExists` when the name is taken.

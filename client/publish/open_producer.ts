@@ -46,8 +46,8 @@ export async function openProducer<Body>(
   // Bypass the cache. If the cached queue was deleted, only the first publish would notice.
   core.queues.evict(queue);
   const { partitions, settings: { messageBytesMax }, topic } = create
-    ? await core.queues.findOrCreate(queue, wait)
-    : await core.queues.find(queue, wait);
+    ? await core.queues.findOrCreate(queue, wait, "publish")
+    : await core.queues.find(queue, wait, "publish");
   const partition = partitions.find((one) => one.number === number);
   if (partition === undefined) {
     throw argumentRangeError(

@@ -614,8 +614,8 @@ export class Publisher implements ProducerEvents, ClientPart {
       this.#isLostAgain = false;
       const options = { timeoutMs: Math.max(1, Math.ceil(first.deadlineMs - this.#core.nowMs)) };
       const info = first.call.create
-        ? await this.#core.queues.findOrCreate(this.#queue, options)
-        : await this.#core.queues.find(this.#queue, options);
+        ? await this.#core.queues.findOrCreate(this.#queue, options, "publish")
+        : await this.#core.queues.find(this.#queue, options, "publish");
       // A batch that is left over from a deleted topic may have routing keys.
       const expectsTopic = this.expectsTopic || this.isTopic && first.messages instanceof Batch;
       if (expectsTopic && !first.call.create && info.topic === undefined) {
@@ -704,7 +704,7 @@ export class Publisher implements ProducerEvents, ClientPart {
    */
   async #refresh(isAwaited: () => boolean): Promise<QueueInfo | undefined> {
     try {
-      const info = await this.#core.queues.refresh(this.#queue);
+      const info = await this.#core.queues.refresh(this.#queue, {}, "publish");
       if (!isAwaited()) return undefined;
       const { partitionId } = this.#producers[0]!.partition;
       if (info.partitions.some(({ id }) => id === partitionId)) return info;

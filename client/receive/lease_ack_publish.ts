@@ -55,7 +55,10 @@ async function headersOf(
   place: MessagePlace,
   wait: WaitOptions,
 ): Promise<MessageHeaders> {
-  const { id, shard } = partitionOf(await core.queues.refresh(place.queue, wait), place.partition);
+  const { id, shard } = partitionOf(
+    await core.queues.refresh(place.queue, wait, "consume"),
+    place.partition,
+  );
   const request = { kind: "findMessage", partitionId: id, offset: place.offset } as const;
   const what = `find the batch of ${formatMessageId(place)}`;
   const { message } = await core.shards.request(what, request, wait, shard);

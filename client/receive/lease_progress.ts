@@ -22,8 +22,8 @@ export async function reportLeaseProgress(
 ): Promise<Exclude<SettleResult["status"], "gone">> {
   const { partitionId, offset, deliveryCount, isShared } = checkLeaseId(leaseId);
   const isOwn = ({ id }: { readonly id: number }) => id === partitionId;
-  const partition = (await core.queues.find(queue, options)).partitions.find(isOwn) ??
-    (await core.queues.refresh(queue, options)).partitions.find(isOwn);
+  const partition = (await core.queues.find(queue, options, "consume")).partitions.find(isOwn) ??
+    (await core.queues.refresh(queue, options, "consume")).partitions.find(isOwn);
   if (partition === undefined) {
     throw new FlowMQError(
       `Lease ${JSON.stringify(leaseId)} does not belong to queue ${JSON.stringify(queue)}`,

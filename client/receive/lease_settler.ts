@@ -200,10 +200,12 @@ export class LeaseSettler {
     wait: WaitOptions,
   ): Promise<PartitionInfo[]> {
     const { queues } = this.#core;
-    let { partitions } = await queues.find(this.#queue, wait);
+    let { partitions } = await queues.find(this.#queue, wait, "consume");
     const find = ({ place }: CheckedSettle) =>
       partitions.find(({ id }) => id === place.partitionId);
-    if (!checkedSettles.every(find)) ({ partitions } = await queues.refresh(this.#queue, wait));
+    if (!checkedSettles.every(find)) {
+      ({ partitions } = await queues.refresh(this.#queue, wait, "consume"));
+    }
     return checkedSettles.map((checked) => {
       const partition = find(checked);
       if (partition !== undefined) return partition;
@@ -234,13 +236,13 @@ export class LeaseSettler {
         await validateResult(jobs[at]!, result, schema);
       }
     }
-    let { settings } = await this.#core.queues.find(this.#queue, wait);
+    let { settings } = await this.#core.queues.find(this.#queue, wait, "consume");
     // Never drop or reject a result because of outdated settings.
     if (
       settings.resultTtlMs === 0 ||
       results.some(({ length }) => length - 1 > settings.resultBytesMax)
     ) {
-      ({ settings } = await this.#core.queues.refresh(this.#queue, wait));
+      ({ settings } = await this.#core.queues.refresh(this.#queue, wait, "consume"));
     }
     if (settings.resultTtlMs === 0) return undefined;
     results.forEach((result, at) => checkResultSize(jobs[at]!, result, settings.resultBytesMax));
@@ -360,7 +362,7 @@ export class LeaseSettler {
       return await send(partition.shard).catch(async (error) => {
         if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
         // The partition may have moved, so look up its shard and retry there.
-        const { partitions } = await queues.refresh(this.#queue, { timeoutMs });
+        const { partitions } = await queues.refresh(this.#queue, { timeoutMs }, "consume");
         const shard = partitions.find(({ id }) => id === partition.id)?.shard;
         if (shard === undefined) {
           throw new FlowMQError(

@@ -111,7 +111,7 @@ export class Receiver {
     /** The partition that this call's own poll reported. */
     let polledId: number | undefined;
     for (;;) {
-      const queue = await queues.find(this.#queue, wait);
+      const queue = await queues.find(this.#queue, wait, "consume");
       try {
         const isOnly: boolean = queue.partitions.length === 1 && !hasPolled;
         const partition = this.#next(queue, polledId) ??

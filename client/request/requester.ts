@@ -23,7 +23,13 @@ import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signa
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { signalOf } from "../common/deadline.ts";
-import { ClientClosedError, FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import {
+  ClientClosedError,
+  FlowMQError,
+  hasCode,
+  RequestTimeoutError,
+  withPermission,
+} from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
@@ -92,6 +98,11 @@ interface Waiting {
   lastError?: unknown;
   /** Removes the abort listener. */
   unfollow?: () => void;
+}
+
+/** A user may have a reply queue if it may publish, so a denial names the request's queue. */
+function replyQueueError({ queue }: Waiting, error: unknown): unknown {
+  return withPermission(error, "send a request to", "publish", queue);
 }
 
 export class Requester implements ClientPart {
@@ -255,7 +266,9 @@ export class Requester implements ClientPart {
         if (this.#waiting.has(id)) publish(name);
         return;
       } catch (error) {
-        if (!(error instanceof RequestTimeoutError)) return this.#end(id)?.reject(error);
+        if (!(error instanceof RequestTimeoutError)) {
+          return this.#end(id)?.reject(replyQueueError(one, error));
+        }
         // The timeout may have been that of an earlier request that shares the attempt, so retry
         // until this request's own deadline.
         one.lastError = error.cause;
@@ -269,7 +282,9 @@ export class Requester implements ClientPart {
     try {
       await this.#replies.open(this.#core.settings.requestTimeoutMs);
     } catch (error) {
-      if (!(error instanceof RequestTimeoutError)) this.#failAll(() => error);
+      if (!(error instanceof RequestTimeoutError)) {
+        this.#failAll((_, one) => replyQueueError(one, error));
+      }
     }
   }
 
@@ -351,9 +366,9 @@ export class Requester implements ClientPart {
     return one;
   }
 
-  #failAll(errorOf: (maybeApplied: boolean) => unknown): void {
-    for (const [id, { state }] of [...this.#waiting]) {
-      this.#end(id)?.reject(errorOf(state !== "new"));
+  #failAll(errorOf: (maybeApplied: boolean, one: Waiting) => unknown): void {
+    for (const [id, one] of [...this.#waiting]) {
+      this.#end(id)?.reject(errorOf(one.state !== "new", one));
     }
   }
 }

@@ -67,10 +67,10 @@ export function findDestination(
   name: string,
   message: Routed,
   create: boolean,
-  wait?: WaitOptions,
+  wait: WaitOptions = {},
 ): Promise<QueueInfo> {
   if (!isForTopic(name, message)) {
-    return create ? queues.findOrCreate(name, wait) : queues.find(name, wait);
+    return create ? queues.findOrCreate(name, wait, "publish") : queues.find(name, wait, "publish");
   }
   return findTopic(queues, name, wait).catch((error) => Promise.reject(asTopicError(error)));
 }
@@ -78,11 +78,11 @@ export function findDestination(
 async function findTopic(
   queues: ClientCore["queues"],
   name: string,
-  wait?: WaitOptions,
+  wait: WaitOptions = {},
 ): Promise<QueueInfo> {
   // A topic may have replaced the plain queue in the cache.
   if (queues.cached(name)?.topic === undefined) queues.evict(name);
-  const info = await queues.find(name, wait);
+  const info = await queues.find(name, wait, "publish");
   if (info.topic === undefined) throw new QueueNotFoundError(name);
   return info;
 }

@@ -156,7 +156,7 @@ export class JobSource {
     const wait = { signal: this.#ending.signal };
     let info: QueueInfo;
     try {
-      info = await queues.refresh(this.#queue, wait);
+      info = await queues.refresh(this.#queue, wait, "consume");
     } catch (error) {
       if (error instanceof QueueNotFoundError && this.#options.create) return true;
       throw error;
@@ -245,12 +245,14 @@ export class JobSource {
     const untilMs = this.#core.nowMs + recreateWaitMs;
     for (;;) {
       try {
-        return await queues.refresh(this.#queue, wait);
+        return await queues.refresh(this.#queue, wait, "consume");
       } catch (error) {
         if (!(error instanceof QueueNotFoundError)) throw error;
         if (this.#core.nowMs >= untilMs) {
           if (!this.#options.create) throw error;
-          if (this.#info === undefined) return await queues.findOrCreate(this.#queue, wait);
+          if (this.#info === undefined) {
+            return await queues.findOrCreate(this.#queue, wait, "consume");
+          }
           const queue = JSON.stringify(this.#queue);
           warnOnce(
             `deleted ${queue}`,

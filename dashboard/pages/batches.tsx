@@ -22,7 +22,7 @@ import { type Column, VirtualTable } from "../components/virtual_table.tsx";
 import { notify } from "../state/notices.ts";
 import { type Resource, useResource } from "../state/resource.ts";
 import { batchLink, messageLink, type Place, queueLink, route } from "../state/route.ts";
-import { hasPermission } from "../state/session.ts";
+import { hasPermission, mayCancel } from "../state/session.ts";
 import type { BatchRole } from "../format/jobs.ts";
 import { ago, count, formatTime, pluralize, until } from "../format/numbers.ts";
 import type { QueueProps } from "./queue.tsx";
@@ -189,13 +189,13 @@ function BatchPage(place: Place) {
   const { queue, partition, offset } = place;
   const id = `${queue}/${partition}/${offset}`;
   const { value: batch, error, reload } = useBatch(place);
-  const mayCancel = hasPermission("publish", queue) || hasPermission("manage", queue);
+  const isCancelable = hasPermission("publish", queue) || mayCancel(queue);
   return (
     <article>
       <header class="title">
         <h2>Batch {id}</h2>
         {batch !== undefined && <StateBadge state={batch.state} />}
-        {batch !== undefined && !isFinished(batch.state) && mayCancel && (
+        {batch !== undefined && !isFinished(batch.state) && isCancelable && (
           // The key closes an open confirmation if the queue is recreated and the id is reused.
           <CancelBatch key={batch.createdAt} place={place} batch={batch} reload={reload} />
         )}

@@ -18,7 +18,7 @@ import { live } from "../state/live.ts";
 import { notify } from "../state/notices.ts";
 import { applyToDeadLetters, type DeadLetterAction, progress, retryAll } from "../state/redrive.ts";
 import { link, messageLink, queueLink, replaceRoute, route } from "../state/route.ts";
-import { hasPermission } from "../state/session.ts";
+import { hasPermission, mayCancel } from "../state/session.ts";
 import { type ErrorGroup, errorTitle, groupByError, reasonTitle } from "../format/errors.ts";
 import { count, pluralize } from "../format/numbers.ts";
 import { previewOf } from "./messages.tsx";
@@ -128,7 +128,7 @@ function DeadLetterList({ queue }: QueueProps) {
   const mayRetry = queue.forDeadLetters === true
     ? hasPermission("publish")
     : hasPermission("publish", name);
-  const mayDelete = hasPermission("manage", deadLetterQueue);
+  const mayDelete = mayCancel(deadLetterQueue);
   const maySelect = mayRetry || mayDelete;
   const apply = async (action: DeadLetterAction) => {
     search.forget(await applyToDeadLetters(name, action, chosen));
@@ -227,7 +227,7 @@ function DeadLetterList({ queue }: QueueProps) {
                     Retry all{allCount}
                   </ConfirmButton>
                 )}
-                {mayDelete && (
+                {hasPermission("manage", deadLetterQueue) && (
                   <ConfirmDelete
                     what={`${
                       isComplete ? pluralize(letters.length, "dead letter") : all

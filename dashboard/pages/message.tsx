@@ -32,7 +32,7 @@ import { change } from "../state/queue_actions.ts";
 import { live } from "../state/live.ts";
 import { applyToDeadLetters, type DeadLetterAction } from "../state/redrive.ts";
 import { goTo, messageLink, type Place, queueLink } from "../state/route.ts";
-import { hasPermission } from "../state/session.ts";
+import { hasPermission, mayCancel } from "../state/session.ts";
 import { reasonTitle } from "../format/errors.ts";
 import { type BatchRole, batchRoleOf, visibleHeaders } from "../format/jobs.ts";
 import { ago, count, formatDuration, formatTime } from "../format/numbers.ts";
@@ -137,7 +137,7 @@ export function MessagePage({ queue, partition, offset }: Place) {
         {hasPermission("manage", queue) && message?.state === "delayed" && !holdsBatch && (
           <RunNow queue={queue} message={message} reload={found.reload} />
         )}
-        {hasPermission("manage", queue) && status !== undefined && isPendingJob(status.state) && (
+        {mayCancel(queue) && status !== undefined && isPendingJob(status.state) && (
           <CancelJob
             key={`${queueId} ${newestId}`}
             id={newestId}
@@ -147,7 +147,7 @@ export function MessagePage({ queue, partition, offset }: Place) {
             reload={job.reload}
           />
         )}
-        {hasPermission("manage", queue) && (state === "ready" || state === "delayed") && (
+        {mayCancel(queue) && (state === "ready" || state === "delayed") && (
           <ConfirmButton
             key={queueId}
             kind="danger"
@@ -370,7 +370,7 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
             Retry
           </ActionButton>
         )}
-        {state !== "leased" && hasPermission("manage", queue) && (
+        {state !== "leased" && mayCancel(queue) && (
           <ConfirmButton
             question={`Delete ${id}?`}
             consequences={<p>The dead letter cannot be retried or restored afterwards.</p>}

@@ -65,6 +65,11 @@ export function hasPermission(verb: Verb, queue?: string): boolean {
   });
 }
 
+/** Whether the user may cancel jobs and delete messages by id. */
+export function mayCancel(queue: string): boolean {
+  return hasPermission("cancel", queue) || hasPermission("manage", queue);
+}
+
 /** Whether the user has a permission on a topic. */
 export function hasTopicPermission(verb: Verb, topic: string): boolean {
   return hasPermission(verb, topicTarget(topic));

@@ -56,7 +56,7 @@ const precondition = {
  * between, the id is stale, so later actions fail instead of affecting the wrong message.
  */
 async function queueIdOf(client: Client, queue: string, wait: WaitOptions): Promise<number> {
-  return (await coreOf(client).queues.refresh(queue, wait)).id;
+  return (await coreOf(client).queues.refresh(queue, wait, "consume")).id;
 }
 
 const path = "/v1/queues/{queue}/messages/{partition}/{offset}";

@@ -15,6 +15,7 @@ import {
 import { hasCode } from "../../client/common/errors.ts";
 import { cancelRedrive, listRedrives, startRedrive } from "../../client/manage/redrive.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
+import type { Verb } from "../../queue/mod.ts";
 import type { Call, Operations } from "./protocol/call.ts";
 import { badValue, SqsError } from "./protocol/errors.ts";
 import { queueNameOfArn } from "./protocol/queue_url.ts";
@@ -42,13 +43,13 @@ export const moveTaskActions = {
   async StartMessageMoveTask(call) {
     const { SourceArn, DestinationArn, MaxNumberOfMessagesPerSecond: ratePerSecond } = call.input;
     checkRange("MaxNumberOfMessagesPerSecond", ratePerSecond, RATE_MAX);
-    const source = await queueOf(call, "SourceArn", SourceArn);
+    const source = await queueOf(call, "SourceArn", SourceArn, "consume");
     if (!await receivesDeadLetters(call, source)) {
       throw badValue("Source queue must be configured as a Dead Letter Queue.");
     }
     const to = DestinationArn === undefined
       ? undefined
-      : (await queueOf(call, "DestinationArn", DestinationArn)).name;
+      : (await queueOf(call, "DestinationArn", DestinationArn, "publish")).name;
     if (to === source.name) {
       throw badValue("Source queue arn and destination queue arn cannot be the same.");
     }
@@ -69,7 +70,7 @@ export const moveTaskActions = {
 
   async CancelMessageMoveTask(call) {
     const task = taskOf(call.input.TaskHandle);
-    const { name: queue } = await queueOf(call, "SourceArn", task.sourceArn);
+    const { name: queue } = await queueOf(call, "SourceArn", task.sourceArn, "consume", "manage");
     const core = coreOf(call.client);
     const redrives = await listRedrives(core, { queue }, call.wait);
     const redrive = redrives.find(({ id }) => id === task.taskId);
@@ -82,7 +83,7 @@ export const moveTaskActions = {
   async ListMessageMoveTasks(call) {
     const { SourceArn, MaxResults = 1 } = call.input;
     checkRange("MaxResults", MaxResults, RESULTS_MAX);
-    const { name: queue } = await queueOf(call, "SourceArn", SourceArn);
+    const { name: queue } = await queueOf(call, "SourceArn", SourceArn, "consume", "manage");
     const redrives = await listRedrives(coreOf(call.client), { queue }, call.wait);
     const newest = redrives.toReversed().slice(0, MaxResults);
     return { Results: newest.map((redrive) => resultOf(call, SourceArn, redrive)) };
@@ -115,8 +116,8 @@ function resultOf(call: Call, SourceArn: string, redrive: RedriveInfo) {
   };
 }
 
-async function queueOf(call: Call, parameter: string, arn: string) {
-  const queue = await findQueue(call, queueNameOfArn(arn));
+async function queueOf(call: Call, parameter: string, arn: string, ...needs: Verb[]) {
+  const queue = await findQueue(call, queueNameOfArn(arn), ...needs);
   if (queue !== undefined) return queue;
   throw new SqsError(
     "ResourceNotFoundException",

@@ -145,6 +145,9 @@ export const FEATURES = {
   topics: 3,
   /** Dead letters go to a topic or an ordinary queue, or are discarded (`dead_letter_route.ts`). */
   deadLetterRoutes: 3,
+
+  /** Users can have the `cancel` permission (`access.ts`). */
+  cancelPermission: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -8,6 +8,7 @@
  * | --------- | --------------------------------------------------------------- |
  * | `publish` | publishing messages, directly or by a schedule                  |
  * | `consume` | receiving, settling and peeking at messages                     |
+ * | `cancel`  | canceling and removing messages by id; from feature level 4 on  |
  * | `manage`  | creating, editing, pausing, purging, replaying, deleting queues |
  * | `monitor` | viewing queues, their statistics and the nodes, but no messages |
  * | `admin`   | everything, including users; cluster-wide, so takes no pattern  |
@@ -38,8 +39,13 @@ import { nameProblem } from "../format/queue_name.ts";
 import { isReplyQueue, isReplyQueueOf } from "../format/reply_queue.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-export const VERBS = ["publish", "consume", "manage", "monitor", "admin"] as const;
+export const VERBS = ["publish", "consume", "cancel", "manage", "monitor", "admin"] as const;
 export type Verb = (typeof VERBS)[number];
+
+/** Whether users can have a verb at a feature level. */
+export function isGrantable(verb: string, level: number): boolean {
+  return verb !== "cancel" || hasFeature(level, "cancelPermission");
+}
 
 /** Splits a permission into its verb and queue pattern. */
 function parts(permission: string): [verb: string, queues: string | undefined] {
@@ -58,7 +64,7 @@ function parts(permission: string): [verb: string, queues: string | undefined] {
  * assertEquals(
  *   permissionProblem("write=orders"),
  *   '"write=orders" is not a valid permission: ' +
- *     "it must start with publish, consume, manage, monitor or admin",
+ *     "it must start with publish, consume, cancel, manage, monitor or admin",
  * );
  * ```
  */
@@ -66,8 +72,8 @@ export function permissionProblem(permission: string): string | undefined {
   const [verb, queues] = parts(permission);
   const quoted = JSON.stringify(permission);
   if (!(VERBS as readonly string[]).includes(verb)) {
-    return `${quoted} is not a valid permission: it must start with publish, consume, manage, ` +
-      "monitor or admin";
+    return `${quoted} is not a valid permission: it must start with publish, consume, cancel, ` +
+      "manage, monitor or admin";
   }
   if (queues === undefined) return undefined;
   if (verb === "admin") {
@@ -359,6 +365,11 @@ export function userProblem(
     : [];
   if (joins.length > 1) {
     return `A user can have only one join permission: ${name} would have ${joins}`;
+  }
+  const tooNew = allow.find((permission) => !isGrantable(parts(permission)[0], level));
+  if (tooNew !== undefined) {
+    return `The permission ${JSON.stringify(tooNew)} requires FlowMQ 0.5.0 or later on all ` +
+      "nodes: finish the upgrade first";
   }
   return userNameProblem(name) ??
     allow.filter((permission) => !joins.includes(permission)).map(permissionProblem).find((

@@ -149,6 +149,9 @@ Deno.test("invalid names, permissions and tokens are rejected", () => {
     assert(userProblem(user("new", allow), 2) !== undefined, `${allow}`);
   }
   assertMatch(userProblem(user("new", ["join=1"]), 1) ?? "", /is not a valid permission/);
+  const canceler = user("app", ["cancel=jobs"]);
+  assertEquals(userProblem(canceler, 4), undefined);
+  assertMatch(userProblem(canceler, 3) ?? "", /requires FlowMQ 0.5.0 or later on all nodes/);
   const many = <T>(count: number, item: T) => Array.from({ length: count }, () => item);
   for (
     const [change, problem] of [

@@ -75,7 +75,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.message": [({ name }, client) => client.message(`${name}/0/0`), "consume"],
   "Client.messageHistory": [({ name }, client) => client.messageHistory(`${name}/0/0`), "consume"],
   "Client.promoteMessage": [({ name }, client) => client.promoteMessage(`${name}/0/0`), "manage"],
-  "Client.cancelJob": [({ name }, client) => client.cancelJob(`${name}/0/0`), "manage"],
+  "Client.cancelJob": [({ name }, client) => client.cancelJob(`${name}/0/0`), "cancel", "manage"],
   "Client.job": [
     ({ name }, client) => withoutRecords(client.job(`${name}/0/0`)),
     "publish",
@@ -86,7 +86,11 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     "publish",
     "consume",
   ],
-  "Client.removeMessage": [({ name }, client) => client.removeMessage(`${name}/0/0`), "manage"],
+  "Client.removeMessage": [
+    ({ name }, client) => client.removeMessage(`${name}/0/0`),
+    "cancel",
+    "manage",
+  ],
   "Client.explain": [({ name }, client) => client.explain(name), ...ALL],
   "Client.createBatch": [
     ({ name }, client) => client.createBatch({ completion: { queue: name } }),
@@ -105,7 +109,12 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     }),
     ...ALL,
   ],
-  "Client.cancelBatch": [onBatch(({ id }, client) => client.cancelBatch(id)), "publish", "manage"],
+  "Client.cancelBatch": [
+    onBatch(({ id }, client) => client.cancelBatch(id)),
+    "publish",
+    "cancel",
+    "manage",
+  ],
   "Client.relay": [async ({ name }, client) => {
     using db = openSqlite();
     await insertNumbers(db, name, [1, 1]);
@@ -126,8 +135,8 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     await (await consumer.next()).value!.ack();
   }, "consume"],
   "Queue.receive": [(queue) => queue.receive(), "consume"],
-  "Queue.settle": [async (queue, client) => {
-    const { partitions } = (await client.queues()).find(({ name }) => name === queue.name)!;
+  "Queue.settle": [async (queue, _, admin) => {
+    const { partitions } = (await admin.queues()).find(({ name }) => name === queue.name)!;
     await queue.settle([{ leaseId: `${partitions[0]!.id}.0.1`, operation: "ack" }]);
   }, "consume"],
   "Queue.job": [(queue) => withoutRecords(queue.job(`${queue.name}/0/0`)), "publish", "consume"],
@@ -136,8 +145,8 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     "publish",
     "consume",
   ],
-  "Queue.progress": [async (queue, client) => {
-    const { partitions } = (await client.queues()).find(({ name }) => name === queue.name)!;
+  "Queue.progress": [async (queue, _, admin) => {
+    const { partitions } = (await admin.queues()).find(({ name }) => name === queue.name)!;
     await withoutRecords(queue.progress(`${partitions[0]!.id}.0.1`, 50));
   }, "consume"],
   "Queue.request": [async (queue) => {
@@ -151,7 +160,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     // `closed` rejects with the same error as the write, and must not go unhandled.
     writer.closed.catch(() => {});
     await writer.write("hello");
-    await writer.close();
+    await writer.close().catch(() => writer.closed);
   }, "publish"],
   "Queue.work": [async (queue) => {
     const stop = new AbortController();

@@ -94,7 +94,11 @@ Deno.test("a user who loses a permission gets no more messages from that queue, 
   };
   const jobs = consume("jobs");
   void consume("news").catch(() => {});
-  const refused = assertRejects(() => jobs, FlowMQError, 'bob is not allowed to access "jobs"');
+  const refused = assertRejects(
+    () => jobs,
+    FlowMQError,
+    'bob is not allowed to consume from "jobs"',
+  );
   await admin.queue("jobs").publish("job 1");
   await until("the first job has come", () => received.length === 1);
   await admin.users.edit("bob", ["consume=news"]);

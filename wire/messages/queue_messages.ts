@@ -193,9 +193,15 @@ export const queueRequests = {
   ],
   /**
    * With `use`, the lookup restarts the idle timer of `removeUnusedMs`. With `forReply`, any user
-   * who may consume can find another user's reply queue, in order to publish to it.
+   * who may consume can find another user's reply queue, in order to publish to it. `needs` lists
+   * the verbs that allow the request which follows the lookup. It only changes the text of a denial.
    */
-  findQueue: [32, { name: text, "use?": boolean, "forReply?": boolean }, "queueReply", "reads"],
+  findQueue: [
+    32,
+    { name: text, "use?": boolean, "forReply?": boolean, "needs?": [text] },
+    "queueReply",
+    "reads",
+  ],
   /**
    * With `after`, returns the page after that name, or the first page if it is empty. With
    * `withTopics`, includes the catalog entries of topics.

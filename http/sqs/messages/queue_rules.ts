@@ -5,6 +5,7 @@
  */
 
 import { httpLimits } from "../../common/limits.ts";
+import { withPermission } from "../../../client/common/errors.ts";
 import type { QueueInfo } from "../../../client/mod.ts";
 import type { HttpHost } from "../../common/host.ts";
 import type { Call } from "../protocol/call.ts";
@@ -24,8 +25,13 @@ export interface QueueRules {
 }
 
 /** Looks up the rules of the request's queue. */
-export async function queueRules({ client, host, queue: { name } }: Call): Promise<QueueRules> {
-  const queue = await queueInfo(client, name, { timeoutMs: httpLimits.timeoutMsDefault });
+export async function queueRules(
+  { client, host, queue: { name } }: Call,
+  need: "publish" | "consume",
+): Promise<QueueRules> {
+  const queue = await queueInfo(client, name, { timeoutMs: httpLimits.timeoutMsDefault })
+    // Sends and receives share the lookup, so its own denial cannot name their permission.
+    .catch((error) => Promise.reject(withPermission(error, "use", need, name)));
   const { tags } = queue.settings;
   warnOfDeduplication(host, queue);
   return {

@@ -27,7 +27,7 @@ export const receiving = {
     }
     const waitMs = WaitTimeSeconds === undefined ? undefined : waitMsOf(WaitTimeSeconds);
     const leaseMs = VisibilityTimeout === undefined ? undefined : leaseMsOf(VisibilityTimeout);
-    const { isFifo } = await queueRules(call);
+    const { isFifo } = await queueRules(call, "consume");
     await batchWithOtherRequests();
     const messages = await queue.receive({
       max,

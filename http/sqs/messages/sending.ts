@@ -17,7 +17,7 @@ import { BYTES_MAX, type QueueRules, queueRules } from "./queue_rules.ts";
 
 export const sending = {
   async SendMessage(call) {
-    const rules = await queueRules(call);
+    const rules = await queueRules(call, "publish");
     const message = checkMessage(call.input, rules, traceOf(call));
     if (message.bytes > rules.bytesMax) throw tooLong("are invalid", rules);
     const send = senderFor(call, rules);
@@ -26,7 +26,7 @@ export const sending = {
   },
 
   async SendMessageBatch(call) {
-    const rules = await queueRules(call);
+    const rules = await queueRules(call, "publish");
     const entries = checkEntries(call.input.Entries, "SendMessageBatchRequestEntry");
     // As in SQS, a missing group or deduplication ID fails the whole batch, not just its entry.
     if (rules.isFifo) { for (const entry of entries) requireFifoIds(entry, rules); }

@@ -32,7 +32,7 @@ export const attributeActions = {
     const { Attributes } = call.input;
     if (Object.keys(Attributes).length === 0) throw missing("Attribute.Name");
     const arnOf = (queue: string) => call.arnOf(queue);
-    const queue = { ...await queueOf(call), arnOf };
+    const queue = { ...await queueOf(call, "manage"), arnOf };
     // Validate only changed values, so that a client can write back what it read even if that is
     // outside the SQS range.
     const others = differences(queue, Attributes);

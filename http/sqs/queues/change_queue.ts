@@ -7,6 +7,7 @@
 import { invalidateQueue } from "../../../client/client.ts";
 import type { QueueInfo, QueueSettings } from "../../../client/mod.ts";
 import { hasClusterFeature } from "../../common/host.ts";
+import type { Verb } from "../../../queue/mod.ts";
 import type { Call } from "../protocol/call.ts";
 import { noSuchQueue } from "../protocol/errors.ts";
 import type { Attributes, QueueChange } from "./attributes.ts";
@@ -15,8 +16,8 @@ import { forgetQueue, isFifo } from "./fifo.ts";
 import { badPolicy, readRedrivePolicy } from "./redrive_policy.ts";
 
 /** Fetches the current state of the request's queue. */
-export async function queueOf(call: Call): Promise<QueueInfo> {
-  const queue = await findQueue(call, call.queueName);
+export async function queueOf(call: Call, ...needs: Verb[]): Promise<QueueInfo> {
+  const queue = await findQueue(call, call.queueName, ...needs);
   if (queue === undefined) throw noSuchQueue();
   return queue;
 }
@@ -60,7 +61,7 @@ export async function checkDeadLetterQueue(
   isForFifo: boolean,
 ): Promise<void> {
   if (policy === "") return;
-  const queue = await findQueue(call, readRedrivePolicy(policy).deadLetterQueue);
+  const queue = await findQueue(call, readRedrivePolicy(policy).deadLetterQueue, "publish");
   if (queue === undefined) throw badPolicy(policy, "Dead letter target does not exist.");
   if (isFifo(queue) === isForFifo) return;
   throw badPolicy(policy, "Dead-letter queue must be same type of queue as the source.");

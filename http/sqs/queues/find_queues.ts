@@ -7,6 +7,7 @@
 import { coreOf } from "../../../client/client.ts";
 import { hasCode } from "../../../client/common/errors.ts";
 import { ErrorCode, type QueueInfo, QueueNotFoundError } from "../../../client/mod.ts";
+import type { Verb } from "../../../queue/mod.ts";
 import type { ReplyTo } from "../../../wire/mod.ts";
 import type { Call } from "../protocol/call.ts";
 import { badValue } from "../protocol/errors.ts";
@@ -29,9 +30,13 @@ interface QueuePage {
 }
 
 /** Fetches the current state of a queue; `undefined` if it does not exist. */
-export async function findQueue(call: Call, name: string): Promise<QueueInfo | undefined> {
+export async function findQueue(
+  call: Call,
+  name: string,
+  ...needs: Verb[]
+): Promise<QueueInfo | undefined> {
   try {
-    return await coreOf(call.client).queues.refresh(name, call.wait);
+    return await coreOf(call.client).queues.refresh(name, call.wait, ...needs);
   } catch (error) {
     if (error instanceof QueueNotFoundError) return undefined;
     throw error;

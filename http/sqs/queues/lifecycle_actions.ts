@@ -32,7 +32,7 @@ export const lifecycleActions = {
     const attributes = checkAttributes(repeatedName === name ? others : Attributes, isForFifo);
     const arnOf = (queue: string) => call.arnOf(queue);
     for (;;) {
-      const existing = await findQueue(call, name);
+      const existing = await findQueue(call, name, "manage");
       if (
         existing !== undefined &&
         !(isValidName(name, isForFifo) && await isPlaceholder(call, existing))
@@ -90,7 +90,7 @@ export const lifecycleActions = {
   },
 
   async PurgeQueue(call) {
-    const queue = await queueOf(call);
+    const queue = await queueOf(call, "manage");
     if (isFifo(queue) && isCreatedBySqs(queue) && !queue.settings.purgeDeduplication) {
       const settings = retroactiveSettings(call, true);
       if (settings.purgeDeduplication) await changeQueue(call, { settings });

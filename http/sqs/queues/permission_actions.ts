@@ -20,7 +20,7 @@ export const permissionActions = {
     const { Label, AWSAccountIds: accounts, Actions: actions } = call.input;
     if (accounts.length === 0) throw missing("AWSAccountIds");
     if (actions.length === 0) throw missing("Actions");
-    const queue = await queueOf(call);
+    const queue = await queueOf(call, "manage");
     const queueArn = call.arnOf(queue.name);
     const defaultPolicy: Policy = { Version: "2008-10-17", Id: `${queueArn}/SQSDefaultPolicy` };
     const policy = policyOf(queue) ?? defaultPolicy;
@@ -38,7 +38,7 @@ export const permissionActions = {
 
   async RemovePermission(call) {
     const { Label } = call.input;
-    const queue = await queueOf(call);
+    const queue = await queueOf(call, "manage");
     const policy = policyOf(queue) ?? {};
     const statements = statementsOf(policy);
     const left = statements.filter((one) => one?.Sid !== Label);

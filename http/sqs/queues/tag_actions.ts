@@ -19,7 +19,7 @@ export const tagActions = {
   async TagQueue(call) {
     const { Tags: tags } = call.input;
     if (Object.keys(tags).length === 0) throw missing("Tags");
-    checkTags(tags, userTags((await queueOf(call)).settings.tags));
+    checkTags(tags, userTags((await queueOf(call, "manage")).settings.tags));
     await changeQueue(call, { tags });
   },
 
