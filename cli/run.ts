@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Arguments, flagName, parseArguments } from "./flags/arguments.ts";
+import { type Arguments, parseArguments } from "./flags/arguments.ts";
 import type { Command } from "./flags/command.ts";
 import { commands, commandSections } from "./commands/mod.ts";
 import { loadSettings } from "./flags/config_file.ts";
@@ -13,13 +13,14 @@ import { printOutput } from "./terminal/command_output.ts";
 import { describeError, nameFileOnce } from "./terminal/describe_error.ts";
 import { ExitCode } from "./terminal/exit_codes.ts";
 import { CommandError, UsageError } from "./terminal/failures.ts";
-import { findUnexpandedVariable } from "./flags/flag_values.ts";
 import type { Flags } from "./flags/flags.ts";
 import { commandHelp, exitCodeHelp, generalHelp, groupHelp } from "./flags/help.ts";
+import { checkIgnoredVariables } from "./flags/ignored_variables.ts";
+import { unexpandedVariableWarnings } from "./flags/unexpanded_variables.ts";
 import { misspelledVariables } from "./flags/misspelled_variables.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknownCommand } from "./flags/unknown_command.ts";
-import { variableName, withdrawnKeys } from "./flags/variables.ts";
+import { variableName } from "./flags/variables.ts";
 import { version } from "../broker/common/version.ts";
 import { StderrLogger } from "./node/stderr_logger.ts";
 
@@ -92,19 +93,21 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
     showHelp(command.name.split(" "), terminal);
     return ExitCode.ok;
   }
+  const environment = (name: string) => terminal.environment(name);
+  const misspelled = command.hidden === true ? [] : findMisspelledVariables(terminal);
   let args: Arguments<Flags> | undefined;
   try {
-    args = parseArguments(
-      rest,
-      command,
-      (name) => terminal.environment(name),
-      loadSettings,
-    );
+    args = parseArguments(rest, command, environment, loadSettings);
   } finally {
-    if (command.hidden !== true) warnAboutMisspelledVariables(terminal, args?.flags);
+    misspelled.forEach(([name, meant]) => {
+      warn(terminal, args?.flags ?? {}, `unknown variable ${name}: did you mean ${meant}?`);
+    });
   }
-  warnAboutIgnoredVariables(command, args, terminal);
-  warnAboutUnexpandedVariables(command, args, terminal);
+  const warnings = [
+    ...checkIgnoredVariables(command, args.given, environment, misspelled),
+    ...unexpandedVariableWarnings({ ...command.settings, ...command.flags }, args.given),
+  ];
+  for (const text of warnings) warn(terminal, args.flags, text);
   checkNetPermission(args);
   const result = await command.run(args, terminal);
   return typeof result === "number"
@@ -129,23 +132,13 @@ function isHelpRequest(rest: readonly string[], command: Command): boolean {
   );
 }
 
-/**
- * Warns about misspelled variables, which would otherwise silently leave the default in effect.
- *
- * @param values The command's flags, if parsing succeeded.
- */
-function warnAboutMisspelledVariables(
-  terminal: Terminal,
-  values: Arguments<Flags>["flags"] = {},
-): void {
+/** Finds misspelled variables, which would otherwise silently leave the default in effect. */
+function findMisspelledVariables(terminal: Terminal): [name: string, meant: string][] {
   const names = terminal.variableNames().filter((name) => name.startsWith("FLOWMQ_"));
   // Listing the known variables visits every flag of every command.
-  if (names.length === 0) return;
+  if (names.length === 0) return [];
   const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
-  const known = [...[...flags].map(variableName), "FLOWMQ_STACK"];
-  for (const [name, suggestion] of misspelledVariables(names, known)) {
-    warn(terminal, values, `unknown variable ${name}: did you mean ${suggestion}?`);
-  }
+  return misspelledVariables(names, [...[...flags].map(variableName), "FLOWMQ_STACK"]);
 }
 
 /** Writes a warning to stderr, as a log line if the command logs JSON. */
@@ -156,46 +149,6 @@ function warn(terminal: Terminal, values: Arguments<Flags>["flags"], text: strin
   new StderrLogger({ format: "json", level: "warn", fields, now: () => Date.now(), write }).warn(
     text,
   );
-}
-
-/**
- * Warns about `${HOSTNAME}` and the like in a path or address. It is usually a mistake, but cannot
- * be an error because 0.2.0 used it literally.
- */
-function warnAboutUnexpandedVariables(
-  command: Command,
-  args: Arguments<Flags>,
-  terminal: Terminal,
-): void {
-  for (const [key, { texts, place }] of args.given) {
-    const flag = command.flags[key] ?? command.settings?.[key];
-    if (flag?.kind !== "value" || !(flag.isPath || flag.valueName.includes("HOST:PORT"))) continue;
-    const variable = findUnexpandedVariable(texts.at(-1)!);
-    if (variable === undefined) continue;
-    const text = `${variable} in ${place} is not expanded and is used literally: write its value`;
-    warn(terminal, args.flags, text);
-  }
-}
-
-/**
- * Warns about variables that are set but that this command ignores, although a script may expect it
- * to read them. Skips a variable if its flag is passed too.
- */
-function warnAboutIgnoredVariables(
-  { name, flags }: Command,
-  { given }: Arguments<Flags>,
-  terminal: Terminal,
-): void {
-  const withdrawn = withdrawnKeys(name);
-  for (const key of [...withdrawn, ...["dryRun", "post"].filter((key) => key in flags)]) {
-    const variable = variableName(key);
-    if (given.has(key) || !terminal.environment(variable)) continue;
-    const applies = withdrawn.includes(key) ? "no longer applies" : "does not apply";
-    terminal.stderr.line(
-      `flowmq: ${variable} is ignored: it ${applies} to flowmq ${name}. ` +
-        `Pass ${flagName(key)} if you meant it for this command.`,
-    );
-  }
 }
 
 /** Checks Deno's network permission. Without it, every server would appear to be down. */

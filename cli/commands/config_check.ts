@@ -8,6 +8,7 @@ import { resolveFlagValues } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
 import { configFlag, jsonFlag } from "../flags/common_arguments.ts";
 import { type ConfigFile, type ConfigProblem, readConfig } from "../flags/config_file.ts";
+import { unexpandedVariableWarnings } from "../flags/unexpanded_variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { formatMany } from "../terminal/format.ts";
@@ -49,13 +50,16 @@ export const configCheck = defineCommand({
     const file = readConfig(path, nodeSettings);
     const { settings } = file;
     const problems = [...file.problems, ...membershipProblems(file)];
-    const verdict = problems.length === 0 ? "no errors" : formatMany(problems.length, "error");
+    const warnings = unexpandedVariableWarnings(nodeSettings, settings);
+    const verdict = (problems.length === 0 ? "no errors" : formatMany(problems.length, "error")) +
+      (warnings.length === 0 ? "" : `, ${formatMany(warnings.length, "warning")}`);
     return {
       json: { file: path, settings: settings.size, problems },
       text: [
         ...problems.map(({ line, problem }) => `${path}:${line}: ${problem}`),
         `${path}: ${formatMany(settings.size, "setting")}, ${verdict}`,
       ],
+      notes: warnings,
       textNotes: [
         settings.has("cluster") && !settings.has("node")
           ? "the file sets cluster but not node: give each node its number with --node or FLOWMQ_NODE"

@@ -166,6 +166,11 @@ const booleanWords: Readonly<Record<string, boolean>> = {
   off: false,
 };
 
+/** Whether a text turns a switch off. */
+export function isFalseWord(text: string): boolean {
+  return booleanWords[text.toLowerCase()] === false;
+}
+
 /** Parses a flag's value. `label` names the flag, variable or setting in error messages. */
 export function parseFlagValue(flag: Flag, texts: readonly string[], label: string): unknown {
   const last = texts.at(-1)!;

@@ -5,7 +5,8 @@
  * existing variable would change what that script does. A variable from an earlier release is
  * therefore read only by the commands listed for it in `released`, and a new flag of the same name
  * gets no variable. A flag with a new name gets its variable without an entry here, as do the
- * connection flags and `--json` of a new command.
+ * connection flags and `--json` of a new command. `ignored_variables.ts` handles a variable that is
+ * set but not read.
  *
  * `tests/released/names_test.ts` derives the table from the released sources, and fails until a new release is added.
  *
@@ -43,9 +44,9 @@ const released = keysByCommand({
   "sub": `${cluster} exec concurrency count noWait failEmpty raw prefetch partitions
     noAck reject nack release delay lease postSecret postSecretFile postHeader
     postHeaderFile postCa grace reply exclusive`,
-  "request": cluster,
+  "request": `${cluster} key header lines whole noCreate`,
   "export": cluster,
-  "import": cluster,
+  "import": `${cluster} noCreate`,
   "queue add": `${cluster} ${queueSettings}`,
   "queue edit": `${cluster} ${queueSettings} untag`,
   "queue ls": `${cluster} tag`,
@@ -132,22 +133,6 @@ const released = keysByCommand({
 });
 
 /**
- * For each command, the flags whose variable 0.3.0 read by accident, although it was meant for
- * other commands. Such a variable is now ignored with a warning.
- */
-const withdrawn = keysByCommand({
-  "request": "key header priority lines whole noCreate raw",
-  "import": "producer noCreate",
-  "queue add": "delay rate",
-  "queue edit": "delay rate",
-  "queue dlq redrive": "rate",
-  "queue schedule add": "delay unique",
-  "backup": "queue",
-  "restore": "queue",
-  "secure join-token": "ends",
-});
-
-/**
  * Flags that never have a variable. `FLOWMQ_DRY_RUN` would seem to protect every command, including
  * those that have no dry run. `FLOWMQ_POST` and `FLOWMQ_JOB_TIMEOUT` would make the `sub` of an
  * existing script send its messages elsewhere, or kill its commands.
@@ -157,11 +142,13 @@ const neverVariables = keysOf("dryRun undo post jobTimeout");
 const shared = keysOf(cluster);
 const releasedKeys = new Set([...released.values()].flatMap((keys) => [...keys]));
 
-function keysOf(list: string): ReadonlySet<string> {
+export function keysOf(list: string): ReadonlySet<string> {
   return new Set(list.match(/\w+/g));
 }
 
-function keysByCommand(lists: Record<string, string>): ReadonlyMap<string, ReadonlySet<string>> {
+export function keysByCommand(
+  lists: Record<string, string>,
+): ReadonlyMap<string, ReadonlySet<string>> {
   return new Map(Object.entries(lists).map(([command, list]) => [command, keysOf(list)]));
 }
 
@@ -175,9 +162,4 @@ export function variableOf(command: string, key: string): string | undefined {
   if (neverVariables.has(key)) return undefined;
   const applies = !releasedKeys.has(key) || (released.get(command) ?? shared).has(key);
   return applies ? variableName(key) : undefined;
-}
-
-/** The keys of the flags whose variable a command read in 0.3.0 and now ignores. */
-export function withdrawnKeys(command: string): readonly string[] {
-  return [...withdrawn.get(command) ?? []];
 }

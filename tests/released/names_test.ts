@@ -9,7 +9,8 @@ import { assert, assertEquals } from "@std/assert";
 import type { Command } from "../../cli/flags/command.ts";
 import { clusterFlags } from "../../cli/flags/common_arguments.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
-import { variableOf, withdrawnKeys } from "../../cli/flags/variables.ts";
+import { reactionTo } from "../../cli/flags/ignored_variables.ts";
+import { variableOf } from "../../cli/flags/variables.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
 
@@ -157,6 +158,12 @@ for (const { version, root: releasedRoot } of releases) {
 /** Commands that run beside a node and take one of its settings, with the same meaning. */
 const nodeSettings = new Set(["secure admin: data", "cluster recover: cluster"]);
 
+/** 0.3.0 read these variables, 0.4.0 did not, and ignoring them changes or misdirects messages. */
+const readAgain = new Set([
+  ...["key", "header", "lines", "whole", "noCreate"].map((key) => `request: ${key}`),
+  "import: noCreate",
+]);
+
 Deno.test("a variable keeps the commands that it had in its first release, and gains no others", async () => {
   const knownCommands = new Set<string>();
   const knownKeys = new Set<string>();
@@ -171,14 +178,15 @@ Deno.test("a variable keeps the commands that it had in its first release, and g
       const isShared = key in clusterFlags && !knownCommands.has(name);
       // 0.2.0 extended existing environment variables to more commands, such as FLOWMQ_THREADS to
       // serve, and deployments rely on that.
-      const isKept = version === "0.2.0" || nodeSettings.has(pair);
+      const isKept = version === "0.2.0" || nodeSettings.has(pair) || readAgain.has(pair);
       if (["dryRun", "undo", "post", "jobTimeout"].includes(key)) continue;
       if (!knownKeys.has(key) || isShared || isKept) expected.add(pair);
     }
     const wrong = pairs.filter(({ name, key, pair }) => {
-      const isWarnedOf = version === "0.3.0" && !expected.has(pair);
+      // Up to 0.3.0, every flag had a variable, so none of them may be ignored silently.
+      const isWithdrawn = version === "0.3.0" && !expected.has(pair);
       return (variableOf(name, key) !== undefined) !== expected.has(pair) ||
-        (version === "0.3.0" && withdrawnKeys(name).includes(key) !== isWarnedOf);
+        (isWithdrawn && reactionTo(name, key) === "none");
     });
     assertEquals(
       wrong.map(({ pair }) => pair),

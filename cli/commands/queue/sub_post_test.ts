@@ -335,11 +335,11 @@ Deno.test("inherited variables turn on neither --post nor --job-timeout", () =>
       FLOWMQ_JOB_TIMEOUT: "1ms",
     };
     await call("pub jobs", "a\nb\n");
-    const printed = await call("sub jobs --count 1", new MemoryTerminal({ variables }));
+    const printing = await call("sub jobs --count 1", new MemoryTerminal({ variables }));
     const command = ["sub", "jobs", "--count", "1", "--exec", "sleep 0.2; cat"];
     const executed = await call(command, new MemoryTerminal({ variables }));
-    assertEquals([printed.stdout, executed.stdout, endpoint.requests], ["a\n", "b", []]);
-    assertMatch(printed.stderr[0]!, /FLOWMQ_POST is ignored.*Pass --post/);
+    assertEquals([printing.stdout, executed.stdout, endpoint.requests], ["", "a", []]);
+    assertMatch(printing.stderr[0]!, /FLOWMQ_POST is set.*pass --post/);
   }));
 
 Deno.test("canceling a job or losing its lease aborts its request", () =>
