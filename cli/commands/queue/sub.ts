@@ -39,6 +39,7 @@ import {
 } from "../../flags/flags.ts";
 import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { OutageMonitor } from "../../messages/outage_monitor.ts";
+import { waitUntilBlocked } from "../../messages/unacked_drain.ts";
 import { Stoppable } from "../../terminal/stoppable.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { aborted, type GracePeriod, interruptGrace, sleep } from "../../terminal/waiting.ts";
@@ -320,10 +321,10 @@ function deliveryPrinter(
 async function consumeUpTo(
   deliveries: Stoppable<Delivery>,
   { countMax, share }: { readonly countMax: number; readonly share: number },
+  takenByPartition: Map<number, number>,
   onDelivery: (delivery: Delivery) => void,
 ): Promise<{ taken: number; isFull: boolean }> {
   let taken = 0;
-  const takenByPartition = new Map<number, number>();
   while (taken < countMax) {
     const { value: delivery } = await deliveries.next();
     if (delivery === undefined) break;
@@ -382,12 +383,27 @@ async function print(
   ]);
   const silence = new AbortController();
   void explainSilence(client, queueName, terminal, silence.signal);
+  const takenByPartition = new Map<number, number>();
+  const finished = new AbortController();
+  let blocked = 0;
+  if (values.noAck && values.noWait) {
+    const unacked = {
+      queue: queueName,
+      partitions: partitionsOf(values).partitions,
+      taken: takenByPartition,
+    };
+    void waitUntilBlocked(client, unacked, finished.signal, terminal.clock).then((left = 0) => {
+      blocked = left;
+      deliveries.stop();
+    });
+  }
   let taken: number;
   let isFull: boolean;
   try {
     ({ taken, isFull } = await consumeUpTo(
       deliveries,
       { countMax: limits.countMax, share },
+      takenByPartition,
       (delivery) => {
         silence.abort();
         watch.recordTraffic();
@@ -396,6 +412,7 @@ async function print(
     ));
   } finally {
     silence.abort();
+    finished.abort();
     // Closing the consumer requeues unsettled messages, so first settle everything that was
     // printed.
     try {
@@ -433,6 +450,12 @@ async function print(
   if (values.noAck && isFull && taken !== values.count) {
     terminal.stderr.line(
       `stopped after ${formatCount(taken)} messages, the most that can be leased without acking`,
+    );
+  }
+  if (blocked > 0) {
+    terminal.stderr.line(
+      `${formatMany(blocked, "more message")} cannot be leased without acking: list all with ` +
+        "flowmq queue peek",
     );
   }
   const short = values.count !== undefined && taken < values.count;
