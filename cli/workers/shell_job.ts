@@ -73,6 +73,8 @@ function terminateAll(): void {
  * Runs a command for a message.
  *
  * @param signal Stops the command and its child processes with SIGTERM, and later SIGKILL.
+ * @param stdoutWaitMs How long to wait for the end of stdout after the shell has exited.
+ * @returns Whether stdout has ended. If not, a background process may still write to it.
  * @throws If the exit code is not 0. The message includes the end of stderr.
  * @throws {OutputLostError} If the command's stdout could not be written.
  */
@@ -83,7 +85,8 @@ export async function runShellJob(
   terminal: Pick<Terminal, "stderr" | "variableNames" | "clock"> & {
     readonly stdout: Pick<Output, "write">;
   },
-): Promise<void> {
+  stdoutWaitMs: number = outputTimeoutMs,
+): Promise<boolean> {
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
     windowsRawArguments: true,
@@ -125,7 +128,7 @@ export async function runShellJob(
     }
     ended.abort();
     await Promise.all([
-      stdout.flush(),
+      stdout.flush(status.success ? stdoutWaitMs : outputTimeoutMs, signal),
       withTimeout(
         Promise.all([input, stderr.ended]),
         terminal.clock ?? denoClock,
@@ -134,7 +137,7 @@ export async function runShellJob(
       ),
     ]);
     if (status.success) {
-      if (stdout.failure === undefined) return;
+      if (stdout.failure === undefined) return stdout.isEnded;
       throw new OutputLostError("its output could not be written", stdout.failure);
     }
     const how = status.signal === null ? `exit code ${status.code}` : `killed by ${status.signal}`;
@@ -217,7 +220,7 @@ class Relay {
   /** Resolves when the stream has ended and all writes are done. */
   readonly ended: Promise<void>;
   failure: { readonly cause: unknown } | undefined;
-  #isEnded = false;
+  isEnded = false;
   #writing: Promise<unknown> | undefined;
 
   constructor(output: ReadableStream<Uint8Array>, write: (bytes: Uint8Array) => Promise<void>) {
@@ -226,16 +229,17 @@ class Relay {
         if (this.failure !== undefined) continue;
         await (this.#writing = write(bytes).catch((cause) => this.failure = { cause }));
       }
-      this.#isEnded = true;
+      this.isEnded = true;
     })();
   }
 
   /**
-   * Waits up to `outputTimeoutMs` for the remaining output of a command that has exited. Time spent
+   * Waits up to `timeoutMs` for the remaining output of a command that has exited. Time spent
    * waiting for a slow reader does not count toward that limit.
    */
-  async flush(): Promise<void> {
-    for (let ms = 0; ms < outputTimeoutMs && !this.#isEnded; ms += flushStepMs) {
+  async flush(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const limitMs = () => signal.aborted ? outputTimeoutMs : timeoutMs;
+    for (let ms = 0; ms < limitMs() && !this.isEnded; ms += flushStepMs) {
       await withTimeout(this.ended, denoClock, flushStepMs, undefined);
       await this.#writing;
     }

@@ -1,8 +1,12 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
+import { exists } from "../terminal/paths.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { until } from "../../tests/waiting.ts";
 import { OutputLostError, runShellJob, type ShellMessage } from "./shell_job.ts";
+import type { Delivery } from "../../mod.ts";
+import { JobOutput } from "./job_output.ts";
+import { shellHandler } from "./shell_handler.ts";
 import { SteppedClock } from "../terminal/stepped_clock.ts";
 
 const message: ShellMessage = {
@@ -94,4 +98,32 @@ Deno.test("a job waits for a slow reader of its output, and fails if the last wr
     variableNames: () => [],
   };
   await assertRejects(() => runShellJob("echo result", message, never, terminal), OutputLostError);
+});
+
+/** Runs a command whose stdout is the job's result. */
+function resultOf(command: string, terminal: MemoryTerminal, waitMs: number): Promise<unknown> {
+  return shellHandler(command, undefined, terminal, waitMs).run({
+    job: { ...message, key: "", headers: {}, body: new Uint8Array() } as unknown as Delivery,
+    signal: never,
+    stopping: never,
+    output: new JobOutput(false, 100, "the limit"),
+    print: (bytes) => terminal.stdout.write(bytes),
+  });
+}
+
+Deno.test("a result includes output that arrives after the shell has exited", async () => {
+  const terminal = new MemoryTerminal();
+  assertEquals(await resultOf("printf a; (sleep 0.7; printf b) &", terminal, 60_000), "ab");
+  assertEquals(terminal.stderr.all, "");
+});
+
+Deno.test("a result that may be incomplete causes a warning", async () => {
+  const terminal = new MemoryTerminal();
+  const file = await Deno.makeTempFile();
+  const daemon = `while [ -e ${file} ]; do sleep 0.02; done; exec >&-; : > ${file}`;
+  await resultOf(`exec 2>&-; (${daemon}) &`, terminal, 10);
+  await Deno.remove(file);
+  await until("the daemon has closed stdout", () => exists(file));
+  await Deno.remove(file);
+  assertMatch(terminal.stderr.all, /the result of jobs\/0\/0 may be incomplete/);
 });
