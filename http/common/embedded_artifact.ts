@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { Logger } from "../../broker/mod.ts";
+
 /**
  * An embedded artifact, stored as Brotli-compressed JSON. A node that runs from source builds it on
  * demand, which takes a few seconds.
@@ -27,8 +29,8 @@ export class EmbeddedArtifact<T> {
    *
    * @throws {Error} If it cannot be built.
    */
-  async get(): Promise<T> {
-    this.#loaded ??= this.#load();
+  async get(log: Logger): Promise<T> {
+    this.#loaded ??= this.#load(log);
     try {
       return await this.#loaded;
     } catch (error) {
@@ -37,8 +39,15 @@ export class EmbeddedArtifact<T> {
     }
   }
 
-  async #load(): Promise<T> {
-    if (this.#packed.startsWith("$")) return JSON.parse(await buildFromSource(this.#script));
+  async #load(log: Logger): Promise<T> {
+    if (this.#packed.startsWith("$")) {
+      log.info(
+        "Building web files from source. The first request waits for this, up to a minute on a " +
+          "busy machine. An executable from `deno task compile` includes them",
+        { script: `packaging/${this.#script}` },
+      );
+      return JSON.parse(await buildFromSource(this.#script));
+    }
     const { brotliDecompressSync } = await import("node:zlib");
     const bytes = Uint8Array.from(atob(this.#packed), (letter) => letter.charCodeAt(0));
     return JSON.parse(new TextDecoder().decode(brotliDecompressSync(bytes)));

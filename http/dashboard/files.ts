@@ -6,6 +6,7 @@
 
 import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
+import type { Logger } from "../../broker/mod.ts";
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
 
 /** The sources are bundled into one script and one style sheet. */
@@ -37,9 +38,9 @@ let served: ReadonlyMap<string, ServedFile> | undefined;
  *
  * @throws {Error} If they cannot be built.
  */
-export async function dashboardFiles(): Promise<ReadonlyMap<string, ServedFile>> {
+export async function dashboardFiles(log: Logger): Promise<ReadonlyMap<string, ServedFile>> {
   if (served !== undefined) return served;
-  const files = Object.entries(await packed.get()) as [keyof DashboardFiles, string][];
+  const files = Object.entries(await packed.get(log)) as [keyof DashboardFiles, string][];
   return served = new Map(files.map(([name, text]) => {
     const gzipped = new Uint8Array(gzipSync(text, { level: 9 }));
     const tag = `"${createHash("sha256").update(text).digest("base64url").slice(0, 16)}"`;

@@ -56,7 +56,7 @@ export function dashboardHandler({ log }: HttpHost): Handler {
     }
     let files: ReadonlyMap<string, ServedFile>;
     try {
-      files = await dashboardFiles();
+      files = await dashboardFiles(log);
     } catch (error) {
       log.warn("Cannot build the dashboard", { reason: (error as Error).message });
       return rejectionResponse(

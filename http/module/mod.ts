@@ -23,7 +23,7 @@ export function moduleHandler({ log }: HttpHost): Handler {
     }
     let modules: ClientModules;
     try {
-      modules = await clientModules();
+      modules = await clientModules(log);
     } catch (error) {
       const { message: reason } = error as Error;
       log.warn("Cannot build the client module", { reason });

@@ -6,6 +6,7 @@
  */
 
 import { EmbeddedArtifact } from "../common/embedded_artifact.ts";
+import type { Logger } from "../../broker/mod.ts";
 
 /** The client of one version, in one file. */
 export interface ClientModule {
@@ -31,6 +32,6 @@ const packed = new EmbeddedArtifact<ClientModules>("$ClientModules$", "client_mo
  *
  * @throws {Error} If they cannot be built.
  */
-export function clientModules(): Promise<ClientModules> {
-  return packed.get();
+export function clientModules(log: Logger): Promise<ClientModules> {
+  return packed.get(log);
 }
