@@ -74,6 +74,7 @@ function jsonOf(
     clusterFeatureLevel: level,
     delaysUpgrade: delays.find(({ node }) => node === id)?.why,
     ...(status === undefined ? {} : {
+      clusterUid: status.clusterUid,
       version: status.version,
       peerAddress: status.peerAddress,
       uptimeMs: status.uptimeMs,
@@ -299,6 +300,8 @@ export const clusterStatus = clusterCommand({
     "rejected while a majority of the nodes has less free disk space than the reserve " +
     "(flowmq serve --disk-reserve-bytes). A learner is a node that is catching up after its " +
     "disk was replaced or damaged. It votes again once it has caught up.",
+    "The cluster ID is derived from the initial members and shard count, so unrelated clusters " +
+    "can have the same one. The uid is random, and tells them apart.",
   ],
   positionals: [],
   examples: {
@@ -333,6 +336,7 @@ export const clusterStatus = clusterCommand({
     );
     const upgrade = health.missing.length > 0 ? [] : describeUpgradeBlockers(versions);
     const findings = findingsOf(health, Date.now());
+    const uid = health.nodes.find(({ status }) => status?.clusterUid)?.status?.clusterUid;
     const notes = [
       ...findings.map(({ message }) => message),
       ...openAccessNotes(health),
@@ -352,6 +356,7 @@ export const clusterStatus = clusterCommand({
           ? paint.red(", job record memory full")
           : ""),
         ...(versions.nodesOf.size > 0 ? [describeVersions(versions)] : []),
+        ...(uid === undefined ? [] : [`uid ${uid}`]),
         "",
         ...table,
         ...(notes.length > 0 ? ["", ...notes] : []),

@@ -92,3 +92,17 @@ Deno.test("a node that its peers cannot reach is reported as cut off by every no
   assertMatch(alone.stdout, /permanently lost, .* flowmq cluster recover DIR$/m);
   assertEquals(alone.code, ExitCode.failed);
 });
+
+Deno.test("flowmq cluster status tells apart two clusters that were started with the same flags", async () => {
+  const uids = new Set<string>();
+  for (let i = 0; i < 2; i++) {
+    await using cluster = await TestCluster.start(1);
+    const status = (...flags: string[]) =>
+      flowmq(["cluster", "status", "-s", cluster.server(), ...flags]);
+    await until("the cluster has a uid", async () => /^uid /m.test((await status()).stdout));
+    const { clusterUid } = JSON.parse((await status("--json")).stdout);
+    assertMatch((await status()).stdout, new RegExp(`^uid ${clusterUid}$`, "m"));
+    uids.add(clusterUid);
+  }
+  assertEquals(uids.size, 2);
+});
