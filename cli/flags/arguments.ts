@@ -25,8 +25,8 @@ export interface Positional {
   /** Whether the argument can be repeated. Only the last positional can. */
   readonly repeats?: boolean;
   readonly optional?: boolean;
-  /** Whether `-` means the same as omitting the argument, for commands that then read stdin. */
-  readonly dashIsStdin?: boolean;
+  /** Whether `-` means the same as omitting the argument, for commands that then use stdin or stdout. */
+  readonly dashIsStream?: boolean;
 }
 
 /** The part of a command's declaration that parsing needs. */
@@ -292,7 +292,7 @@ export function parseArguments<F extends Flags>(
   const all = new Map([...inFile, ...given]);
   const last = positionals.length - 1;
   const hasDash = literalCount === 0 && positionals[last] === "-" &&
-    table.positionals[last]?.dashIsStdin === true;
+    table.positionals[last]?.dashIsStream === true;
   return {
     flags: resolveFlagValues(table.flags, all),
     positionals: hasDash ? positionals.slice(0, last) : positionals,

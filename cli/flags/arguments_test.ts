@@ -21,7 +21,7 @@ const table = {
   name: "test",
   positionals: [
     { name: "QUEUE", help },
-    { name: "BODY", help, optional: true, dashIsStdin: true },
+    { name: "BODY", help, optional: true, dashIsStream: true },
   ],
   flags: {
     key: textFlag({ help }),

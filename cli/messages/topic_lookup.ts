@@ -75,3 +75,21 @@ export async function subscriptionsOf(queue: Queue): Promise<readonly Subscripti
 function lacksTopics(error: unknown): boolean {
   return hasCode(error, ErrorCode.unknownRequest);
 }
+
+/** Warns of a fallback that does not exist, because its messages are dropped without an error. */
+export async function fallbackWarning(
+  client: Client,
+  { fallback }: TopicInfo,
+): Promise<string | undefined> {
+  if (fallback === undefined) return undefined;
+  const topic = topicNameOf(fallback);
+  const wait = { timeoutMs: HINT_TIMEOUT_MS };
+  const found = (topic === undefined ? client.queue(fallback) : client.topic(topic)).info(wait);
+  const isMissing = await found.then(
+    () => false,
+    (error) => error instanceof QueueNotFoundError || error instanceof TopicNotFoundError,
+  );
+  if (!isMissing) return undefined;
+  return `fallback ${JSON.stringify(fallback)} not found: unmatched messages are dropped until ` +
+    `you create it with flowmq ${topic === undefined ? "queue" : "topic"} add`;
+}

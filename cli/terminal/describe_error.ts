@@ -4,6 +4,7 @@
  * @module
  */
 
+import { asTopicError } from "../../client/topics/routing_key.ts";
 import { ErrorCode, isArgumentError } from "../../wire/mod.ts";
 import {
   FlowMQError,
@@ -103,6 +104,8 @@ function describeClientError(error: FlowMQError): ErrorDescription {
   const message = lowerFirst(error.message);
   if (isUpgradeDeferred(error)) return { line: message, exitCode: ExitCode.refused };
   if (error instanceof QueueNotFoundError && message.startsWith("queue ")) {
+    const topicError = asTopicError(error);
+    if (topicError !== error) return describeError(topicError);
     const name = JSON.stringify(error.queue);
     const line =
       `queue ${name} not found: list queues with flowmq queue ls, or create it with flowmq queue ` +

@@ -5,6 +5,8 @@
  */
 
 import type { Client } from "../../../mod.ts";
+import { topicNameOf } from "../../../queue/format/topic.ts";
+import { fallbackWarning, intendedTopic } from "../../messages/topic_lookup.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { incomingLine, moveBlocker, moveLine } from "../../messages/queue_report.ts";
 
@@ -44,12 +46,18 @@ export const explain = clusterCommand({
         client.explain(target!, { signal }),
         blockedMoveLines(client, target!, signal),
         blockedIncomingLines(client, target!, signal),
+        missingFallbackLine(client, target!),
       ]);
       const text = explanations.map(({ sentence }) => sentence);
       return { json: explanations, text, notes: notes.flat() };
     });
   },
 });
+
+async function missingFallbackLine(client: Client, target: string): Promise<string | undefined> {
+  const topic = topicNameOf(target) === undefined ? undefined : await intendedTopic(client, target);
+  return topic && await fallbackWarning(client, topic);
+}
 
 /** Reports messages that cannot enter a queue, such as the copies of a topic while it is full. */
 async function blockedIncomingLines(

@@ -38,8 +38,9 @@ export const exportQueue = clusterCommand({
     queueArgument,
     {
       name: "FILE",
-      help: "The file to create, readable only by you. Defaults to stdout.",
+      help: "The file to create, readable only by you. If omitted or -, stdout.",
       optional: true,
+      dashIsStream: true,
     },
   ],
   examples: {

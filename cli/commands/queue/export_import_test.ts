@@ -150,3 +150,9 @@ Deno.test("messages that share a deduplication key are all imported, and the win
     assert((await client.queue("copy0").publish("again", again)).duplicate);
     await consumer.close();
   }));
+
+Deno.test("flowmq export writes to stdout if the file is a dash", () =>
+  withNode(async (call) => {
+    await call("pub jobs a");
+    assertEquals(JSON.parse((await call("export jobs -")).stdout).body, "a");
+  }));

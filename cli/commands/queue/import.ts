@@ -42,7 +42,7 @@ export const importQueue = clusterCommand({
       name: "FILE",
       help: "The input file. If omitted or -, stdin is read.",
       optional: true,
-      dashIsStdin: true,
+      dashIsStream: true,
     },
   ],
   flags: {

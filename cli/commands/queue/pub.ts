@@ -237,12 +237,14 @@ export const pub = clusterCommand({
       name: "BODY",
       help: "The message body. If omitted or -, messages are read from stdin.",
       optional: true,
-      dashIsStdin: true,
+      dashIsStream: true,
     },
   ],
   flags,
   examples: {
     "flowmq pub greetings 'hello world'": "Publish one message.",
+    "id=$(flowmq pub jobs 'resize cat.jpg' --json | jq -r .id)":
+      "Get the message ID in a script, for flowmq job wait.",
     "tail -f app.log | flowmq pub logs": "Publish each line as it is written.",
     "tail -f app.log | flowmq pub logs --timeout 1d":
       "Keep retrying through an outage of up to a day.",

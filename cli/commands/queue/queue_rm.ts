@@ -8,6 +8,44 @@ import { type Client, type DeleteQueueOptions, QueueNotFoundError } from "../../
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { switchFlag } from "../../flags/flags.ts";
+import { formatMany } from "../../terminal/format.ts";
+
+/** The lookups only describe the deletion, so they must not hold it up. */
+const lookup = { timeoutMs: 2_000 };
+const namesMax = 5;
+
+function topicList(names: readonly string[]): string {
+  const shown = names.slice(0, namesMax).map((name) => JSON.stringify(name)).join(", ");
+  const more = names.length > namesMax ? ` and ${names.length - namesMax} more` : "";
+  return `${names.length === 1 ? "topic" : "topics"} ${shown}${more}`;
+}
+
+/** Looks up what a deletion removes and affects. Omits what it cannot find out. */
+async function effectsOf(
+  client: Client,
+  name: string,
+): Promise<{ readonly messages: number | undefined; readonly notes: string[] }> {
+  const queue = client.queue(name);
+  const [info, subscriptions, topics] = await Promise.all([
+    queue.info(lookup).catch(() => undefined),
+    queue.subscriptions(lookup).catch(() => []),
+    client.listTopics(lookup).catch(() => []),
+  ]);
+  const subscribed = [...new Set(subscriptions.map(({ topic }) => topic))];
+  const fallingBack = topics.filter(({ fallback }) => fallback === name).map(({ name }) => name);
+  const notes: string[] = [];
+  if (subscribed.length > 0) {
+    const count = formatMany(subscriptions.length, "subscription");
+    notes.push(`also removed its ${count} to ${topicList(subscribed)}`);
+  }
+  if (fallingBack.length > 0) {
+    notes.push(
+      `it was the fallback of ${topicList(fallingBack)}: unmatched messages are dropped until ` +
+        "you create it again with flowmq queue add",
+    );
+  }
+  return { messages: info && info.ready + info.delayed + info.leased, notes };
+}
 
 /** Deletes a queue, and returns whether it existed. */
 async function removeQueue(
@@ -31,6 +69,8 @@ export const queueRm = clusterCommand({
   description: [
     "This cannot be undone, and there is no confirmation prompt. Deleting a queue that does " +
     "not exist is not an error.",
+    "The output has the number of messages just before the deletion, the subscriptions that " +
+    "were removed with the queue, and the topics that used it as their fallback.",
   ],
   positionals: [queueArgument],
   flags: {
@@ -43,10 +83,17 @@ export const queueRm = clusterCommand({
 
   async answer({ flags: { ifEmpty, ifUnused }, positionals: [name] }, withCluster) {
     const conditions = ifEmpty || ifUnused ? { ifEmpty, ifUnused } : {};
-    const removed = await withCluster((client) => removeQueue(client, name!, conditions));
-    return {
-      json: { name, removed },
-      text: removed ? `removed queue ${name}` : `queue ${name} does not exist`,
-    };
+    return await withCluster(async (client) => {
+      const { messages, notes } = await effectsOf(client, name!);
+      if (!await removeQueue(client, name!, conditions)) {
+        return { json: { name, removed: false }, text: `queue ${name} does not exist` };
+      }
+      const contents = messages ? ` and its ${formatMany(messages, "message")}` : "";
+      return {
+        json: { name, removed: true, messages },
+        text: `removed queue ${name}${contents}`,
+        notes,
+      };
+    });
   },
 });

@@ -39,7 +39,7 @@ export const request = clusterCommand({
       name: "BODY",
       help: "The request body. If omitted or -, requests are read from stdin.",
       optional: true,
-      dashIsStdin: true,
+      dashIsStream: true,
     },
   ],
   flags: {

@@ -4,13 +4,7 @@
  * @module
  */
 
-import {
-  type Client,
-  QueueNotFoundError,
-  type TopicInfo,
-  TopicNotFoundError,
-} from "../../../mod.ts";
-import { topicNameOf } from "../../../queue/format/topic.ts";
+import { TopicNotFoundError } from "../../../mod.ts";
 import {
   omitUndefined,
   switchFlag,
@@ -20,6 +14,7 @@ import {
   toggleFlag,
 } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
+import { fallbackWarning } from "../../messages/topic_lookup.ts";
 import { describeOptions, subscriptionTable } from "../../messages/topic_report.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
@@ -35,23 +30,6 @@ const optionFlags = {
   autoDelete: toggleFlag({ help: "Delete the topic when its last subscription is removed." }),
   tag: tagsFlag({ help: "A tag for labeling the topic. topic ls --tag filters by them." }),
 };
-
-/** Warns of a fallback that does not exist, because its messages are dropped without an error. */
-async function fallbackWarning(
-  client: Client,
-  { fallback }: TopicInfo,
-): Promise<string | undefined> {
-  if (fallback === undefined) return undefined;
-  const topic = topicNameOf(fallback);
-  const found = topic === undefined ? client.queue(fallback).info() : client.topic(topic).info();
-  const isMissing = await found.then(
-    () => false,
-    (error) => error instanceof QueueNotFoundError || error instanceof TopicNotFoundError,
-  );
-  if (!isMissing) return undefined;
-  return `fallback ${JSON.stringify(fallback)} not found: unmatched messages are dropped until ` +
-    `you create it with flowmq ${topic === undefined ? "queue" : "topic"} add`;
-}
 
 const topicAdd = clusterCommand({
   name: "topic add",
@@ -157,9 +135,10 @@ const topicInfo = clusterCommand({
   examples: { "flowmq topic info orders": "Show the details of topic orders." },
 
   async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
-    const [topic, subscriptionList] = await withCluster((client) => {
+    const [topic, subscriptionList, warning] = await withCluster(async (client) => {
       const topic = client.topic(topicName(name!));
-      return Promise.all([topic.info(), topic.subscriptions()]);
+      const [info, subscriptions] = await Promise.all([topic.info(), topic.subscriptions()]);
+      return [info, subscriptions, await fallbackWarning(client, info)] as const;
     });
     return {
       json: { ...topic, subscriptionList },
@@ -169,6 +148,7 @@ const topicInfo = clusterCommand({
         ...blockedLines(topic),
         ...subscriptionTable(subscriptionList, "target", paint),
       ],
+      notes: [warning],
     };
   },
 });
