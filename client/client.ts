@@ -618,7 +618,7 @@ export class Client implements AsyncDisposable {
    */
   async finishUpgrade(options: WaitOptions = {}): Promise<void> {
     const request = { kind: "finishUpgrade" } as const;
-    await this.#core.shards.request("finish the upgrade", request, waitOf(options));
+    await this.#core.shards.request("finish the upgrade", request, options);
   }
 
   /**

@@ -9,7 +9,7 @@ import { awaitRemoval, FlowMQError, hasCode, QueueNotFoundError } from "../commo
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
 import { requestEachShard } from "./partitions.ts";
-import { type OptionNames, rejectUnknownOptions } from "../common/option_names.ts";
+import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
 
 /** How long `ifEmpty` waits for messages in transit to arrive, and how often it checks. */
 const TRANSIT_WAIT_MS = 500;
@@ -25,13 +25,9 @@ export interface DeleteQueueOptions extends WaitOptions {
 
 const optionNames: OptionNames<DeleteQueueOptions> = ["ifEmpty", "ifUnused", ...waitOptionNames];
 
-/**
- * Rejects a misspelled condition, which would delete the queue unconditionally. Other unknown options
- * only cause a warning, because released versions accepted them.
- */
+/** Rejects an unknown condition, without which the queue would be deleted unconditionally. */
 export function checkDeleteQueueOptions(options: DeleteQueueOptions): void {
-  const hasCondition = Object.keys(options).some((name) => /^if|empty|unused/i.test(name));
-  if (hasCondition) rejectUnknownOptions("delete a queue", options, optionNames);
+  checkDestructiveOptions("delete a queue", options, optionNames);
 }
 
 export async function deleteQueue(

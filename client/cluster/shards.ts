@@ -29,7 +29,7 @@ import {
 } from "../common/errors.ts";
 import { upgradeError } from "../common/upgrade_error.ts";
 import type { KeepAlive } from "./keep_alive.ts";
-import { checkOptionNames } from "../common/option_names.ts";
+import { checkOptionNames, rejectDryRun } from "../common/option_names.ts";
 import { clientLimits, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { retryClockOf } from "../common/retry_clock.ts";
 
@@ -86,6 +86,8 @@ export class Shards {
     events: RequestEvents<ReplyTo<K>>,
   ): Promise<ReplyTo<K>> {
     if (this.#cluster.closed.aborted) throw new ClientClosedError();
+    const isChange = !isReadOnly(request.kind);
+    if (isChange) rejectDryRun(what, options);
     checkOptionNames("send a request", options, waitOptionNames);
     if (!PREVALIDATED.has(request.kind)) checkRequest(what, request);
     const { closed, incarnation, runtime: { clock, random }, settings } = this.#cluster;
@@ -94,7 +96,6 @@ export class Shards {
     const { signal } = deadline;
     const backoff = new Backoff(clientLimits.backoff, random);
     // Only a write can have taken effect when its response is lost.
-    const isChange = !isReadOnly(request.kind);
     let maybeApplied = false;
     let lastError: FlowMQError | undefined;
     try {

@@ -3,7 +3,8 @@
  *
  * Scripts are not always type-checked, and `{ delay: 60_000 }` instead of `delayMs` would publish
  * immediately. A misspelled name therefore throws where it would change how a message is sent.
- * Other unknown names only log a warning, so that existing programs keep working.
+ * Other unknown names only log a warning, so that existing programs keep working, unless the call
+ * then deletes or moves more than the caller meant.
  *
  * @module
  */
@@ -95,6 +96,45 @@ export function rejectUnknownOptions<T>(
       ? `the options are ${known.join(", ")}`
       : `did you mean ${suggestion}?`;
     throw argumentTypeError(`Cannot ${what} with unknown option ${JSON.stringify(name)}: ${hint}`);
+  }
+}
+
+/** Options of other systems that cannot mean to narrow a deletion. */
+const harmlessOption = /^(?:force|if_?exists|timeout\w*)$/i;
+
+/**
+ * Like `rejectUnknownOptions`, for a released call that deletes or moves all messages. An unknown
+ * option may be meant as a filter or a condition, so only harmless ones are still ignored.
+ *
+ * @throws {TypeError} when an option is unknown, unless it is `false` or harmless.
+ */
+export function checkDestructiveOptions<T>(
+  what: string,
+  options: object,
+  known: OptionNames<T>,
+): void {
+  if (typeof options !== "object") {
+    throw argumentTypeError(
+      `Cannot ${what} with options that are not an object: current type is ${typeof options}`,
+    );
+  }
+  const risky = Object.entries(options)
+    .filter(([name, value]) => value !== false && !harmlessOption.test(name));
+  rejectUnknownOptions(what, Object.fromEntries(risky), known);
+  checkOptionNames(what, options, known);
+}
+
+/**
+ * Checks the options of a request that changes the cluster.
+ *
+ * @throws {TypeError} when the caller asks for a dry run, which no request has.
+ */
+export function rejectDryRun(what: string, options: object): void {
+  for (const name in options) {
+    if (!/^dry[-_]?run$/i.test(name) || !(options as Record<string, unknown>)[name]) continue;
+    throw argumentTypeError(
+      `Cannot ${what} with option ${JSON.stringify(name)}: it has no dry run`,
+    );
   }
 }
 

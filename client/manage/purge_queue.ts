@@ -7,7 +7,8 @@
 import { argumentTypeError } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
-import type { WaitOptions } from "../common/options.ts";
+import { checkDestructiveOptions } from "../common/option_names.ts";
+import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /** Options for `Queue.purge()`. */
 export interface PurgeOptions extends WaitOptions {
@@ -37,8 +38,8 @@ export async function purgeQueue(
 }
 
 /**
- * Throws if the options try to select messages, or are an array of ids. Other unknown options only
- * cause a warning, but ignoring these would delete too much.
+ * Throws if the options try to select messages, or are an array of ids. Ignoring them would delete
+ * too much.
  */
 export function checkNoSelection(options: object): void {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
@@ -47,4 +48,5 @@ export function checkNoSelection(options: object): void {
       "Cannot purge a selection: a purge deletes all messages. Use removeMessage() for single ones",
     );
   }
+  checkDestructiveOptions<WaitOptions>("purge", options, waitOptionNames);
 }

@@ -23,7 +23,7 @@ import {
   RequestTimeoutError,
 } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { checkDestructiveOptions, type OptionNames } from "../common/option_names.ts";
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/random_id.ts";
 import { type DeadLetterLocation, inEachLocation } from "./dead_letter_location.ts";
@@ -91,8 +91,8 @@ export async function redriveDeadLetters(
   options: RedriveOptions,
   { queueId }: MessagePrecondition = {},
 ): Promise<RedriveReport> {
-  checkOptionNames("redrive", options, optionNames, optionNames);
   checkSelection(options);
+  checkDestructiveOptions("redrive", options, optionNames);
   const tally = new RedriveTally(options);
   await inEachLocation(await locateDeadLetters(core, queue, waitOf(options)), async (location) => {
     const dead = await ifQueueExists(queueReport(core, location.queue, waitOf(options)), undefined);
@@ -270,8 +270,8 @@ export async function startRedrive(
   location: RedriveSource,
   options: StartRedriveOptions,
 ): Promise<RedriveInfo> {
-  checkOptionNames("start a redrive", options, startOptionNames, startOptionNames);
   checkSelection(options);
+  checkDestructiveOptions("start a redrive", options, startOptionNames);
   const { to, ratePerSecond, ids, reason, limit = Infinity } = options;
   if (ratePerSecond !== undefined) positive("ratePerSecond", ratePerSecond);
   const wait = waitOf(options);

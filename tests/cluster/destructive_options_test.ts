@@ -1,0 +1,45 @@
+/** Calls that destroy data do not ignore an option that may be meant to limit them. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { TestCluster } from "./test_cluster.ts";
+
+Deno.test("a call that deletes or moves all messages rejects unknown options", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  await queue.publish("a");
+  const calls = [
+    (options: object) => client.deleteQueue("jobs", options),
+    (options: object) => queue.purge(options),
+    (options: object) => queue.purgeDeadLetters(options),
+    (options: object) => queue.redriveDeadLetters(options),
+    (options: object) => queue.startRedrive(options),
+  ];
+  for (const call of calls) {
+    for (const options of [{ dryRun: true }, { olderThanMs: 5 }, { id: "jobs/0/0" }]) {
+      await assertRejects(() => call(options), TypeError, "Cannot");
+    }
+  }
+  assertEquals(await queue.purge({ dryRun: false, force: true } as object), 1);
+  await client.deleteQueue("jobs", { ifExists: true } as object);
+});
+
+Deno.test("a call that removes one thing rejects a dry run", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  const { id } = await queue.publish("a");
+  await queue.schedules.ensure("daily", { cron: "@daily" });
+  const options: object = { dryRun: true };
+  const calls = [
+    () => client.removeMessage(id, options),
+    () => client.cancelJob(id, options),
+    () => client.removeNode(2, options),
+    () => client.finishUpgrade(options),
+    () => client.users.remove("ada", options),
+    () => client.users.removeToken("ada", "ab", options),
+    () => queue.schedules.remove("daily", options),
+  ];
+  for (const call of calls) await assertRejects(call, TypeError, "no dry run", String(call));
+  assertEquals((await queue.info()).ready, 1);
+});
