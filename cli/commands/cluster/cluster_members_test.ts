@@ -181,7 +181,7 @@ Deno.test("a node that is lost during a deferred upgrade can be removed, and the
   assertEquals(blocked.code, ExitCode.refused);
   assertStringIncludes(blocked.stderr.join("\n"), "flowmq cluster replace or remove first");
   assertEquals((await call("remove 3")).code, ExitCode.ok);
-  assertStringIncludes((await call("status")).stdout, "feature level 2");
+  assertStringIncludes((await call("status")).stdout, "feature level 3");
   assertEquals((await call("upgrade finish")).stdout, "the cluster is now at feature level 4\n");
 });
 
