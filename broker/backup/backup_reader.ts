@@ -42,6 +42,12 @@ import { UNSENT_ID } from "./pending_copies.ts";
 /** The maximum size of a header line. */
 const headBytesMax = 1 << 20;
 
+/** A restore completes the transfers to a topic, even if the topic was full. */
+const SAVED_LIMITS = {
+  topicCopies: Number.MAX_SAFE_INTEGER,
+  topicCopyPages: Number.MAX_SAFE_INTEGER,
+};
+
 /** The file is not a backup, or this version cannot read it. */
 export class BackupFileError extends Error {
   override name = "BackupFileError";
@@ -187,7 +193,7 @@ class StateReader {
   readonly #restorer: MachineRestorer;
 
   constructor(shard: number) {
-    this.#restorer = ShardMachine.restorer({ shard });
+    this.#restorer = ShardMachine.restorer({ shard, limits: SAVED_LIMITS });
   }
 
   take(bytes: Uint8Array): void {

@@ -15,6 +15,8 @@ import {
   decodeFrame,
   decodeReply,
   decodeRequest,
+  encodeError,
+  ErrorCode,
   type Frame,
   MalformedFrameError,
   RequestType,
@@ -66,6 +68,7 @@ class AuditedLink implements ClientLink {
     readonly user: string | null,
     readonly request: ClientRequest,
     readonly shard: number,
+    readonly correlationId: number,
     private readonly onReply: (link: AuditedLink, reply: ServerReply) => void,
   ) {
     this.name = client.name;
@@ -122,7 +125,14 @@ export class AuditLog implements RequestRouter {
     if (request === undefined) return router.request(client, frame);
     if (isCapture(request)) this.#endCapture(client, frame.shard);
     const user = this.#host.userOf(client.tokenHash) ?? null;
-    const link = new AuditedLink(client, user, request, frame.shard, this.#onReply);
+    const link = new AuditedLink(
+      client,
+      user,
+      request,
+      frame.shard,
+      frame.correlationId,
+      this.#onReply,
+    );
     this.#links.set(client, (this.#links.get(client) ?? new Set<AuditedLink>()).add(link));
     router.request(link, frame);
   }
@@ -153,7 +163,14 @@ export class AuditLog implements RequestRouter {
    */
   #endCapture(client: ClientLink, shard: number): void {
     for (const link of this.#links.get(client) ?? []) {
-      if (isCapture(link.request) && link.shard === shard) this.#end(link);
+      if (!isCapture(link.request) || link.shard !== shard) continue;
+      const isAnswered = link.isLogged;
+      this.#end(link);
+      if (isAnswered) continue;
+      // A closed link sends nothing, and the client would wait forever.
+      const message = "A newer backup on the same connection replaced this one";
+      const error = { code: ErrorCode.overloaded, message, maybeApplied: false };
+      client.send(encodeError(error, shard, link.correlationId));
     }
   }
 

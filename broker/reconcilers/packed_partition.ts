@@ -9,6 +9,7 @@ import type { MessageLocation, ShardMachine, SnapshotPart } from "../../queue/mo
 import type { Entry } from "../../raft/mod.ts";
 import {
   type ArriveStateHead,
+  COMMAND_BOUNDS,
   encodeArriveMessages,
   encodeArriveState,
   encodePart,
@@ -82,7 +83,8 @@ export function packMessages(
     let next = firstOffset;
     for (; at < places.length && messages.bytes < ROUND_BYTES_MAX; at++) {
       const { offset, entryIndex, position } = places[at]!;
-      if (offset - next > GAP_MAX) break;
+      // The padding counts toward the messages of a command.
+      if (offset - next > GAP_MAX || offset - firstOffset >= COMMAND_BOUNDS.batchCountMax) break;
       for (; next < offset; next++) {
         messages.addRecord(endedRecord);
         dates.push(0);

@@ -22,6 +22,7 @@ import {
 import { RESTORE_NAMES_MAX } from "../../wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
+import { batchLinksOf } from "../restore/running_batches.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
@@ -64,7 +65,13 @@ export function countInTransit(call: ShardCall, { after = "" }: RequestOf<"count
     ].filter(({ key }) => key > after).sort((a, b) => a.key < b.key ? -1 : 1);
     const page = rest.slice(0, LANES_LISTED_MAX);
     const next = rest.length > page.length && { next: page.at(-1)!.key };
-    call.respond({ kind: "transitCounts", lanes: page.map(({ lane }) => lane), ...next });
+    const batchLinks = after === "" ? batchLinksOf(machine).slice(0, LANES_LISTED_MAX) : [];
+    call.respond({
+      kind: "transitCounts",
+      lanes: page.map(({ lane }) => lane),
+      ...batchLinks.length > 0 && { batchLinks },
+      ...next,
+    });
   });
 }
 

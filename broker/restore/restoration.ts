@@ -9,22 +9,23 @@
  * @module
  */
 
-import type {
-  PartitionInfo,
-  QueueInfo,
-  ShardMachine,
-  StoredUser,
-  Subscription,
-} from "../../queue/mod.ts";
+import type { PartitionInfo, QueueInfo, ShardMachine, StoredUser } from "../../queue/mod.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { commandPartitionId } from "../../wire/mod.ts";
-import type { ArrivalProgress } from "../cluster/internal_client.ts";
 import { packMessages, packState } from "../reconcilers/packed_partition.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { RestoreScope } from "./restore_scope.ts";
+import type { RestoringCluster } from "./restoring_cluster.ts";
+import {
+  type BatchLink,
+  batchLinksOf,
+  runningBatchesOf,
+  withLaterExpiry,
+} from "./running_batches.ts";
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
 import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
+import { ScratchCluster, unrestorableError } from "./scratch_cluster.ts";
 
 /** The contents of a backup. */
 export interface SavedCluster {
@@ -34,17 +35,6 @@ export interface SavedCluster {
   transfers(): Iterable<SavedTransfer>;
   /** The entries that the states reference, in index order per shard. */
   entries(): AsyncIterable<{ readonly shard: number; readonly entries: readonly SavedEntry[] }>;
-}
-
-/** The target cluster. Every request is idempotent. */
-export interface RestoringCluster {
-  restoreQueue(
-    queue:
-      & Pick<QueueInfo, "name" | "settings" | "paused" | "growingFrom" | "topic">
-      & { readonly restoration: string; readonly subscriptions?: readonly Subscription[] },
-  ): Promise<QueueInfo>;
-  restorePartition(shard: number, arrival: Uint8Array): Promise<ArrivalProgress>;
-  endRestoration(restoration: string): Promise<void>;
 }
 
 /** The progress of one partition's restore. */
@@ -77,6 +67,8 @@ export class Restorer {
   messages: number;
   /** By target: the messages in transit that the restore omits. Set at the end. */
   skipped: ReadonlyMap<string, number> = new Map();
+  /** The links between the backup's job batches and their members. */
+  readonly batchLinks: readonly BatchLink[];
   readonly #backup: SavedCluster;
   readonly #shards: readonly SavedShard[];
   readonly #transfers: SavedTransfers;
@@ -87,6 +79,7 @@ export class Restorer {
     this.#backup = backup;
     this.#shards = backup.machines.map((machine) => new SavedShard(machine));
     this.#transfers = new SavedTransfers(this.#shards, backup.transfers());
+    this.batchLinks = backup.machines.flatMap(batchLinksOf);
     this.plan = this.#planFor(choice);
     this.#partitions = this.#shards.map(() => new Map());
     this.messages = this.#countMessages();
@@ -136,7 +129,6 @@ export class Restorer {
         });
         for (const { id: savedId, number, shard } of saved.partitions) {
           const from = this.#shards[shard]!;
-          from.ensurePartition(saved, savedId);
           const partition = queue.partitions[number]!;
           this.#partitions[shard]!.set(savedId, { from, savedId, queue, partition, copiedTo: 0 });
         }
@@ -163,15 +155,16 @@ export class Restorer {
   }
 
   /**
-   * A dry run to call instead of {@linkcode run}: reads the whole backup, which verifies every
-   * checksum.
+   * A dry run to call instead of {@linkcode run}: restores into an empty cluster in memory.
+   *
+   * @throws {BackupFileError} If the file is damaged, or a cluster would reject its contents.
    */
   async verify(): Promise<void> {
-    const scope = this.#begin();
-    for await (const { shard, entries } of this.#backup.entries()) {
-      for (const entry of entries) this.#transfers.retainIfNeeded(shard, entry);
-    }
-    this.#completeTransfers(scope);
+    const problem = this.plan.conflictWith([]);
+    if (problem !== undefined) throw unrestorableError(problem);
+    const first = this.#shards[0]!;
+    const takenMs = Math.max(first.machine.timestampMs, first.dateOf(first.machine.timestampMs));
+    await this.run(new ScratchCluster(this.#shards.length, takenMs), "dry run");
   }
 
   /** Fixes the plan, before the first entry is read. */
@@ -225,9 +218,12 @@ export class Restorer {
   /** Sends the rest of a partition's state, which completes it in the cluster. */
   async #sendState(cluster: RestoringCluster, progress: PartitionRestore): Promise<void> {
     const { from, savedId: oldId, queue, partition } = progress;
+    const running = runningBatchesOf(from.machine, oldId);
     const { closedMs, calendarAheadMs, parts } = from.close(oldId);
+    const ageMs = Math.max(0, Math.round(cluster.now() - from.dateOf(closedMs)));
+    const saved = withLaterExpiry(parts(), running, ageMs);
     const { pausesSchedules, nameOf } = this.plan;
-    const restored = restoredParts(parts(), { oldId, queue, partition, pausesSchedules, nameOf });
+    const restored = restoredParts(saved, { oldId, queue, partition, pausesSchedules, nameOf });
     const times = { closedMs, calendarAheadMs };
     const head = { partitionId: partition.id, revision: 0, from: BACKUP_HOME, ...times };
     for (const { command, end } of packState(restored, head, 0)) {

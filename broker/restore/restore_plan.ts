@@ -34,6 +34,7 @@ import {
   restoredJobHeaders,
 } from "../../wire/mod.ts";
 import {
+  forwardPrefixOf,
   missingDeadLetterTopicMessage,
   routeTargetOf,
 } from "../../queue/routing/dead_letter_route.ts";
@@ -126,6 +127,7 @@ export class RestorePlan {
     this.warnings = [
       ...links.warnings,
       ...this.queues.flatMap((queue) => renamedTopicWarnings(queue, choice.current)),
+      ...this.queues.flatMap((queue) => missingFallbackWarnings(queue, restored, choice.current)),
       ...warningAbout(
         // In any state: closing the saved sessions has begun to delete their queues.
         saved.filter((queue) => isTemporary(queue) && isWanted(queue.name)),
@@ -156,7 +158,10 @@ export class RestorePlan {
       ...this.queues.flatMap((queue) =>
         [
           ...queue.settings.feeds.map((feed) => feed.queue),
-          routeTargetOf(queue.settings) ?? queue.settings.deadLetterQueue,
+          // A template names no queue until a dead letter's routing key fills it in.
+          forwardPrefixOf(queue.settings.deadLetterForward) === undefined
+            ? routeTargetOf(queue.settings) ?? queue.settings.deadLetterQueue
+            : "",
         ]
           .filter((target) => target !== "" && !restored.has(target) && !kept.includes(target))
           .map((target) => outsideTargetWarning(queue, target, choice.current))
@@ -289,6 +294,22 @@ function renamedTopicWarnings(
         } keeps its current subscriptions, which also get the messages of restored schedules`,
       ]
       : [],
+  ];
+}
+
+/** Warns of a topic whose fallback is neither restored nor in the cluster. */
+function missingFallbackWarnings(
+  { name, topic }: PlannedQueue,
+  restored: ReadonlySet<string>,
+  current: readonly QueueInfo[] = [],
+): string[] {
+  const fallback = topic?.fallback;
+  if (fallback === undefined || restored.has(fallback)) return [];
+  if (current.some((one) => one.name === fallback && one.state !== "deleting")) return [];
+  return [
+    `the fallback of ${JSON.stringify(name)} is neither restored nor in the cluster: ` +
+    `${JSON.stringify(fallback)}. Messages that match no subscription are dropped until you ` +
+    "restore or create it",
   ];
 }
 

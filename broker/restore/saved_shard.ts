@@ -9,12 +9,11 @@
 import {
   type Command,
   type PartitionIdentity,
-  type QueueInfo,
   type Reply,
   SettleOperation,
   type ShardMachine,
 } from "../../queue/mod.ts";
-import { hasByteLimit, QUEUE_SETTINGS } from "../../queue/format/settings.ts";
+import { hasByteLimit, hasSizeLimit, QUEUE_SETTINGS } from "../../queue/format/settings.ts";
 import type { Entry } from "../../raft/mod.ts";
 import { decodeCommand, stampCommand } from "../../wire/mod.ts";
 import type { MessageSource } from "../reconcilers/packed_partition.ts";
@@ -71,14 +70,17 @@ export class SavedShard implements MessageSource {
     return reply;
   }
 
+  /**
+   * Stops all deliveries, so that a message which one consumer releases is not counted as delivered
+   * to another.
+   */
+  detachSessions(): void {
+    this.apply({ kind: "beginTerm" });
+  }
+
   /** Releases all leases without counting a failed attempt, and processes all due deadlines. */
   quiesce(): void {
-    // Closing the consumers must not delete a queue. The restore takes its settings from the catalog.
-    const autoDeleted = this.machine.partitions().map(({ identity }) => identity)
-      .filter(({ settings }) => settings.autoDelete).toArray();
-    for (const { id, settings } of autoDeleted) {
-      this.#update(id, { settings: { ...settings, autoDelete: false } });
-    }
+    this.#relaxSettings();
     for (const { sessionId } of this.machine.sessions()) {
       this.apply({ kind: "closeSession", sessionId });
     }
@@ -113,26 +115,18 @@ export class SavedShard implements MessageSource {
   }
 
   /**
-   * Creates a partition that is in the catalog but not in this shard, because its queue was being
-   * created.
+   * Keeps partitions from rejecting or dropping messages, and from being deleted with their last
+   * consumer. The restore takes the real settings from the catalog.
    */
-  ensurePartition(queue: QueueInfo, id: number): void {
-    if (this.machine.identity(id) !== undefined) return;
-    const { id: queueId, name: queueName, settings, revision } = queue;
-    const { number } = queue.partitions.find((one) => one.id === id)!;
-    const partition = { partitionId: id, partitionNumber: number, queueId, queueName };
-    this.apply({ kind: "createPartition", ...partition, settings, revision });
-  }
-
-  /**
-   * Raises a partition's size limits out of reach. A byte limit stays, because the partition tracks
-   * sizes only while it has one, and needs them when the restore gives it its own limits back.
-   */
-  liftLimits(partitionId: number): void {
-    const { settings } = this.machine.identity(partitionId)!;
-    const maxBytes = hasByteLimit(settings) ? QUEUE_SETTINGS.maxBytes.max : 0;
-    const noLimits = { maxMessages: 0, maxBytes, maxReady: -1, maxReadyBytes: -1 };
-    this.#update(partitionId, { settings: { ...settings, ...noLimits } });
+  #relaxSettings(): void {
+    const strict = this.machine.partitions().map(({ identity }) => identity)
+      .filter(({ settings }) => settings.autoDelete || hasSizeLimit(settings)).toArray();
+    for (const { id, settings } of strict) {
+      // A byte limit stays, because a partition tracks the sizes of messages only while it has one.
+      const maxBytes = hasByteLimit(settings) ? QUEUE_SETTINGS.maxBytes.max : 0;
+      const noLimits = { maxMessages: 0, maxBytes, maxReady: -1, maxReadyBytes: -1 };
+      this.#update(id, { settings: { ...settings, ...noLimits, autoDelete: false } });
+    }
   }
 
   /** Closes a partition, and returns its state without the messages. */

@@ -30,6 +30,8 @@ import {
 } from "../../wire/mod.ts";
 import { addTransferred, isReturn } from "../reconcilers/outbox_reconciler.ts";
 import { PendingCopies, UNSENT_ID } from "../backup/pending_copies.ts";
+import { completeTasks } from "./catalog_tasks.ts";
+import { unrestorableError } from "./scratch_cluster.ts";
 import type { RestoreScope } from "./restore_scope.ts";
 import type { SavedEntry, SavedShard } from "./saved_shard.ts";
 import { diversionOf, mayBeDiverted } from "../reconcilers/routed_dead_letters.ts";
@@ -66,6 +68,14 @@ export class SavedTransfers {
     // Sort by ID to keep the order: if the target queue has grown, transfers for different
     // partitions can end up in the same one.
     const saved = all.filter((one) => !isUnsent(one)).sort((a, b) => a.transfer.id - b.transfer.id);
+    const level = Math.max(...shards.map(({ machine }) => machine.level));
+    for (const shard of shards) {
+      shard.detachSessions();
+      // During an upgrade, a transfer may need a level that its target has yet to reach.
+      shard.apply({ kind: "raiseLevel", level });
+    }
+    // A partition is restored with the settings in the catalog, so its state must match them.
+    this.#completeTasks();
     for (const shard of shards) shard.quiesce();
     // Finish the deletions that had not reached the catalog.
     for (
@@ -159,16 +169,11 @@ export class SavedTransfers {
     for (let { partition } = target;;) {
       const place = queue.partitions[partition]!;
       const shard = this.#shards[place.shard]!;
-      shard.ensurePartition(queue, place.id);
       // The shard keeps the command. Copy it, or its whole arena would stay in memory.
       const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages)
         .slice();
-      let reply = shard.propose(command);
-      if (reply.kind === "refused") {
-        // The queue is full, but the message must not be lost.
-        shard.liftLimits(place.id);
-        reply = shard.propose(command);
-      }
+      const reply = shard.propose(command);
+      if (reply.kind === "refused") throw unrestorableError(reply.message, queue.name);
       if (reply.kind !== "transferred" || reply.grownTo === undefined) return;
       partition = nextPartitionOfKey(readMessageDetails(data, bounds.start).key!, partition);
       from = this.#nextRerouted();
@@ -201,11 +206,24 @@ export class SavedTransfers {
 
   #find(name: string): QueueInfo | undefined {
     const queue = this.#shards[0]!.machine.catalog!.find(name);
-    return queue?.state === "deleting" ? undefined : queue;
+    // A queue that was being restored has no partitions yet, and is skipped.
+    return queue?.state === "deleting" || queue?.restoration !== undefined ? undefined : queue;
+  }
+
+  /** Completes the catalog's pending changes of one queue, or of all. */
+  #completeTasks(name?: string): void {
+    const catalog = this.#shards[0]!.machine.catalog!;
+    completeTasks(
+      this.#shards,
+      ({ queueName }) =>
+        (name ?? queueName) === queueName && catalog.find(queueName)?.restoration === undefined,
+    );
   }
 
   #createQueue(name: string, diedIn: string): void {
     if (isReplyQueue(name) || this.#find(name) !== undefined) return;
+    // A queue of this name may be in deletion.
+    this.#completeTasks(name);
     const isOwn = deadLetterQueueOf(diedIn) === name;
     this.#shards[0]!.apply({
       kind: "createQueue",
@@ -214,6 +232,7 @@ export class SavedTransfers {
       shardCount: this.#shards.length,
       acceptExisting: true,
     });
+    this.#completeTasks(name);
   }
 }
 

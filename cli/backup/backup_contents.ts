@@ -5,6 +5,7 @@
  */
 
 import { BackupFileError, BackupReader } from "../../broker/backup/backup_reader.ts";
+import { Restorer } from "../../broker/restore/restoration.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { QueueInfo } from "../../queue/mod.ts";
 import { CommandError } from "../terminal/failures.ts";
@@ -33,10 +34,10 @@ export interface BackupContents {
 }
 
 /**
- * Reads a backup to the end, which verifies its integrity.
+ * Reads a backup to the end, and restores it into an empty cluster in memory.
  *
  * @param name The name of the backup in error messages.
- * @throws {CommandError} If the input is damaged, truncated or not a backup.
+ * @throws {CommandError} If the input is damaged, truncated, not a backup, or cannot be restored.
  */
 export async function readContents(
   source: AsyncIterable<Uint8Array>,
@@ -45,9 +46,21 @@ export async function readContents(
 ): Promise<BackupContents> {
   try {
     const backup = await BackupReader.open(source, name);
-    let count = 0;
-    for await (const { entries } of backup.entries()) read(count += entries.length);
-    return contentsOf(backup);
+    // Before the restore changes the states.
+    const contents = contentsOf(backup);
+    const saved = {
+      machines: backup.machines,
+      transfers: () => backup.transfers(),
+      async *entries() {
+        let count = 0;
+        for await (const block of backup.entries()) {
+          read(count += block.entries.length);
+          yield block;
+        }
+      },
+    };
+    await new Restorer(saved, {}).verify();
+    return contents;
   } catch (error) {
     if (!(error instanceof BackupFileError)) throw error;
     throw new CommandError(error.message.replace(/^C/, "c"), undefined, { cause: error });

@@ -9,8 +9,10 @@
 
 import type { ClientCore } from "../../client/cluster/core.ts";
 import type { Connection } from "../../client/cluster/connection.ts";
-import { FlowMQError } from "../../client/common/errors.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { Deadline } from "../../client/common/deadline.ts";
+import { ConnectionLostError, FlowMQError } from "../../client/common/errors.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { sleep, untilAborted } from "../../runtime/waiting.ts";
 import { ErrorCode, type ReplyTo } from "../../wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
@@ -39,6 +41,12 @@ const markMax = 2 ** 52;
  */
 const holdMs = 1_500;
 
+/** Timeout of an attempt. After about ten seconds, a node itself reports a missing mark. */
+const attemptMs = 15_000;
+
+/** The shortest timeout of a read. A piece has up to 4 MiB, and the link may be slow. */
+const readMsMin = 60_000;
+
 /** Delay between attempts. */
 const retryDelayMs = 250;
 
@@ -61,13 +69,19 @@ export class ClusterCapture {
   readonly #connection: Connection;
   readonly #mark: number;
   readonly #states: readonly Captured[];
+  readonly #clock: Clock;
+  readonly #options: CaptureOptions;
 
   private constructor(
     connection: Connection,
     mark: number,
     states: readonly Captured[],
     { takenMs, heldMs }: Pick<ClusterCapture, "takenMs" | "heldMs">,
+    clock: Clock,
+    options: CaptureOptions,
   ) {
+    this.#clock = clock;
+    this.#options = options;
     this.#connection = connection;
     this.#mark = mark;
     this.#states = states;
@@ -89,7 +103,19 @@ export class ClusterCapture {
       let blocker: string;
       let isUnavailable = false;
       try {
-        const capture = await ClusterCapture.#attempt(core, options);
+        const connection = await within(
+          clock,
+          options.timeoutMs,
+          options.signal,
+          (signal) => core.cluster.acquireAny(signal),
+        );
+        const capture = await within(
+          clock,
+          attemptMs,
+          options.signal,
+          (signal) =>
+            untilAborted(ClusterCapture.#attempt(core, connection, options, signal), signal),
+        );
         if (typeof capture !== "string") return capture;
         blocker = capture;
       } catch (error) {
@@ -112,10 +138,14 @@ export class ClusterCapture {
   /** Returns the capture, or the reason why this attempt failed. */
   static async #attempt(
     core: ClientCore,
-    { queues, signal }: CaptureOptions,
+    connection: Connection,
+    options: CaptureOptions,
+    signal: AbortSignal,
   ): Promise<ClusterCapture | string> {
-    const connection = await core.cluster.acquireAny(signal);
+    const { queues } = options;
     const { shards } = await connection.request({ kind: "metadata" }, 0);
+    // A late request would make the node drop the capture of the next attempt.
+    signal.throwIfAborted();
     const mark = Math.floor(core.runtime.random() * markMax);
     const wanted = { kind: "captureState", mark, ...(queues.length > 0 && { queues }) } as const;
     const states = Promise.all(shards.map(({ id }) => connection.request(wanted, id)));
@@ -140,7 +170,7 @@ export class ClusterCapture {
       return `queue ${JSON.stringify(moving)} is moving to another shard: try again, or raise ` +
         "--timeout";
     }
-    return new ClusterCapture(connection, mark, captured, times);
+    return new ClusterCapture(connection, mark, captured, times, clock, options);
   }
 
   get shardCount(): number {
@@ -170,7 +200,11 @@ export class ClusterCapture {
     return this.#states.reduce((sum, { inTransit = 0 }) => sum + inTransit, 0);
   }
 
-  /** Reads a shard's state, or the log entries that the state references. */
+  /**
+   * Reads a shard's state, or the log entries that the state references.
+   *
+   * @throws {FlowMQError} If the node aborts the backup, or does not respond in time.
+   */
   async *read(shard: number, what: "state" | "entries"): AsyncGenerator<CapturedPiece, void> {
     const readNext = () => {
       const piece = this.#connection.request(
@@ -181,12 +215,31 @@ export class ClusterCapture {
       return piece;
     };
     const inFlight = Array.from({ length: readsInFlight }, readNext);
+    const { timeoutMs, signal } = this.#options;
+    const readMs = Math.max(timeoutMs, readMsMin);
     for (;;) {
-      const piece = await inFlight.shift()!;
+      const next = inFlight.shift()!;
+      const piece = await within(this.#clock, readMs, signal, (late) => untilAborted(next, late));
       yield piece;
       if (piece.isLast) return;
       inFlight.push(readNext());
     }
+  }
+}
+
+/** Runs `work` with a signal that aborts after `ms`. Requests on a connection have no timeout. */
+async function within<T>(
+  clock: Clock,
+  ms: number,
+  signal: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const late = new ConnectionLostError(`The node to read from did not respond within ${ms} ms`);
+  const deadline = new Deadline(clock, ms, late, signal);
+  try {
+    return await work(deadline.signal);
+  } finally {
+    deadline.end();
   }
 }
 

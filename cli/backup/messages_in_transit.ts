@@ -8,6 +8,7 @@ import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import type { Client } from "../../mod.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
+import { replacedMembersWarnings } from "./batch_warnings.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { formatCount, formatMany } from "../terminal/format.ts";
@@ -24,6 +25,8 @@ export interface ReplacementEffects {
   /** They are for a partition that the restored queue lacks. */
   readonly withoutPartition: Counts;
   readonly replacesTopic: boolean;
+  /** About the job batches that lose members. */
+  readonly batchWarnings: readonly string[];
 }
 
 const NAMES_MAX = 10;
@@ -43,9 +46,10 @@ export async function replacementEffects(
     withoutSource: counts(),
     withoutPartition: counts(),
     replacesTopic: replaced.keys().some((name) => topicNameOf(name) !== undefined),
+    batchWarnings: [],
   };
   const add = (
-    effect: Exclude<keyof ReplacementEffects, "replacesTopic">,
+    effect: "arriving" | "withoutSource" | "withoutPartition",
     queue: string,
     count: number,
   ) => {
@@ -57,7 +61,7 @@ export async function replacementEffects(
     }
     return effects;
   }
-  const lanes = await new Restoration(coreOf(client)).inTransit();
+  const { lanes, batchLinks } = await new Restoration(coreOf(client)).inTransit();
   for (const { source, queue, partition, count } of lanes) {
     const partitions = replaced.get(queue);
     if (source !== undefined && replaced.has(source)) {
@@ -67,7 +71,7 @@ export async function replacementEffects(
       add(partition < partitions ? "arriving" : "withoutPartition", queue, count);
     }
   }
-  return effects;
+  return { ...effects, batchWarnings: replacedMembersWarnings(batchLinks, replaced) };
 }
 
 export function discardedCount({ withoutSource, withoutPartition }: ReplacementEffects): number {
@@ -98,6 +102,7 @@ export function replacementWarnings(effects: ReplacementEffects): string[] {
     ...discardedCount(effects) === 0
       ? []
       : [`warning: --replace discards ${describeDiscarded(effects)}`],
+    ...effects.batchWarnings,
   ];
 }
 

@@ -67,11 +67,12 @@ export async function runRestore(
   let isCommitSent = false;
   try {
     await restorer.run({
+      now: () => cluster.now(),
       async restoreQueue(queue) {
         stopped.throwIfAborted();
         const staged = isAtomic
           ? await cluster.stageQueue({ ...queue, replace })
-          : await deleteAndRestore(client, queue, replace);
+          : await deleteAndRestore(client, queue, options);
         stagedIds.add(staged.id);
         return staged;
       },
@@ -152,13 +153,23 @@ async function awaitActivation(
 async function deleteAndRestore(
   client: Client,
   queue: Parameters<Restoration["restoreQueue"]>[0],
-  replace: boolean,
+  { replace, timeoutMs }: RestoreOptions,
 ): Promise<QueueInfo> {
+  const { clock } = coreOf(client).runtime;
+  const endMs = clock.monotonic() + timeoutMs;
   while (true) {
     try {
       return await new Restoration(coreOf(client)).restoreQueue(queue);
     } catch (error) {
       if (!replace || !hasCode(error, ErrorCode.queueExists)) throw error;
+      if (clock.monotonic() > endMs) {
+        throw new CommandError(
+          `queue ${
+            JSON.stringify(queue.name)
+          } is recreated whenever it is deleted: stop its publishers`,
+          ExitCode.refused,
+        );
+      }
     }
     // The queue exists, for example because a publish or a dead letter recreated it.
     await client.deleteQueue(queue.name);

@@ -25,6 +25,10 @@ export class Restoration {
     this.#core = core;
   }
 
+  now(): number {
+    return this.#core.runtime.clock.now();
+  }
+
   /** The cluster's queues and topics. */
   async entries(): Promise<QueueInfo[]> {
     return await this.#core.queues.list({}, { withTopics: true });
@@ -75,20 +79,24 @@ export class Restoration {
     return this.#core.shards.request("list restores", { kind: "listRestorations" });
   }
 
-  /** Counts the messages in transit in all shards. */
-  async inTransit(): Promise<ReplyTo<"countInTransit">["lanes"]> {
+  /** Counts the messages in transit and the unfinished batch members in all shards. */
+  async inTransit(): Promise<Required<Omit<ReplyTo<"countInTransit">, "next">>> {
     const { shards } = await this.#core.cluster.metadata();
-    const pages = await Promise.all(shards.map(async ({ id }) => {
-      const lanes = [];
+    const byShard = await Promise.all(shards.map(async ({ id }) => {
+      const pages = [];
       for (let after: string | undefined = ""; after !== undefined;) {
         const request: RequestOf<"countInTransit"> = { kind: "countInTransit", after };
         const page = await this.#core.shards.request("count messages in transit", request, {}, id);
-        lanes.push(...page.lanes);
+        pages.push(page);
         after = page.next;
       }
-      return lanes;
+      return pages;
     }));
-    return pages.flat();
+    const pages = byShard.flat();
+    return {
+      lanes: pages.flatMap(({ lanes }) => lanes),
+      batchLinks: pages.flatMap(({ batchLinks = [] }) => batchLinks),
+    };
   }
 
   async restoreUsers(users: RequestOf<"restoreUsers">["users"]): Promise<void> {

@@ -31,7 +31,7 @@ import { cycleQueuesOf } from "../routing/death_history.ts";
 /** The shard state that a topic depends on. */
 export interface TopicShard {
   readonly outbox: CopyOutbox;
-  readonly limits: { readonly topicCopies: number };
+  readonly limits: { readonly topicCopies: number; readonly topicCopyPages: number };
   /** Absent outside shard 0. */
   readonly catalog?:
     | {
@@ -40,12 +40,6 @@ export interface TopicShard {
     }
     | undefined;
 }
-
-/**
- * The most bitset pages, of about 700 bytes each. Sparse copies need up to a page each, so their
- * number alone does not bound the memory.
- */
-const PAGES_MAX = 65_536;
 
 export class TopicCopies extends Copies {
   readonly #shard: TopicShard;
@@ -65,7 +59,8 @@ export class TopicCopies extends Copies {
   }
 
   override get isFull(): boolean {
-    return this.size >= this.#shard.limits.topicCopies || this.pageCount >= PAGES_MAX;
+    const { topicCopies, topicCopyPages } = this.#shard.limits;
+    return this.size >= topicCopies || this.pageCount >= topicCopyPages;
   }
 
   /** The subscriptions are in the catalog. */

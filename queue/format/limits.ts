@@ -58,6 +58,11 @@ export interface MachineLimits {
   readonly outboxDeadLetters: number;
   /** Copies that wait in one topic before it rejects messages. @default {10_000_000} */
   readonly topicCopies: number;
+  /**
+   * The same for their bitset pages, of about 700 bytes each. Sparse copies need up to a page each,
+   * so their number alone does not bound the memory. @default {65_536}
+   */
+  readonly topicCopyPages: number;
   /** Schedules of one partition. @default {1_000} */
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
@@ -104,6 +109,7 @@ export const DEFAULT_LIMITS: MachineLimits = {
   outboxTransfers: 100_000,
   outboxDeadLetters: 20_000,
   topicCopies: 10_000_000,
+  topicCopyPages: 65_536,
   schedulesPerPartition: 1_000,
   schedulesPerShard: 10_000,
   batches: 10_000,

@@ -392,6 +392,7 @@ Deno.test("a restore survives failovers, and its queue is unavailable until it c
   };
   const stopping: Promise<void>[] = [];
   await restorer.run({
+    now: () => restoration.now(),
     restoreQueue: (queue) => restoration.restoreQueue(queue),
     restorePartition: async (shard, arrival) => {
       if (++requests === 3) stopping.push(stopOne(2).then(() => stopOne(3)));

@@ -111,6 +111,11 @@ export const restoreReplies = {
       partition: uint,
       count: uint,
     }],
+    /**
+     * The unfinished batch members in a queue, by the queue of their completion jobs. Only on the
+     * first page, and absent if there are none.
+     */
+    "batchLinks?": [{ queue: text, completionQueue: text, count: uint }],
     /** The cursor for the next page; absent on the last page. */
     "next?": text,
   }],

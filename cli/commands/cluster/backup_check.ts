@@ -17,8 +17,9 @@ export const backupCheck = defineCommand({
   summary: "Verify a backup and list its contents",
   synonyms: ["backup show", "backup ls", "backup info", "backup inspect", "backup verify"],
   description: [
-    "Checks every byte of the file. No cluster is needed. The exit code is 0 if the file is " +
-    "intact, and 1 if it is damaged, truncated or from a newer version.",
+    "Checks every byte of the file, and restores it into an empty cluster in memory. No running " +
+    "cluster is needed. The exit code is 0 if the file can be restored, and 1 if it cannot, as " +
+    "when it is damaged, truncated or from a newer version.",
   ],
   positionals: [{ name: "FILE", help: "A file written by flowmq backup, or - for stdin." }],
   flags: { json: jsonFlag },

@@ -11,6 +11,8 @@ import { Restoration } from "../../../client/manage/restoration.ts";
 import { hasCode } from "../../../client/common/errors.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../wire/mod.ts";
+import { RESTORE_LEASE_MS } from "../../../wire/messages/restore_messages.ts";
+import { separatedBatchWarnings } from "../../backup/batch_warnings.ts";
 import { type BackupFile, openBackup } from "../../backup/backup_file.ts";
 import {
   discardedCount,
@@ -111,10 +113,11 @@ export const restore = clusterCommand({
       restorer.choose({ ...choice, current: await cluster.entries() });
       const { plan } = restorer;
       const wanted = new Set(plan.queues.map(({ name }) => name));
-      const isAtomic = await awaitOtherRestores(client, wanted, terminal);
+      const level = await awaitOtherRestores(client, wanted, flags.timeout, terminal);
+      const isAtomic = hasFeature(level, "atomicRestores");
       // Newer state can be anywhere in a partition, even in one message's priority. So the level
       // decides, not the contents: a replica of the previous version must never receive that state.
-      if (!isAtomic && !usersOnly && hasFeature(restorer.level, "atomicRestores")) {
+      if (level < restorer.level && !usersOnly && hasFeature(restorer.level, "atomicRestores")) {
         throw new CommandError(
           `${file.name} is from a cluster that was upgraded to FlowMQ ${
             LEVEL_VERSIONS[restorer.level]
@@ -138,7 +141,7 @@ export const restore = clusterCommand({
         );
       }
       const deletesFirst = replaced.length > 0 && !isAtomic;
-      if (deletesFirst) await prepareDeletion(file, terminal);
+      if (deletesFirst) await prepareDeletion(file, choice, terminal);
       const replacedNames = replaced.map(({ name }) => name);
       const isPresent = new Set(replacedNames);
       const partitionCounts = new Map(
@@ -229,6 +232,7 @@ export const restore = clusterCommand({
       notes: [
         ...plan.warnings,
         skippedWarning(restorer.skipped),
+        ...separatedBatchWarnings(restorer.batchLinks, (name) => plan.nameOf(name) !== undefined),
         ...warnings,
         keptUsers === 0
           ? undefined
@@ -299,25 +303,28 @@ async function withFileErrors<T>(work: Promise<T>): Promise<T> {
  * Waits while another restore of the same queues is registered: the cluster aborts it if its
  * process was killed. Throws if it renews its lease, which shows that it is still running.
  *
- * @returns Whether the cluster supports atomic restores.
+ * @returns The feature level of the cluster, or 0 if it is too old to report it.
  */
 async function awaitOtherRestores(
   client: Client,
   names: ReadonlySet<string>,
-  { stderr, interrupted, clock }: Terminal,
-): Promise<boolean> {
+  timeoutMs: number,
+  { stderr, interrupted }: Terminal,
+): Promise<number> {
+  const { clock } = coreOf(client).runtime;
+  const endMs = clock.monotonic() + RESTORE_LEASE_MS + timeoutMs;
   for (let lastIdleMs = -1;; await sleep(POLL_MS, interrupted, clock)) {
     interrupted.throwIfAborted();
     const listed = await new Restoration(coreOf(client)).list().catch((error) => {
       if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
     });
-    if (listed === undefined) return false;
+    if (listed === undefined) return 0;
     const other = listed.restorations.find(({ queues, idleMs }) =>
       idleMs !== undefined && queues.some((name) => names.has(name))
     );
-    if (other === undefined) return hasFeature(listed.level, "atomicRestores");
+    if (other === undefined) return listed.level;
     const queue = JSON.stringify(other.queues.find((name) => names.has(name)));
-    if (other.idleMs! < lastIdleMs) {
+    if (other.idleMs! < lastIdleMs || clock.monotonic() > endMs) {
       throw new CommandError(
         `another flowmq restore is restoring queue ${queue}, and nothing was done: wait for it, or stop it`,
         ExitCode.refused,
@@ -334,16 +341,19 @@ async function awaitOtherRestores(
  * Below feature level 3, `--replace` deletes the old queues first, so verify the whole file
  * beforehand.
  */
-async function prepareDeletion({ name, isRegular }: BackupFile, terminal: Terminal): Promise<void> {
+async function prepareDeletion(
+  { name, isRegular }: BackupFile,
+  choice: RestoreChoice,
+  terminal: Terminal,
+): Promise<void> {
   const reason =
     "--replace is not atomic until the upgrade to FlowMQ 0.4.0 is finished on all nodes";
   if (!isRegular) {
     throw new UsageError(`${reason}: name a regular file, which can be verified first`);
   }
   terminal.stderr.line(`warning: ${reason}: the existing queues are deleted first`);
-  const { readContents } = await import("../../backup/backup_contents.ts");
   using file = await openBackup(name, terminal);
-  await readContents(file.bytes, name, () => {});
+  await withFileErrors((await readPlan(file, choice)).verify());
 }
 
 function queuesExistError(queues: readonly QueueInfo[]): CommandError {

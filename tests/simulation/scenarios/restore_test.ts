@@ -35,6 +35,7 @@ async function restore(
     return answer;
   };
   const restoring = restorer.run({
+    now: () => cluster.now(),
     restoreQueue: (queue) => asking(cluster.restoreQueue(queue)),
     restorePartition: (shard, arrival) => asking(cluster.restorePartition(shard, arrival)),
     endRestoration: (id) => asking(cluster.endRestoration(id)),
