@@ -63,11 +63,16 @@ const LINKS_MAX = 128;
 /** The context key of the `Processing` that the code runs in. */
 const PROCESSING = Symbol("FlowMQ processing");
 
+/** The context key that the SDK and its instrumentations check before they create a span. */
+const SUPPRESS_TRACING = Symbol.for("OpenTelemetry SDK Context Key SUPPRESS_TRACING");
+
 /** The messages of a process span. */
 interface Processing {
   readonly messages: readonly TracedMessage[];
   /** Their headers, by the span id of their creation context. Built at the first publish with a context. */
   copyable?: Map<string | undefined, MessageHeaders>;
+  /** Set when the function of `Queue.trace()` has ended. */
+  isOver?: true;
 }
 
 export class Tracing {
@@ -180,6 +185,10 @@ export class Tracing {
       span.failWithException(error);
       throw error;
     } finally {
+      guarded(() => {
+        const processing = span.context && processingOf(span.context);
+        if (processing !== undefined) processing.isOver = true;
+      });
       span.end();
     }
   }
@@ -187,6 +196,18 @@ export class Tracing {
   /** Calls `task` with `span` as the active span. */
   run<Result>(span: GuardedSpan, task: () => Result): Result {
     return runInContext(this.#api, span.context, task);
+  }
+
+  /** Calls a long-running `task` outside the active trace, which would otherwise never end. */
+  detach<Result>(task: () => Result): Result {
+    const context = guarded(() => this.#api.trace.deleteSpan(this.#api.context.active()));
+    return runInContext(this.#api, context, task);
+  }
+
+  /** Calls `task` in a context in which instrumented libraries create no spans. */
+  suppress<Result>(task: () => Result): Result {
+    const context = guarded(() => this.#api.context.active().setValue(SUPPRESS_TRACING, true));
+    return runInContext(this.#api, context, task);
   }
 
   /** Binds a function to the context that is active now. */
@@ -220,13 +241,16 @@ export class Tracing {
     ack: (outgoing: readonly Message[]) => Promise<Result>,
   ): Promise<Result> {
     const parent = this.#settleContext(message);
+    const chosen = this.#chosenContext(message);
     const all = [...outgoing];
     const spans = [this.#startSettle(SettleOperation.ack, message, parent)];
     for (const [queue, positions] of groupBy([...all.keys()], (at) => all[at]?.queue)) {
       if (typeof queue !== "string") continue;
       const operation = isReplyQueue(queue) ? "reply" : "publish";
       const own = positions.map((at) => all[at]!);
-      const { span, traced } = this.#startSend(operation, queue, own, own.length > 1, parent);
+      const context = operation === "publish" && chosen || parent;
+      const { span, traced } = this.#startSend(operation, queue, own, own.length > 1, context);
+      if (context !== parent) span.link(() => this.#linkToSpanOf(parent!));
       for (const [i, at] of positions.entries()) all[at] = traced[i]!;
       spans.push(span);
     }
@@ -298,7 +322,13 @@ export class Tracing {
     });
     const kind = targets.size === 0 && links.size > 0 ? SpanKind.client : SpanKind.producer;
     const attributes = isBatch ? { "messaging.batch.message_count": messages.length } : {};
-    const span = this.#start(operation, queue, kind, parent, attributes, [...links.values()]);
+    const all = [...links.values()];
+    guarded(() => {
+      if (parent === undefined || !isNextRun(parent, queue, messages)) return;
+      all.unshift(...this.#linkToSpanOf(parent));
+      parent = this.#api.trace.deleteSpan(parent);
+    });
+    const span = this.#start(operation, queue, kind, parent, attributes, all);
     const trace = targets.size === 0 ? undefined : this.#headers.of(span.context);
     const traced = trace &&
       guarded(() =>
@@ -314,7 +344,7 @@ export class Tracing {
     context: TelemetryContext,
     { spanId }: TelemetrySpanContext,
   ): MessageHeaders | undefined {
-    const processing = context.getValue(PROCESSING) as Processing | undefined;
+    const processing = processingOf(context);
     if (processing === undefined) return undefined;
     processing.copyable ??= new Map(
       processing.messages.map((one) => [this.#creationOf(context, one)?.spanId, one.headers]),
@@ -368,6 +398,27 @@ export class Tracing {
     });
   }
 
+  /**
+   * The active context, if a running handler has left the context of its job, as with
+   * `context.with(ROOT_CONTEXT, …)`. What its ack publishes belongs there, as with `publish()`.
+   */
+  #chosenContext(message: TracedMessage): TelemetryContext | undefined {
+    return guarded(() => {
+      const process = this.#processContexts.get(message);
+      const processing = process && processingOf(process);
+      if (processing === undefined || processing.isOver) return undefined;
+      const isActive = () => processingOf(this.#api.context.active()) === processing;
+      // Without a context manager, no context is ever active.
+      if (isActive() || !runInContext(this.#api, process, isActive)) return undefined;
+      return this.#api.context.active().setValue(PROCESSING, processing);
+    });
+  }
+
+  #linkToSpanOf(parent: TelemetryContext): Link[] {
+    const context = this.#headers.spanOf(parent);
+    return context === undefined ? [] : [{ context }];
+  }
+
   #startSettle(
     operation: SettleOperation,
     message: TracedMessage,
@@ -390,6 +441,23 @@ export class Tracing {
       return withIds ? { context, attributes: messageAttributes(message) } : { context };
     });
   }
+}
+
+function processingOf(context: TelemetryContext): Processing | undefined {
+  return context.getValue(PROCESSING) as Processing | undefined;
+}
+
+/** Whether a job schedules its own next run: it publishes delayed messages to its own queue. */
+function isNextRun(
+  context: TelemetryContext,
+  queue: string,
+  messages: readonly WithHeaders[],
+): boolean {
+  if (processingOf(context)?.messages[0]?.queue !== queue) return false;
+  return messages.every((message) => {
+    const { delayMs, at, atMs, debounceMs } = message as Record<string, unknown> | null ?? {};
+    return Boolean(delayMs || at || atMs || debounceMs);
+  });
 }
 
 function nameOf(operation: SettleOperation): Operation {

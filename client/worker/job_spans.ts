@@ -25,7 +25,8 @@ export class JobSpans {
     this.#tracing.run(span, () => job.run(handler));
   }
 
-  end(job: Job, result: JobResult): void {
+  /** Returns a function that runs a task with the job's span as the active one. */
+  end(job: Job, result: JobResult): (task: () => void) => void {
     const span = this.#spans.get(job)!;
     this.#spans.delete(job);
     span.set(() => ({ "messaging.flowmq.job.outcome": result.count }));
@@ -33,5 +34,6 @@ export class JobSpans {
     if (job.isAborted && result.count !== "acked") span.fail(job.aborter.signal.reason);
     else if ("error" in result) span.failWithException(result.error);
     span.end();
+    return (task) => this.#tracing.run(span, task);
   }
 }

@@ -317,7 +317,7 @@ class Worker implements ClientPart, JobHost {
     // However its handler has ended, a canceled job has not failed.
     if (result.count !== "acked" && job.isCanceled) result = { count: "canceled" };
     this.#jobs.delete(job);
-    this.#spans?.end(job, result);
+    const inSpan = this.#spans?.end(job, result);
     if (this.sharesSignals && !job.isAborted) this.#unusedAborters.push(aborter);
     if (result.awaitsDetach) this.#unreleased++;
     else this.#counts[result.count]++;
@@ -325,7 +325,8 @@ class Worker implements ClientPart, JobHost {
     if (this.#isStopping && this.#jobs.size === 0) this.#idle.resolve();
     if (!("error" in result) || this.#options.onFailure === undefined) return;
     this.#reporting++;
-    this.#context.run(() => void this.#report(result.error, delivery));
+    const report = () => void this.#report(result.error, delivery);
+    this.#context.run(inSpan === undefined ? report : () => inSpan(report));
   }
 
   async #report(error: unknown, delivery: Delivery): Promise<void> {
