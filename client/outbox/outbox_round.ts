@@ -166,9 +166,13 @@ function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
   };
 }
 
+/** Omits headers that are `null`, which is what SQL's JSON functions make of a missing value. */
 function parseHeaders(json: string): OutgoingMessage["headers"] {
   try {
-    return JSON.parse(json) ?? undefined;
+    const headers = JSON.parse(json) ?? undefined;
+    if (typeof headers !== "object" || Array.isArray(headers)) return headers;
+    for (const name of Object.keys(headers)) if (headers[name] === null) delete headers[name];
+    return headers;
   } catch (error) {
     throw argumentTypeError(
       `Cannot publish a row: headers must be a JSON object of strings: ${messageOf(error)}`,

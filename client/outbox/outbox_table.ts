@@ -14,6 +14,7 @@ import { messageOf } from "../../runtime/thrown.ts";
 import { type ColumnText, decodeColumn } from "./column_text.ts";
 import { packedColumn, PackedRow, rowsOf } from "./packed_row.ts";
 import type { OutboxQuery, RelayOptions } from "./relay_options.ts";
+import { SqliteGuard } from "./sqlite_guard.ts";
 
 /** The oldest pending row of a queue. Its `retry_at` applies to the whole queue. */
 export interface OutboxHead {
@@ -53,6 +54,9 @@ export interface RowError {
 export const rowBytesMax = frameBytesMax;
 
 const ERROR_LENGTH_MAX = 1_000;
+
+/** From this many failed attempts on, blocked queues take turns regardless of their count. */
+const ATTEMPTS_RANKED_MAX = 8;
 
 /** The SQL that differs between databases. Arguments are SQL expressions. */
 interface Dialect {
@@ -126,14 +130,15 @@ export class OutboxTable {
 
   /** `name` must have passed `checkRelayOptions`. */
   constructor(query: OutboxQuery, dialect: RelayOptions["dialect"], name: string) {
-    this.#query = query;
+    this.#query = dialect === "sqlite" ? new SqliteGuard(query).query : query;
     this.#dialect = dialects[dialect];
     this.#name = name.split(".").map((part) => `"${part}"`).join(".");
   }
 
   /**
-   * Lists the heads that are neither claimed nor waiting for a retry, oldest first. It takes one
-   * index lookup per queue, so the backlog of a blocked queue does not slow down the others.
+   * Lists heads that are neither claimed nor waiting for a retry: the `countMax` oldest and newest
+   * without a failed attempt, oldest first, and `countMax` others, fewest attempts first. It takes
+   * one index lookup per queue, so the backlog of a blocked queue does not slow down the others.
    */
   heads(countMax: number): Promise<OutboxHead[]> {
     const columns: Columns<OutboxHead> = {
@@ -155,14 +160,23 @@ export class OutboxTable {
         UNION ALL
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
         FROM flowmq_queues AS q WHERE q.name IS NOT NULL
-      )
-      SELECT ${packed} FROM ${this.#name} WHERE ${
+      ), flowmq_heads AS (
+        SELECT token, queue, attempts, count(*) OVER (PARTITION BY attempts = 0) AS total,
+          row_number() OVER (PARTITION BY attempts = 0 ORDER BY
+            CASE WHEN attempts < ${ATTEMPTS_RANKED_MAX} THEN attempts END NULLS LAST,
+            CASE WHEN attempts <> 0 THEN retry_at END NULLS FIRST, id
+          ) AS place
+        FROM ${this.#name} WHERE ${
         this.#dialect.isAmong(
           `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
           FROM flowmq_queues AS q`,
         )
       } AND ${this.#isDue}
-      ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)`);
+      )
+      SELECT ${packed} FROM flowmq_heads
+      WHERE place <= CAST(${bind(countMax)} AS integer)
+        OR attempts = 0 AND total - place < CAST(${bind(countMax)} AS integer)
+      ORDER BY place`);
   }
 
   /** Claims the queues of these heads, and returns the heads that no other relay claimed first. */

@@ -6,8 +6,8 @@
  *  list the head row of each queue ─▶ claim ─▶ a round per queue: read ─▶ publish ─▶ delete
  * ```
  *
- * Rounds run concurrently, so a full queue does not delay the others. Statements run one at a time,
- * so the relay takes one connection from the application's pool.
+ * Rounds run concurrently, so a full queue does not delay the others (`round_scheduler.ts`).
+ * Statements run one at a time, so the relay takes one connection from the application's pool.
  *
  * @module
  */
@@ -37,24 +37,20 @@ import {
   type RelayOptions,
   type RelayReport,
 } from "./relay_options.ts";
+import { LISTED_MAX, RoundScheduler, type Slot, STALL_MS } from "./round_scheduler.ts";
+import { DatabaseBusyError } from "./sqlite_guard.ts";
 import type { RelayWatchingRuntime, WatchedRelay } from "./watched_relay.ts";
-
-/** The most concurrent rounds that read a whole batch. */
-const BATCHES_MAX = 8;
-
-/** The most concurrent rounds, including those that retry a blocked queue with a single row. */
-const ROUNDS_MAX = 128;
 
 /** The most heads whose failed claims are remembered. */
 const UNCLAIMED_MAX = 1_024;
-
-/** A round reads no further row once it has this many bytes. */
-const ROUND_BYTES = 2 * 1024 * 1024;
 
 /** A driver can wait forever on a dead connection. */
 const STATEMENT_TIMEOUT_MS = 30_000;
 
 const BACKOFF = { msMin: 50, msMax: 5_000, factor: 2 } as const;
+
+/** For a locked SQLite database, in place of its busy timeout. */
+const BUSY_BACKOFF = { msMin: 2, msMax: 100, factor: 2 } as const;
 
 /** A timer can fire slightly before the database's clock reaches a row's `retry_at`. */
 const RETRY_MARGIN_MS = 10;
@@ -68,7 +64,8 @@ export function startRelay(
   const checked = checkRelayOptions(options);
   if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
   const relay = new OutboxRelay(core, publisher, checked);
-  return Object.assign(core.keepAlive.during(() => relay.run()), { wake: relay.wake });
+  const run = () => core.keepAlive.during(() => relay.run());
+  return Object.assign(core.tracing?.detach(run) ?? run(), { wake: relay.wake });
 }
 
 class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
@@ -79,20 +76,21 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   readonly #counts = { published: 0, failed: 0 };
   /** The running rounds, by queue. */
   readonly #rounds = new Map<string, Promise<void>>();
-  #batchCount = 0;
+  readonly #scheduler = new RoundScheduler();
   /** With `drain`: the queues that were blocked. Their retries could keep each other going. */
   readonly #skipped = new Set<string>();
   /** Only in a test broker: the head of each queue that this relay has postponed. */
   #postponed: Map<string, RowError> | undefined;
-  /** Heads that were listed, and wait for a free round. */
-  #heads: OutboxHead[] = [];
   /** By token: when a head was first found available after a claim. */
   readonly #unclaimedAtMs = new Map<string, number>();
   /** With `drain`: the error of a statement that kept failing. */
   #failure: { readonly error: unknown } | undefined;
   /** Set if the table may have changed since the heads were last listed. */
   #mustList = true;
+  #listedAtMs = -Infinity;
   #endPause: (() => void) | undefined;
+  /** Set while a statement waits for a locked database. */
+  #endBusyWait: (() => void) | undefined;
   #lastStatement: Promise<unknown> = Promise.resolve();
   #warnedAtMs = -Infinity;
   readonly #stopping = new AbortController();
@@ -112,12 +110,14 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   }
 
   get isQuerying(): boolean {
-    return this.#pendingStatements > 0;
+    return this.#pendingStatements > 0 && this.#endBusyWait === undefined;
   }
 
   readonly wake = (): void => {
     this.#mustList = true;
     this.#endPause?.();
+    this.#endBusyWait?.();
+    this.#endBusyWait = undefined;
   };
 
   retryBlocked(): void {
@@ -180,50 +180,70 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     const backoff = new Backoff(BACKOFF, random);
     const { signal: stopping } = this.#stopping;
     while (!stopping.aborted) {
-      const free = Math.min(BATCHES_MAX - this.#batchCount, ROUNDS_MAX - this.#rounds.size);
-      if (free > 0 && (this.#mustList || this.#heads.length > 0)) {
-        try {
-          await this.#startRounds(free);
-          backoff.reset();
-        } catch (error) {
-          if (this.options.drain && !stopping.aborted) throw error;
-          this.#report(error);
-          this.#mustList = true;
-          await sleep(clock, backoff.next(), stopping).catch(() => {});
+      try {
+        if (this.#shouldList) await this.#list();
+        const heads = stopping.aborted ? [] : this.#scheduler.take(this.core.nowMs);
+        if (heads.length > 0) await this.#startRounds(heads);
+        backoff.reset();
+        if (heads.length > 0) {
+          // With a synchronous driver, starting many rounds would not yield to the event loop.
+          if (!this.#scheduler.isEmpty) await sleep(clock, 0);
+        } else if (!this.#shouldList && !stopping.aborted) {
+          if (this.options.drain && this.#rounds.size === 0) return;
+          await this.#pause();
         }
-      } else if (this.options.drain && this.#rounds.size === 0) {
-        return;
-      } else {
-        const timer = clock.setTimeout(this.wake, this.options.pollMs);
-        await new Promise<void>((resolve) => this.#endPause = resolve);
-        clock.clearTimeout(timer);
+      } catch (error) {
+        if (stopping.aborted && error instanceof DatabaseBusyError) return;
+        if (this.options.drain && !stopping.aborted) throw error;
+        this.#report(error);
+        this.#scheduler.update([]);
+        this.#mustList = true;
+        await sleep(clock, backoff.next(), stopping).catch(() => {});
       }
     }
   }
 
-  async #startRounds(countMax: number): Promise<void> {
-    if (this.#heads.length === 0) {
-      this.#mustList = false;
-      const heads = await this.#execute(() => this.#table.heads(2 * ROUNDS_MAX));
-      this.#heads = heads.filter(({ queue }) =>
-        !this.#rounds.has(queue) && !this.#skipped.has(queue)
-      );
-    }
-    const heads = this.#heads.splice(0, countMax);
-    if (heads.length === 0 || this.#stopping.signal.aborted) return;
-    const claimed = await this.#execute(() => this.#table.claim(heads, this.options.leaseMs));
+  /** A listing costs a lookup per queue, so waiting heads are used up first, for a limited time. */
+  get #shouldList(): boolean {
+    if (this.#mustList && !this.#scheduler.hasUntried) return true;
+    return !this.#scheduler.isEmpty && this.core.nowMs - this.#listedAtMs >= STALL_MS;
+  }
+
+  async #list(): Promise<void> {
+    this.#mustList = false;
+    const list = () => this.#table.heads(LISTED_MAX + this.#skipped.size);
+    const heads = await this.#execute(list, this.#stopping.signal);
+    this.#listedAtMs = this.core.nowMs;
+    this.#scheduler.update(
+      heads.filter(({ queue }) => !this.#rounds.has(queue) && !this.#skipped.has(queue)),
+    );
+  }
+
+  /** Waits for the next poll, a free slot or `wake()`. */
+  async #pause(): Promise<void> {
+    const { clock } = this.core.runtime;
+    const { pollMs } = this.options;
+    const ms = this.#scheduler.hasUntried ? Math.min(pollMs, STALL_MS) : pollMs;
+    const timer = clock.setTimeout(this.wake, ms);
+    await new Promise<void>((resolve) => this.#endPause = resolve);
+    clock.clearTimeout(timer);
+  }
+
+  async #startRounds(heads: readonly OutboxHead[]): Promise<void> {
+    const claim = () => this.#table.claim(heads, this.options.leaseMs);
+    const claimed = await this.#execute(claim, this.#stopping.signal);
     for (const head of claimed) {
       this.#unclaimedAtMs.delete(head.token);
       this.#postponed?.delete(head.queue);
-      // A blocked queue is retried with one row, so that it holds little memory while it waits.
-      const isBatch = Number(head.attempts) === 0;
-      if (isBatch) this.#batchCount++;
-      const round = this.#runRound(head, isBatch ? this.options.batchSize : 1)
+      const slot = this.#scheduler.start(head, this.core.nowMs);
+      const round = this.#runRound(head, slot)
         .catch((error) => this.#roundFailed(error))
-        .finally(() => {
-          if (isBatch) this.#batchCount--;
+        .then((isBlocked) => {
+          this.#scheduler.end(slot);
           this.#rounds.delete(head.queue);
-          this.wake();
+          // A blocked queue has no new head to list.
+          if (isBlocked && !this.#scheduler.isEmpty) this.#endPause?.();
+          else this.wake();
         });
       this.#rounds.set(head.queue, round);
     }
@@ -259,13 +279,18 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     this.#stopping.abort(NO_LONGER_NEEDED);
   }
 
-  async #runRound(head: OutboxHead, countMax: number): Promise<void> {
+  /** Returns whether the queue is blocked. */
+  async #runRound(head: OutboxHead, slot: Slot): Promise<boolean> {
     const { queue } = head;
     const table = this.#table;
+    const size = this.#scheduler.sizeOf(slot);
+    const countMax = Math.min(size.rows, this.options.batchSize);
     const { round, rows } = await this.#retry(async () => {
       const round = new OutboxRound(this, head);
-      return { round, rows: await table.read(head, countMax, ROUND_BYTES) };
+      return { round, rows: await table.read(head, countMax, size.bytes) };
     });
+    const bytes = rows.reduce((sum, row) => sum + row.bytes, 0);
+    if (this.#scheduler.shrink(slot, { rows: rows.length, bytes })) this.#endPause?.();
     await round.publish(rows);
     const { published, invalid, blocked } = round;
     this.#counts.published += published.length;
@@ -293,6 +318,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     }
     // With a synchronous driver, a run of invalid rows would never yield to the event loop.
     if (published.length === 0) await sleep(this.core.runtime.clock, 0);
+    return blocked !== undefined;
   }
 
   /** Deletes published rows, and returns those that the database has kept without an error. */
@@ -330,15 +356,20 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     }
   }
 
-  /** Runs a statement after the previous one has finished or timed out. */
-  #execute<T>(statement: () => Promise<T>): Promise<T> {
+  /**
+   * Runs a statement after the previous one has finished or timed out.
+   *
+   * @param until Ends the wait for a locked database.
+   */
+  #execute<T>(statement: () => Promise<T>, until = this.abandoned): Promise<T> {
     this.#pendingStatements++;
     const result = this.#lastStatement.then(async () => {
       this.abandoned.throwIfAborted();
       const { clock } = this.core.runtime;
       const deadline = new Deadline(clock, STATEMENT_TIMEOUT_MS, NO_LONGER_NEEDED, this.abandoned);
       try {
-        return await untilAborted(statement(), deadline.signal);
+        const run = () => this.#runWhenUnlocked(statement, deadline.signal, until);
+        return await (this.core.tracing?.suppress(run) ?? run());
       } catch (error) {
         if (error !== NO_LONGER_NEEDED) throw error;
         const what = `query table ${this.options.table}`;
@@ -350,6 +381,29 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     this.#lastStatement = result.then(() => this.statementCount++, () => {})
       .then(() => this.#pendingStatements--);
     return result;
+  }
+
+  /** Repeats a statement while the database is locked, without reporting that before the deadline. */
+  async #runWhenUnlocked<T>(
+    statement: () => Promise<T>,
+    deadline: AbortSignal,
+    until: AbortSignal,
+  ): Promise<T> {
+    const { clock, random } = this.core.runtime;
+    const backoff = new Backoff(BUSY_BACKOFF, random);
+    for (;;) {
+      try {
+        return await untilAborted(statement(), deadline);
+      } catch (error) {
+        if (!(error instanceof DatabaseBusyError) || until.aborted) throw error;
+        const { promise, resolve } = withResolvers<void>();
+        const timer = clock.setTimeout(this.#endBusyWait = resolve, backoff.next());
+        await promise;
+        clock.clearTimeout(timer);
+        this.#endBusyWait = undefined;
+        if (deadline.aborted) throw error;
+      }
+    }
   }
 
   #report(error: unknown, row?: OutboxFailure): void {

@@ -13,6 +13,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
  * Runs one SQL statement in its own transaction, on any connection.
  *
  * @param sql The statement. Its placeholders are `$1`, `$2`, … for PostgreSQL, and `?` for SQLite.
+ *   Each occurs once, in the order of `parameters`.
  * @param parameters The values of the placeholders.
  * @returns The rows, in an array or in the `rows` of a result. May be a promise.
  */
@@ -30,7 +31,10 @@ export interface OutboxFailure {
 
 /** Options for `Client.relay()`. */
 export interface RelayOptions {
-  /** Runs the relay's statements, one at a time. It must not see uncommitted rows. */
+  /**
+   * Runs the relay's statements, outside any transaction. A synchronous SQLite connection can be the
+   * application's own: the relay waits while a transaction is open on it.
+   */
   readonly query: OutboxQuery;
   /** The database. */
   readonly dialect: "postgres" | "sqlite";

@@ -7,6 +7,7 @@
 import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
 import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
 import { hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
+import { isThenable } from "../common/thenable.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { isUnrecoverable } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkReport } from "./work_options.ts";
@@ -289,9 +290,4 @@ function countOf(operation: SettleOperation): keyof WorkReport {
   if (operation === SettleOperation.ack) return "acked";
   if (operation === SettleOperation.reject) return "rejected";
   return operation === SettleOperation.nack ? "nacked" : "returned";
-}
-
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === "object" && value !== null && "then" in value &&
-    typeof value.then === "function";
 }

@@ -95,11 +95,29 @@ Deno.test("the outbox relay with SQLite", async (t) => {
     assertEquals((await takeValues(client, "half")).length, 2 + 20 - await countRows(db));
   });
 
+  await step("more full queues than batch slots do not delay a healthy one", async (db) => {
+    await client.createQueue("roomy");
+    await Promise.all(
+      numbers(1, 12).map(async (n) => {
+        await client.createQueue(`full-${n}`, { maxMessages: 1 });
+        await client.queue(`full-${n}`).publish("0");
+        await insertNumbers(db, `full-${n}`, [1, 1]);
+      }),
+    );
+    const own = await cluster.connect();
+    // The publishes to the full queues wait for longer than the test.
+    void own.relay(relayOf(db, { timeoutMs: 600_000 }));
+    await untilEmpty(db, "retry_at IS NULL");
+    await insertNumbers(db, "roomy", [1, 1]);
+    await untilEmpty(db, "queue = 'roomy'");
+    await own.close({ timeoutMs: 1 });
+  });
+
   await step("wake() skips the poll, and close() finishes the claimed rows", async (db) => {
     const own = await cluster.connect();
     let statements = 0;
     const query: RelayOptions["query"] = (sql, values) => {
-      if (++statements === 4) void own.close();
+      if (!sql.startsWith("PRAGMA") && ++statements === 4) void own.close();
       return db.query(sql, values);
     };
     const relay = own.relay(relayOf(db, { query, pollMs: 3_600_000, batchSize: 2 }));

@@ -194,6 +194,72 @@ test("a relay continues each row's own trace, and joins no rows", async (client,
   assertEquals(telemetry.paths, ["order", "order > publish rows", "startup"]);
 });
 
+test(
+  "a relay's statements are suppressed, and outside its caller's trace",
+  async (client, telemetry) => {
+    using db = openSqlite();
+    await insert(db, { queue: "rows", body: "x" });
+    const suppressed = Symbol.for("OpenTelemetry SDK Context Key SUPPRESS_TRACING");
+    const seen = new Set<string>();
+    const query: typeof db.query = (sql, values) => {
+      const context = telemetry.context.active();
+      seen.add(`${telemetry.trace.getSpanContext(context)} ${context.getValue(suppressed)}`);
+      return db.query(sql, values);
+    };
+    await telemetry.inSpan("startup", () => client.relay(relayOf(db, { query, drain: true })));
+    assertEquals([...seen], ["undefined true"]);
+  },
+);
+
+test("onFailure runs in the trace of its job", async (client, telemetry) => {
+  await client.queue("fails").publish("x");
+  const onFailure = () => telemetry.inSpan("alert", () => {});
+  await client.queue("fails").work(() => Promise.reject(new Error()), { maxJobs: 1, onFailure });
+  assert(telemetry.paths.includes("publish fails > process fails > alert"), `${telemetry.paths}`);
+});
+
+test("a job that schedules its own next run starts a new trace", async (client, telemetry) => {
+  const queue = client.queue("tick");
+  await queue.publish("1");
+  await queue.work(async (job) => {
+    const next = { headers: job.headers, delayMs: 1 };
+    if (job.value === 1) await job.ack({ publish: [{ queue: "tick", body: "2", ...next }] });
+    if (job.value === 2) await queue.publish("3", next);
+    if (job.value === 3) await queue.publish("page 2");
+  }, { maxJobs: 3 });
+  const [published, processed] = [telemetry.named("publish tick"), telemetry.named("process tick")];
+  const [first, second, third] = processed.map(({ traceId }) => traceId);
+  assertEquals(new Set([first, second, third]).size, 3);
+  assertEquals(published.map(({ traceId }) => traceId), [first, second, third, third]);
+  assertEquals(
+    published.map(({ links }) => links.map(({ context }) => context.spanId)),
+    [[], [processed[0]!.spanId], [processed[1]!.spanId], []],
+  );
+});
+
+test("an ack in the root context publishes in a new trace", async (client, telemetry) => {
+  const root = telemetry.context.active();
+  const queue = client.queue("step");
+  await queue.publishBatch([{ body: "a" }, { body: "b" }]);
+  await queue.work((job) => {
+    const publish = [{ queue: "new", body: "x", headers: job.headers }];
+    return telemetry.context.with(root, () => job.ack({ publish }));
+  }, { maxJobs: 1 });
+  // This ack is outside the process span only because that has ended.
+  for await (const delivery of queue.consume()) {
+    await queue.trace(delivery, () => {});
+    await delivery.ack({ publish: [{ queue: "same", body: "x" }] });
+    break;
+  }
+  assertEquals(telemetry.paths.filter((path) => /new|same/.test(path)), [
+    "publish new",
+    "publish step > process step > publish same",
+  ]);
+  const [span] = telemetry.named("publish new");
+  assertEquals(await headersIn(client, "new"), [{ traceparent: traceparentOf(span!) }]);
+  assertEquals(span!.links[0]!.context.spanId, telemetry.named("process step")[0]!.spanId);
+});
+
 test("a failed publish ends its span with the error", async (client, telemetry) => {
   const queue = client.queue("missing");
   const abort = new AbortController();

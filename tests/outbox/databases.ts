@@ -19,9 +19,14 @@ export interface TestDatabase extends Pick<RelayOptions, "dialect" | "query"> {
 
 const manual = Deno.readTextFileSync(`${repositoryRoot}docs/DATABASE_OUTBOX.md`);
 
-/** The first SQL block of the manual that contains `text`. */
+/** The first code block of the manual that is in `language` and contains `text`. */
+export function documented(language: string, text: string): string {
+  return [...manual.matchAll(/^```([\w ]+)\n(.*?)^```/gms)]
+    .find(([, name, code]) => name === language && code!.includes(text))![2]!;
+}
+
 export function documentedSql(text: string): string {
-  return [...manual.matchAll(/^```sql\n(.*?)^```/gms)].find(([sql]) => sql.includes(text))![1]!;
+  return documented("sql", text);
 }
 
 export function openSqlite(path = ":memory:"): TestDatabase & Disposable {

@@ -81,6 +81,7 @@ async function interrupt(
     await thaw.promise;
   };
   const query: RelayOptions["query"] = async (sql, values) => {
+    if (sql.startsWith("PRAGMA")) return await db.query(sql, values);
     await pass();
     const rows = await db.query(sql, values);
     await pass();
@@ -252,6 +253,32 @@ export const scenarios: Record<string, Scenario> = {
     await client.editQueue("full", { maxMessages: 0 });
     await untilEmpty(db);
     assertEquals(await takeValues(client, "full"), numbers(0, 30));
+  },
+
+  async "many blocked queues do not delay a healthy one"(db, client) {
+    await client.createQueue("healthy");
+    // Half of them have failed before, and the others are new.
+    await db.run(
+      `WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 1200)
+      INSERT INTO flowmq_outbox (queue, body, attempts) SELECT 'tenant-' || n, '', n % 2 FROM numbers`,
+    );
+    await insertNumbers(db, "healthy", [1, 1]);
+    let [reads, readsBefore] = [0, Infinity];
+    const [{ token } = {}] = await db.run("SELECT token FROM flowmq_outbox WHERE body = '1'");
+    const query: RelayOptions["query"] = (sql, values) => {
+      if (sql.includes("body_bytes") && values[0] === `["${token}"]`) readsBefore = reads;
+      else if (sql.includes("body_bytes")) reads++;
+      return db.query(sql, values);
+    };
+    await using _relay = start(client, relayOf(db, { query, create: false }));
+    await untilEmpty(db, "queue = 'healthy'");
+    assert(readsBefore < 8, `${readsBefore} blocked queues were tried first`);
+  },
+
+  async "a null header is omitted"(db, client) {
+    await insert(db, { queue: "nulls", body: "x", headers: '{"traceparent":null,"a":"b"}' });
+    assertEquals(await client.relay(relayOf(db, { drain: true })), { published: 1, failed: 0 });
+    assertEquals((await takeAll(client, "nulls")).map(({ headers }) => headers), [{ a: "b" }]);
   },
 
   async "competing relays keep the order of each key"(db, client, cluster) {

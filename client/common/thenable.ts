@@ -1,0 +1,10 @@
+/**
+ * Recognizes the promises of any realm or library.
+ *
+ * @module
+ */
+
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === "object" && value !== null && "then" in value &&
+    typeof value.then === "function";
+}
