@@ -91,11 +91,10 @@ export class JobBatch {
    *
    * @param queue A queue name, or a handle, whose schema validates the body.
    * @param body The body, as for `Queue.publish()`.
-   * @param options The message properties, timeout and abort signal.
+   * @param options The message properties, timeout and abort signal. `unique` is scoped to the batch.
    * @returns The receipt of the job.
    * @throws {FlowMQError} with code `batchSealed` after `seal()` or for a `duplicate`, and the
    *   errors of `Queue.publish()`.
-   * @throws {TypeError} when the batch has a `unique` key, and that of the job lacks the batch id.
    */
   add<Body = MessageBody>(
     queue: string | Pick<Queue<unknown, Body>, "publish">,

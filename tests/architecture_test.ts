@@ -101,7 +101,6 @@ const constants = new Set([
   "renameTicket",
   "batchIdOfTicket",
   "markToken",
-  "isUniqueTicket",
   "isFinished",
   "TOPIC_PREFIX",
   "routingKeyProblem",

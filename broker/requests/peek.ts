@@ -6,6 +6,8 @@
  * @module
  */
 
+import { JobBatchHeader } from "../../queue/format/job_batch.ts";
+import { scopedKey } from "../../queue/messages/member_keys.ts";
 import {
   type LeaseView,
   type MessagePage,
@@ -15,6 +17,7 @@ import {
   SHARED_CONSUMER_ID,
 } from "../../queue/mod.ts";
 import {
+  decodeMessage,
   type FoundMessage,
   type LeaseReport,
   type PeekedPage,
@@ -282,7 +285,13 @@ class EntryReader {
     if ((record[0]! & RecordFlag.options) === 0) return undefined;
     const { unique } = readMessageDetails(record, 0);
     if (unique === undefined) return undefined;
-    const time = this.#shard.machine.partition(partitionId)!.dedupScopeOf(offset, unique);
+    const partition = this.#shard.machine.partition(partitionId)!;
+    let time = partition.dedupScopeOf(offset, unique);
+    if (time === undefined) {
+      const { headers } = decodeMessage(record, 0, record.length);
+      const scoped = scopedKey(unique, headers[JobBatchHeader.member]);
+      if (scoped !== undefined) time = partition.dedupScopeOf(offset, scoped);
+    }
     return { counts: time !== undefined, ...time };
   }
 

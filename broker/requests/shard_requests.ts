@@ -43,6 +43,7 @@ import {
   type RequestOf,
   type WireLimits,
 } from "../../wire/mod.ts";
+import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
 import {
   closeOnError,
   rejectCatalogMoved,
@@ -762,6 +763,7 @@ function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): 
     partitionCount: publishPartitionCount(command),
     details: publishDetails(command),
     failsWhenFull: failsWhenFull(command),
+    ...hasBatchMembers(command) && { batchMembers: new BatchMemberLabels(command) },
   });
 }
 

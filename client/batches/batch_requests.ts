@@ -23,6 +23,9 @@ import {
   ErrorCode,
   type MessageHeaders,
   type PartitionInfo,
+  withoutDeathHistory,
+  withoutJobId,
+  withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
@@ -150,7 +153,9 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
   if (body.length > batchCompletionBytesMax) {
     throw new MessageTooLargeError(body.length, batchCompletionBytesMax);
   }
-  const message = { body, headers: checkHeaders(headers), priority };
+  // As in a publish, headers that were copied from another job must not identify this one.
+  const own = withoutRequestHeaders(withoutDeathHistory(withoutJobId(checkHeaders(headers))));
+  const message = { body, headers: own, priority };
   const isUnique = unique !== undefined;
   const token = markToken(randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2), isUnique);
   const rules = {

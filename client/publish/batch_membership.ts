@@ -7,7 +7,6 @@
 import {
   batchIdOfTicket,
   formatMembership,
-  isUniqueTicket,
   JobBatchHeader,
   type Membership,
   parseMembership,
@@ -47,21 +46,6 @@ export function childMembership(parent: MessageHeaders): Membership | undefined 
   throw argumentRangeError(
     `Cannot add to batch ${batchIdOfTicket(own.ticket)}: it has reached its limit of ` +
       `${COMMAND_BOUNDS.batchGenerationsMax} generations of members. Continue in a new batch`,
-  );
-}
-
-/** Throws a `TypeError` if a member could be deduplicated against one of a replaced batch. */
-export function checkMemberKey(
-  { ticket }: Membership,
-  { unique, debounceMs }: { readonly unique?: unknown; readonly debounceMs?: unknown },
-): void {
-  if (typeof unique !== "string" || debounceMs !== undefined || !isUniqueTicket(ticket)) return;
-  const id = batchIdOfTicket(ticket);
-  if (unique.includes(id)) return;
-  throw argumentTypeError(
-    `Cannot add a job with deduplication key ${JSON.stringify(unique)} to batch ${id}: after a ` +
-      "retry, it could be skipped for a job of the replaced batch, which is then canceled. " +
-      "Include the batch id in the key",
   );
 }
 

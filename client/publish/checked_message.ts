@@ -28,12 +28,7 @@ import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./message_properties.ts";
 import type { Membership } from "../../queue/format/job_batch.ts";
-import {
-  checkMemberKey,
-  encodeMembership,
-  membershipOf,
-  withMembership,
-} from "./batch_membership.ts";
+import { encodeMembership, membershipOf, withMembership } from "./batch_membership.ts";
 import { routedHeaders } from "../topics/routing_key.ts";
 
 /** A validated message, with encoded headers and options. */
@@ -79,7 +74,6 @@ export function checkMessage(
     return fitted(traced, core.cluster.messageBytesMax);
   }
   const { key, unique } = properties;
-  if (membership !== undefined) checkMemberKey(membership, properties);
   const headers = headersOf(properties, request, membership);
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {

@@ -11,6 +11,8 @@ import type { Duplicate } from "../format/replies.ts";
 /** A deduplication key, and its first message. */
 interface ModelDedupWindow {
   readonly text: string;
+  /** The token of its batch, for the window of a member. */
+  readonly scope?: string | undefined;
   readonly digest: string | undefined;
   readonly endsMs: number;
   /** The location of that message. */
@@ -47,14 +49,18 @@ export class DedupWindowsModel {
   }
 
   /** Returns the result for a message whose key has an open window, or else starts a window. */
-  remember(asked: MessageDetails, { position, ...place }: Duplicate): Duplicate | undefined {
+  remember(
+    asked: MessageDetails,
+    { position, ...place }: Duplicate,
+    scope?: string,
+  ): Duplicate | undefined {
     const { unique: text, uniqueForMs, uniqueDigest: digest } = asked;
     if (text === undefined || uniqueForMs === undefined) return undefined;
     const { nowMs } = this.#shard;
-    const first = this.#find(text);
+    const first = this.#find(text, scope) ?? this.#find(text);
     if (first === undefined) {
       const partition = this.#partition;
-      this.#texts.push({ text, digest, endsMs: nowMs + uniqueForMs, partition, ...place });
+      this.#texts.push({ text, scope, digest, endsMs: nowMs + uniqueForMs, partition, ...place });
       return undefined;
     }
     if (digest !== undefined && first.digest !== undefined && digest !== first.digest) {
@@ -63,6 +69,13 @@ export class DedupWindowsModel {
     const { offset, index, term, partition } = first;
     const where = partition === this.#partition ? {} : { partition };
     return { position, offset, index, term, ...where };
+  }
+
+  /** The window of an acked member applies outside its batch too. */
+  acked(offset: number): void {
+    const own = this.#texts.find((one) => one.scope !== undefined && one.offset === offset);
+    if (own === undefined || own.endsMs <= this.#shard.nowMs || this.#find(own.text)) return;
+    this.#texts.push({ ...own, scope: undefined });
   }
 
   /** Adds entries from an old partition, up to its last batch. */
@@ -89,8 +102,10 @@ export class DedupWindowsModel {
     this.#texts = [];
   }
 
-  #find(text: string): ModelDedupWindow | undefined {
-    return this.#texts.findLast((one) => one.text === text && one.endsMs > this.#shard.nowMs);
+  #find(text: string, scope?: string): ModelDedupWindow | undefined {
+    return this.#texts.findLast((one) =>
+      one.text === text && one.scope === scope && one.endsMs > this.#shard.nowMs
+    );
   }
 }
 

@@ -58,6 +58,11 @@ interface Owner {
   cancel(offset: number): unknown;
 }
 
+/** A deduplication key within a batch, or outside all batches. */
+export function keyIn(scope: string | undefined, unique: string | undefined): string | undefined {
+  return scope === undefined || unique === undefined ? unique : `${unique} in ${scope}`;
+}
+
 export class JobBatchesModel {
   batches: BatchModel[] = [];
   /** In order of creation or cancellation. */
@@ -79,6 +84,13 @@ export class JobBatchesModel {
         canceledAtMs + (members.some(({ message }) => isLive(message)) ? 0 : CANCELED_SOURCE_MS)
       ),
     );
+  }
+
+  /** The token of the batch to which the key of a new message is scoped. */
+  scopeOf(labels: MemberLabels | undefined, position: number): string | undefined {
+    if (this.#shard.level < 4) return undefined;
+    const own = parseMembership(labels?.headersOf(position)[JobBatchHeader.member]);
+    return own?.ticket.split(":")[0];
   }
 
   isHeld(message: ModelMessage): boolean {

@@ -131,7 +131,8 @@ export function jobBatchCommand(
         details,
       });
       if (command?.kind !== "publish") return undefined;
-      return { ...command, batchMembers: labelsOf(ticket, 0, isOdd) };
+      const limit = pick % 5 === 0 && model.level >= 3 && { failsWhenFull: true as const };
+      return { ...command, ...limit, batchMembers: labelsOf(ticket, 0, isOdd) };
     }
     case "transfer": {
       const ids = { sourceShard: 2, firstId: 10 * model.index, lastId: 10 * model.index + count };

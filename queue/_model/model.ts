@@ -509,7 +509,7 @@ export class Model implements ModelShard {
         unique !== undefined && (uniqueForMs === undefined || !partition.hasAllWindows);
       if (partition.isHolding && asked.some(mustWait)) return refused("queueGrowing");
       if (command.failsWhenFull) reply = partition.storeWhatFits(meta, command, asked);
-      else if (partition.lacksCapacityFor(asked)) return refused("queueFull");
+      else if (partition.lacksCapacityFor(asked, command.batchMembers)) return refused("queueFull");
       else reply = partition.store(meta, count, bytes, details, sessionId, command.labels, command);
     }
     published.add({ base, count, reply });

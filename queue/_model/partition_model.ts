@@ -38,7 +38,8 @@ import type { PartitionStats } from "../partition/partition_stats.ts";
 import type { Duplicate } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { DedupWindowsModel } from "./dedup_windows_model.ts";
-import { JobBatchesModel } from "./job_batch_model.ts";
+import type { MemberLabels } from "../format/job_batch.ts";
+import { JobBatchesModel, keyIn } from "./job_batch_model.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import { JobsModel } from "./jobs_model.ts";
 import { changesDestination } from "../routing/dead_letter_route.ts";
@@ -298,7 +299,7 @@ export class PartitionModel {
     details?: PublishDetails,
     sessionId = 0,
     labels?: MessageLabels,
-    command?: CommandOf<"publish" | "transfer">,
+    command?: Pick<CommandOf<"publish" | "transfer">, "kind" | "batchMembers">,
   ): ModelReply & { kind: "published" } {
     const { index, term, timestampMs: publishedAtMs } = meta;
     const { nowMs } = this.#shard;
@@ -310,12 +311,13 @@ export class PartitionModel {
       const asked = details?.at(position) ?? {};
       const { key, delayMs = this.settings.delayMs, atMs, ttlMs = Infinity } = asked;
       const priority = Math.min(asked.priority ?? 0, this.settings.maxPriority);
-      const unique = asked.uniqueForMs === undefined ? asked.unique : undefined;
+      const scope = this.jobBatches.scopeOf(command?.batchMembers, position);
+      const unique = asked.uniqueForMs === undefined ? keyIn(scope, asked.unique) : undefined;
       const { level, calendarAheadMs } = this.#shard;
       let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
       let burstAtMs: number | undefined;
       if (asked.debounceMs !== undefined) {
-        const replaced = this.#replacedBy(asked);
+        const replaced = this.#replacedBy(asked, scope);
         if (replaced !== undefined) replacements.push([replaced, firstOffset + position]);
         burstAtMs = replaced?.burstAtMs ?? nowMs;
         dueMs = Math.min(nowMs + asked.debounceMs, burstAtMs + (asked.debounceMaxMs ?? Infinity));
@@ -326,7 +328,7 @@ export class PartitionModel {
       );
       const place = { position, offset: firstOffset + position, index, term };
       const earlier = alive === undefined
-        ? this.#texts.remember(asked, place)
+        ? this.#texts.remember(asked, place, scope)
         : { ...place, offset: alive.offset, index: alive.entryIndex, term: alive.term };
       const livesMs = Math.min(ttlMs, this.settings.ttlMs || Infinity);
       const expiresAtMs = earlier === undefined ? nowMs + livesMs : Infinity;
@@ -378,10 +380,13 @@ export class PartitionModel {
   }
 
   /** Whether it is full, and a batch does more than replace messages. */
-  lacksCapacityFor(batch: readonly MessageDetails[]): boolean {
+  lacksCapacityFor(batch: readonly MessageDetails[], members?: MemberLabels): boolean {
     if (!this.isFull) return false;
     return this.#size.bytes >= this.#shareOf(this.settings.maxBytes) ||
-      batch.some((one) => one.debounceMs === undefined || this.#replacedBy(one) === undefined);
+      batch.some((one, at) =>
+        one.debounceMs === undefined ||
+        this.#replacedBy(one, this.jobBatches.scopeOf(members, at)) === undefined
+      );
   }
 
   /** Stores the first messages of a batch that fit, and rejects the others. */
@@ -390,11 +395,12 @@ export class PartitionModel {
     command: CommandOf<"publish">,
     batch: readonly MessageDetails[],
   ): ModelReply {
-    const { count, bytes, details, sessionId, labels } = command;
+    const { count, bytes, details, sessionId, labels, batchMembers } = command;
     const { overflow, maxMessages, maxBytes } = this.settings;
     const each = Math.ceil(bytes / count);
     const size = this.#size;
-    const isUnlimited = overflow !== "reject" || this.isFull && !this.lacksCapacityFor(batch);
+    const isUnlimited = overflow !== "reject" ||
+      this.isFull && !this.lacksCapacityFor(batch, batchMembers);
     const isFullTopic = this.copies instanceof TopicCopiesModel && this.isFull;
     const stored = isFullTopic
       ? 0
@@ -402,16 +408,22 @@ export class PartitionModel {
         isUnlimited || size.live + at < this.#shareOf(maxMessages) &&
           size.bytes + (at + 1) * each <= this.#shareOf(maxBytes) && this.#fitsReady(at + 1, each)
       ).length;
-    if (stored === count) return this.store(meta, count, bytes, details, sessionId, labels);
+    if (stored === count) {
+      return this.store(meta, count, bytes, details, sessionId, labels, command);
+    }
     const { index, term, timestampMs: publishedAtMs } = meta;
     const firstOffset = this.messages.length;
     const keepsRejected = this.settings.deadLetterOverflow && this.settings.feeds.length === 0;
     const admitted = { hasOptions: true, at: (at: number) => at < stored ? batch[at]! : {} };
+    const members = batchMembers === undefined || this.#shard.level < 4 ? command : {
+      kind: command.kind,
+      batchMembers: { headersOf: (at: number) => at < stored ? batchMembers.headersOf(at) : {} },
+    };
     const { repeats = [] } = keepsRejected
-      ? this.store(meta, count, bytes, admitted, sessionId, labels)
+      ? this.store(meta, count, bytes, admitted, sessionId, labels, members)
       : stored === 0
       ? {}
-      : this.store(meta, stored, stored * each, details, sessionId, labels);
+      : this.store(meta, stored, stored * each, details, sessionId, labels, command);
     for (const message of this.messages.slice(firstOffset + stored)) {
       this.#outcomes.takeOut(message);
       this.#outcomes.overflow(message);
@@ -424,10 +436,14 @@ export class PartitionModel {
   }
 
   /** The message that a debounced one replaces, if any. */
-  #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): ModelMessage | undefined {
+  #replacedBy(
+    { unique, debounceMaxMs = Infinity }: MessageDetails,
+    scope: string | undefined,
+  ): ModelMessage | undefined {
     const { nowMs } = this.#shard;
     return this.messages.find((one) =>
-      one.unique === unique && isWaiting(one) && one.deliveryCount === 0 && !isParked(one) &&
+      one.unique === keyIn(scope, unique) && isWaiting(one) && one.deliveryCount === 0 &&
+      !isParked(one) &&
       !this.#outcomes.isLate(one) &&
       (one.state === "delayed" && one.dueMs > nowMs ||
         nowMs - (one.burstAtMs ?? nowMs) < debounceMaxMs)
@@ -470,7 +486,7 @@ export class PartitionModel {
       const count = this.copies.copy(message, feeds, this.feedPartitions, labels, outbox);
       if (count === 0 || !feedsOnly) continue;
       this.#outcomes.takeOut(message);
-      message.state = "acked";
+      this.#markAcked(message);
       this.history.replayed.add(message.offset);
       this.note(HistoryEventKind.acked, { offset: message.offset });
     }
@@ -486,7 +502,8 @@ export class PartitionModel {
     copies.copyAll(routes, labels, outbox);
     for (const message of live) {
       this.#outcomes.takeOut(message);
-      message.state = routes.some((route) => route.message === message) ? "acked" : "dropped";
+      if (routes.some((route) => route.message === message)) this.#markAcked(message);
+      else message.state = "dropped";
     }
   }
 
@@ -590,7 +607,7 @@ export class PartitionModel {
     if (operation === 0) {
       this.noteLease(HistoryEventKind.acked, shared);
       this.#outcomes.takeOut(message);
-      message.state = "acked";
+      this.#markAcked(message);
     } else if (operation === 3) {
       this.noteLease(HistoryEventKind.rejected, shared, reason);
       this.#outcomes.reject(message, reason);
@@ -622,16 +639,21 @@ export class PartitionModel {
     return key !== undefined && leased.length >= most;
   }
 
+  #markAcked(message: ModelMessage): void {
+    message.state = "acked";
+    this.#texts.acked(message.offset);
+  }
+
   ack(message: ModelMessage): void {
     this.noteLease(HistoryEventKind.acked, message);
     this.#outcomes.takeOut(message);
-    message.state = "acked";
+    this.#markAcked(message);
   }
 
   /** Removes an unleased message for a redrive, and counts it as acked. */
   takeOut(message: ModelMessage): void {
     this.#outcomes.takeOut(message);
-    message.state = "acked";
+    this.#markAcked(message);
     this.note(HistoryEventKind.acked, { offset: message.offset });
   }
 

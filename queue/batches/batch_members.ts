@@ -35,6 +35,8 @@ export interface ArrivingMembers {
   readonly isTransfer: boolean;
   /** How many sources may be created. Members of further batches become ordinary messages. */
   readonly sourcesMax: number;
+  /** Later messages are no members: their publisher gets an error, and does not count them. */
+  readonly countMax: number;
 }
 
 export interface MemberSource {
@@ -99,7 +101,7 @@ export class BatchMembers {
   /** Registers the members among the messages just published, from `firstOffset` on. */
   join(
     firstOffset: number,
-    { labels, isTransfer, sourcesMax }: ArrivingMembers,
+    { labels, isTransfer, sourcesMax, countMax }: ArrivingMembers,
     repeats: readonly Duplicate[] | undefined,
     nowMs: number,
   ): void {
@@ -108,7 +110,8 @@ export class BatchMembers {
     const rejected = new Set(repeats?.flatMap((one) => one.refusal ? [one.position] : []));
     let header: string | undefined;
     let membership = parseMembership(header);
-    for (let offset = firstOffset; offset < this.#messages.nextOffset; offset++) {
+    const end = Math.min(this.#messages.nextOffset, firstOffset + countMax);
+    for (let offset = firstOffset; offset < end; offset++) {
       const own = labels.headersOf(offset - firstOffset)[JobBatchHeader.member];
       if (own !== header) membership = parseMembership(header = own);
       if (membership === undefined || rejected.has(offset - firstOffset)) continue;

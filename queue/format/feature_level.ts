@@ -148,6 +148,12 @@ export const FEATURES = {
 
   /** Users can have the `cancel` permission (`access.ts`). */
   cancelPermission: 4,
+  /** The deduplication keys of batch members are scoped to their batch (`member_keys.ts`). */
+  memberKeys: 4,
+  /** A message that a full queue rejects and dead-letters joins no batch (`job_batch_commands.ts`). */
+  rejectedMembers: 4,
+  /** The members of a batch can be listed (`member_lists.ts`, `member_places.ts`). */
+  memberLists: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -112,16 +112,11 @@ export function parseTicket(ticket: string): BatchTicket | undefined {
 }
 
 /**
- * Records in the first bit of a random token whether its batch has a deduplication key. Every
- * publisher can then check the keys of members, without a lookup or a permission.
+ * Records in the first bit of a random token whether its batch has a deduplication key. Clients
+ * of 0.4.0 then require the batch id in the keys of members.
  */
 export function markToken(token: string, isUnique: boolean): string {
   return (parseInt(token[0]!, 16) & 7 | (isUnique ? 8 : 0)).toString(16) + token.slice(1);
-}
-
-/** Whether the batch of a valid ticket has a deduplication key. */
-export function isUniqueTicket(ticket: string): boolean {
-  return ticket[0]! >= "8";
 }
 
 export function batchIdOfTicket(ticket: string): string {

@@ -12,6 +12,7 @@ import type { PublishCommand, PublishDetails } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import type { MessageKeys } from "../format/feeds.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { withScopedKeys } from "../messages/member_keys.ts";
 import { topicNameOf } from "../format/topic.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { type Duplicate, refused, type Reply } from "../format/replies.ts";
@@ -97,7 +98,7 @@ export function earlyRejection(tables: ShardTables, command: PendingPublish): Re
   if (partition === undefined || !(partition.isFull || partition.growth?.isNew)) return undefined;
   // A batch for the wrong partition must be rejected through the log.
   if (hasStalePartitionCount(partition, command)) return undefined;
-  const rejection = publishRejection(partition, command);
+  const rejection = publishRejection(partition, withScopedKeys(command, tables.level));
   if (rejection === undefined) return undefined;
   const verdict = tables.publishers.window(sessionId, partitionId)?.classify(baseSequence, count);
   const isNew = verdict === undefined || verdict.kind === "next" || verdict.kind === "gap";

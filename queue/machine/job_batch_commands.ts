@@ -82,14 +82,18 @@ export function membersRejection(
 /**
  * A transfer is never rejected for the limit on sources, because the running batches may need it to
  * finish. It may use as many sources again.
+ *
+ * @param admitted The messages from this position on are rejected, and stored only as dead letters.
  */
 export function arrivingMembers(
   tables: ShardTables,
   labels: MemberLabels,
   isTransfer: boolean,
+  admitted: number,
 ): ArrivingMembers {
   const sourcesMax = 2 * tables.limits.batchSources - tables.jobBatches.usage.sources;
-  return { labels, isTransfer, sourcesMax };
+  const countMax = hasFeature(tables.level, "rejectedMembers") ? admitted : Infinity;
+  return { labels, isTransfer, sourcesMax, countMax };
 }
 
 export function notUpgraded({ shard }: ShardTables): Reply {

@@ -23,6 +23,7 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { ackRejection } from "./job_commands.ts";
 import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
+import { withScopedKeys } from "../messages/member_keys.ts";
 
 /**
  * Atomically acks messages and publishes others. Does nothing if any lease is lost.
@@ -125,7 +126,8 @@ function storeReplies(
 }
 
 /** Stores messages from a shard's outbox, unless they are already stored. */
-export function transfer(tables: ShardTables, meta: CommandMeta, command: TransferCommand): Reply {
+export function transfer(tables: ShardTables, meta: CommandMeta, given: TransferCommand): Reply {
+  const command = withScopedKeys(given, tables.level);
   const { partitionId, sourceShard, firstId, lastId, count, bytes, details } = command;
   if (
     !isIntegerIn(count, 1, COMMAND_BOUNDS.batchCountMax) ||
@@ -162,7 +164,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     tables.nowMs,
     0,
     command.labels ?? (partition.identity.isTopic ? returningLabels(command) : undefined),
-    batchMembers && arrivingMembers(tables, batchMembers, true),
+    batchMembers && arrivingMembers(tables, batchMembers, true, count),
   );
   if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   tables.transferMarks.set(partitionId, sourceShard, lastId);

@@ -38,9 +38,11 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { ackRejection, announceJobSettings } from "./job_commands.ts";
 import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
+import { withScopedKeys } from "../messages/member_keys.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
-export function publish(tables: ShardTables, meta: CommandMeta, command: PublishCommand): Reply {
+export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCommand): Reply {
+  const command = withScopedKeys(given, tables.level);
   const { sessionId, partitionId, baseSequence, count, bytes, details } = command;
   if (tables.sessions.get(sessionId) === undefined) return sessionNotFound(sessionId);
   if (
@@ -112,7 +114,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     tables.nowMs,
     sessionId,
     command.labels,
-    batchMembers && arrivingMembers(tables, batchMembers, false),
+    batchMembers && arrivingMembers(tables, batchMembers, false, admitted),
   );
   let repeats = stored === 0 ? undefined : partition.repeats;
   if (stored > admitted) partition.overflowFrom(firstOffset + admitted);

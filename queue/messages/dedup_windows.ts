@@ -23,6 +23,8 @@
 import { invariant } from "../structures/invariant.ts";
 import { hashKey } from "../keys/key_hash.ts";
 import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
+import { jobOrigin } from "../format/job_record.ts";
+import { unscopedKey } from "./member_keys.ts";
 
 /** Lists expire at multiples of this. */
 const STEP_MS = 10_000;
@@ -90,6 +92,8 @@ export class DedupWindows {
   readonly #tables: Map<string, DedupWindow>[] = [];
   /** Sorted by `dueMs`. */
   readonly #spans: Span[] = [];
+  /** The entries of job batch members, by the `jobOrigin` of their message. */
+  readonly #scoped = new Map<number, DedupWindow>();
   /** Its usage of the memory budget. */
   #bytes = 0;
 
@@ -121,7 +125,19 @@ export class DedupWindows {
     }
     this.#spans[at]!.entries.push(one);
     this.#tableOf(one.text).set(one.text, one);
+    if (unscopedKey(one.text) !== undefined) this.#scoped.set(originOf(one), one);
     this.#charge(bytesOf(one));
+  }
+
+  /**
+   * Extends the window of a job batch member to all messages, unless they have one. An ack cannot be
+   * rejected for this, so the copies can take as much memory again as the budget.
+   */
+  share(partition: number, offset: number, nowMs: number): void {
+    const one = this.#scoped.get(jobOrigin(partition, offset));
+    if (one === undefined || this.find(one.text, nowMs) !== one) return;
+    const text = unscopedKey(one.text)!;
+    if (this.find(text, nowMs) === undefined) this.add({ ...one, text });
   }
 
   /** Drops up to `countMax` expired entries, and returns their number. */
@@ -133,6 +149,7 @@ export class DedupWindows {
       const table = this.#tableOf(one.text);
       // A newer message may have the key by now.
       if (table.get(one.text) === one) table.delete(one.text);
+      if (this.#scoped.get(originOf(one)) === one) this.#scoped.delete(originOf(one));
       this.#charge(-bytesOf(one));
       if (span.start === span.entries.length) this.#spans.shift();
     }
@@ -203,6 +220,10 @@ export class DedupWindows {
     this.#bytes += bytes;
     this.#budget.bytes += bytes;
   }
+}
+
+function originOf({ partition, offset }: DedupWindow): number {
+  return jobOrigin(partition, offset);
 }
 
 function bytesOf({ text, digest }: Pick<DedupWindow, "text" | "digest">): number {

@@ -21,6 +21,7 @@ import {
 } from "./dedup_windows.ts";
 import { type DedupKeyCapture, type DedupKeyOwner, DedupKeyTable } from "./dedup_key_table.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import type { ScopedDetails } from "./member_keys.ts";
 
 /** The batch that is being published. */
 export interface NewestBatch {
@@ -219,11 +220,13 @@ export class Deduplicator {
   #checkWindow(
     offset: number,
     text: string,
-    { uniqueForMs = 0, uniqueDigest: digest = "", placeHash = 0 }: MessageDetails,
+    { uniqueForMs = 0, uniqueDigest: digest = "", placeHash = 0, unscopedUnique }: ScopedDetails,
     { partition, firstOffset, index, term, nowMs }: NewestBatch,
   ): Duplicate | undefined {
     const position = offset - firstOffset;
-    const first = this.#windows?.find(text, nowMs);
+    // No batch can cancel the message of an unscoped window, so that applies to members too.
+    const first = this.#windows?.find(text, nowMs) ??
+      (unscopedUnique === undefined ? undefined : this.#windows?.find(unscopedUnique, nowMs));
     if (first === undefined) {
       if (!this.#budget.fits({ text, digest })) return rejectedAt(position, "limitReached");
       const endsMs = nowMs + uniqueForMs;

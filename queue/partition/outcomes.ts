@@ -50,6 +50,7 @@ interface Owner {
   readonly parksDeadLetters: boolean;
   readonly dispatcher: { readonly isAtConcurrencyLimit: boolean };
   readonly tally: Tally;
+  shareWindow(offset: number): void;
 }
 
 type DeadLetterOutbox = Pick<Outbox, "deadLetter" | "admitsDeadLetter">;
@@ -178,7 +179,7 @@ export class Outcomes {
   ): void {
     this.#retention.history?.record(HistoryEventKind[state], offset, by, deliveryCount, detail);
     this.jobs?.end(offset, endingOf(state, by, detail), this.#attemptsOf(offset, attempts), result);
-    if (state === "acked") this.#partition.tally.acked++;
+    if (state === "acked") this.#acked(offset);
     else if (state === "removed" || state === "canceled") this.purged++;
     else if (state === "replaced") this.repeated++;
     else {
@@ -193,6 +194,11 @@ export class Outcomes {
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
     if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
     this.jobBatches?.ended(offset, state);
+  }
+
+  #acked(offset: number): void {
+    this.#partition.tally.acked++;
+    this.#partition.shareWindow(offset);
   }
 
   /** Only the caller knows whether a delivery in progress counts. The table has all other counts. */
@@ -224,7 +230,7 @@ export class Outcomes {
   #endFannedOut(offset: number): void {
     this.#retention.history?.recordRange(HistoryEventKind.acked, offset, 1);
     this.jobs?.end(offset, "forwarded", 0);
-    this.#partition.tally.acked++;
+    this.#acked(offset);
     this.#messages.end(offset);
     this.jobBatches?.ended(offset, "acked");
   }

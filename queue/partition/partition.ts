@@ -372,6 +372,12 @@ export class Partition {
     return offset;
   }
 
+  /** Call for an acked message. A batch member has then run, so its window can apply to all messages. */
+  shareWindow(offset: number): void {
+    if (!this.#dedup.hasWindows || !hasFeature(this.#shard.level, "memberKeys")) return;
+    this.#dedup.windows.share(this.#identity.number, offset, this.#shard.nowMs);
+  }
+
   /** Reschedules messages with a delivery date after the wall clock was adjusted. */
   shiftDates(laterMs: number): boolean {
     return this.#messages.shiftDates(laterMs);

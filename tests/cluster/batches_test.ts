@@ -151,16 +151,19 @@ Deno.test("job batches", async (t) => {
     assertThrows(() => client.openBatch(batch.id), TypeError, "Invalid batch ticket");
   });
 
-  await t.step("a debounced member is skipped when another job replaces it", async () => {
+  await t.step("a debounced member is replaced only within its batch", async () => {
     const [first, second] = [
       await client.createBatch({ completion }),
       await client.createBatch({ completion }),
     ];
     const debounced = { unique: "u", debounceMs: 60_000 };
-    for (const body of ["a", "b"]) await first.add("debounced", body, debounced);
+    await first.add("debounced", "a", debounced);
+    const kept = await first.add("debounced", "b", debounced);
     const { id } = await second.add("debounced", "c", debounced);
     await Promise.all([first.seal(), second.seal()]);
-    assertEquals(await finalSummary(client, first.id), "completed, 2 skipped");
+    await client.promoteMessage(kept.id);
+    await take(client, "debounced", 1, (job) => job.ack());
+    assertEquals(await finalSummary(client, first.id), "completed, 1 succeeded, 1 skipped");
     assertEquals(summaryOf(await client.batch(second.id)), "sealed, 1 pending");
     await client.promoteMessage(id);
     await take(client, "debounced", 1, (job) => {
@@ -168,6 +171,30 @@ Deno.test("job batches", async (t) => {
       return job.ack();
     });
     assertEquals(await finalSummary(client, second.id), "completed, 1 succeeded");
+  });
+
+  await t.step("an export keeps the deduplication key of a member", async () => {
+    const batch = await client.createBatch({ completion });
+    await batch.add("exported", "", { unique: "u", uniqueUntil: "delivery" });
+    const [member] = await Array.fromAsync(client.queue("exported").peek());
+    assertEquals(member!.uniqueTime, { counts: true, uniqueUntil: "delivery" });
+  });
+
+  await t.step("a member replaces another of its batch in a full queue", async () => {
+    await client.createQueue("single", { maxMessages: 1 });
+    const batch = await client.createBatch({ completion });
+    const options = { unique: "u", debounceMs: 60_000, timeoutMs: 10_000 };
+    for (const body of ["a", "b"]) await batch.add("single", body, options);
+    assertEquals((await client.queue("single").info()).repeated, 1);
+  });
+
+  await t.step("a completion job does not take the id in its given headers", async () => {
+    const headers = { "flowmq-job-id": "renamed/0/7", own: "kept" };
+    const batch = await client.createBatch({ completion: { queue: "renamed", headers } });
+    await batch.seal();
+    await take(client, "renamed", 1, (job) => {
+      assertEquals([job.jobId, job.headers.own], [batch.id, "kept"]);
+    });
   });
 
   await t.step("a batch completes although its queues gain partitions", async () => {
@@ -190,12 +217,7 @@ Deno.test("job batches", async (t) => {
     await client.editQueue("keyed", { partitions: 8 });
     const second = await create();
     await assertCode(first.seal(), ErrorCode.batchSealed);
-    await assertRejects(
-      () => second.add("keyed-parts", "", { unique: "u" }),
-      TypeError,
-      "Include the batch id",
-    );
-    await second.add("keyed-parts", "", { unique: `${second.id}:u` });
+    await second.add("keyed-parts", "", { unique: "u" });
     await second.seal();
     const third = await create();
     assertEquals([third.id, third.duplicate, second.duplicate], [second.id, true, false]);

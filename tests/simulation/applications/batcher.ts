@@ -110,7 +110,7 @@ class Batcher {
       for (let i = random.integer(1, 6); i > 0; i--) {
         const isStuck = isDoomed && random.chance(0.5);
         const target = isStuck ? UNCONSUMED_QUEUE : random.pick(settings.queues).name;
-        this.#add(batch, target, unique !== undefined);
+        this.#add(batch, target);
         if (isAbandoned && random.chance(0.15)) return;
       }
       await application.sleep(random.wait(settings.jobs.pauseMs));
@@ -151,17 +151,13 @@ class Batcher {
     }
   }
 
-  #add(batch: JobBatch, queue: string, hasKey: boolean): void {
+  #add(batch: JobBatch, queue: string): void {
     const application = this.#application;
     const { queueChecker } = application.workload.cluster;
     const { lifeName } = application;
     const number = this.#count++;
     const id = `${lifeName}-${queue}-${number}`;
-    const drawn = queue === UNCONSUMED_QUEUE ? {} : drawPublishOptions(application);
-    // In a batch with a key, `add()` requires the batch id in a member's key.
-    const asked = hasKey && drawn.unique !== undefined
-      ? { ...drawn, unique: `${drawn.unique} ${batch.id}` }
-      : drawn;
+    const asked = queue === UNCONSUMED_QUEUE ? {} : drawPublishOptions(application);
     const record = queueChecker.publishing(queue, lifeName, number, id, asked);
     const receipts = batch.add(queue, `${id} `, asked).then((receipt) => {
       queueChecker.batches.added(batch.id, id);

@@ -5,11 +5,6 @@
  */
 
 import {
-  isUniqueTicket,
-  JobBatchHeader,
-  parseMembership,
-} from "../../../queue/format/job_batch.ts";
-import {
   BatchSettleError,
   type Client,
   type ConsumerBatch,
@@ -223,8 +218,6 @@ async function forward(
 ): Promise<void> {
   const { random, workload } = application;
   const { settings, cluster: { queueChecker } } = workload;
-  const membership = parseMembership(delivery.headers[JobBatchHeader.member]);
-  const hasKey = membership !== undefined && isUniqueTicket(membership.ticket);
   const publish = Array.from({ length: random.integer(1, 3) }, (_, i) => {
     const target = random.pick(settings.queues).name;
     // Another application may forward the same message, so the id includes the consumer and the
@@ -233,11 +226,7 @@ async function forward(
       `${nameInBody(seen.id)}>${i}/${target}/${name}/${seen.deliveryCount}`,
     );
     const joinBatch = delivery.batchId !== undefined && random.chance(0.8);
-    const drawn = drawPublishOptions(application);
-    // In a batch with a key, a member's key must include the batch id.
-    const options = joinBatch && hasKey && drawn.unique !== undefined
-      ? { ...drawn, unique: `${drawn.unique} ${delivery.batchId}` }
-      : drawn;
+    const options = drawPublishOptions(application);
     return { queue: target, body: `${id} `, create: false, id, joinBatch, ...options };
   });
   try {

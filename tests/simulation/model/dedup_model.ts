@@ -42,11 +42,13 @@ export class DedupModel {
 
   /** Finds the message of which a new one is a duplicate. */
   find(
-    { unique, uniqueForMs, debounceMs }: NewMessage,
+    { unique, unscopedUnique, uniqueForMs, debounceMs }: NewMessage,
     nowMs: number,
   ): FirstWithDedupKey | undefined {
     if (unique === undefined || debounceMs !== undefined) return undefined;
-    if (uniqueForMs !== undefined) return this.#remembers(unique, nowMs);
+    if (uniqueForMs !== undefined) {
+      return this.#remembers(unique, nowMs) ?? this.#remembers(unscopedUnique ?? unique, nowMs);
+    }
     const earlier = this.#newest.get(unique);
     if (earlier === undefined || !counts(earlier, nowMs)) return undefined;
     const { offset, index, term } = earlier;
@@ -76,6 +78,14 @@ export class DedupModel {
     const earlier = this.#newest.get(unique);
     this.#newest.set(unique, message);
     return earlier;
+  }
+
+  /** Extends the window of an acked batch member to all messages. */
+  acked({ unique, unscopedUnique, offset }: ModelMessage, nowMs: number): void {
+    if (unscopedUnique === undefined || this.#remembers(unscopedUnique, nowMs)) return;
+    const own = this.#remembers(unique!, nowMs);
+    if (own?.offset !== offset || own.partition !== this.#partition) return;
+    this.#remembered.set(unscopedUnique, own);
   }
 
   /** Records a key handed over by another partition of the queue. */

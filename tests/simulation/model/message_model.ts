@@ -39,6 +39,8 @@ export interface NewMessage {
   readonly isCompletion?: boolean;
   /** Its deduplication key, if any. */
   readonly unique: string | undefined;
+  /** For a batch member, whose `unique` is scoped to its batch: the key that it was given. */
+  readonly unscopedUnique?: string | undefined;
   /** The deduplication window. Without one, the key applies while the message is live. */
   readonly uniqueForMs?: number | undefined;
   /** Whether the key applies only until the first delivery. */

@@ -13,6 +13,8 @@ import {
   messageStart,
   publishedWith,
 } from "../../../wire/mod.ts";
+import { JobBatchHeader } from "../../../queue/format/job_batch.ts";
+import { scopedKey } from "../../../queue/messages/member_keys.ts";
 import { nameOfMessage } from "./message_name.ts";
 import type { NewMessage } from "./message_model.ts";
 
@@ -33,12 +35,20 @@ export function readMessages(
   { nowMs, level, calendarAheadMs }: ReadingHost,
   count: number,
 ): NewMessage[] {
-  const { details } = decodeCommand(data) as { readonly details?: PublishDetails };
+  const { details, batchMembers } = decodeCommand(data) as {
+    readonly details?: PublishDetails;
+    readonly batchMembers?: unknown;
+  };
   const share = Math.ceil((messageEnd(data, count - 1) - messageStart(data, 0)) / count);
   return Array.from({ length: count }, (_, i) => {
     const [start, end] = [messageStart(data, i), messageEnd(data, i)];
     const { options, key, ...rest } = decodeMessage(data, start, end);
-    const { delayMs = settings.delayMs, atMs, ttlMs = 0, unique } = options;
+    const { delayMs = settings.delayMs, atMs, ttlMs = 0 } = options;
+    const scoped = options.unique !== undefined && batchMembers !== undefined && level >= 4
+      ? scopedKey(options.unique, rest.headers[JobBatchHeader.member])
+      : undefined;
+    const unique = scoped ?? options.unique;
+    const unscopedUnique = scoped === undefined ? undefined : options.unique;
     const priority = Math.min(options.priority ?? 0, settings.maxPriority);
     const livesMs = Math.min(ttlMs || Infinity, settings.ttlMs || Infinity);
     const times = {
@@ -50,7 +60,15 @@ export function readMessages(
     const id = nameIn(rest);
     const { uniqueForMs, uniqueUntil, debounceMs, debounceMaxMs } = details?.at(i) ?? {};
     const all = { id, key, index, term, priority, ...times, unique, uniqueForMs, uniqueUntil };
-    return { ...all, headers: rest.headers, debounceMs, debounceMaxMs, bytes: end - start, share };
+    return {
+      ...all,
+      unscopedUnique,
+      headers: rest.headers,
+      debounceMs,
+      debounceMaxMs,
+      bytes: end - start,
+      share,
+    };
   });
 }
 

@@ -770,6 +770,7 @@ export class ModelPartition {
     this.#enter(message);
     if (isAlive(message)) return;
     message.goneIndex = this.#host.index;
+    if (state === "acked") this.texts.acked(message, this.#host.nowMs);
     this.jobs.ended(message, this.#host.nowMs);
     this.#mortal.delete(message);
   }

@@ -97,3 +97,56 @@ Deno.test("seal() refuses to guess after an add whose outcome is unknown", async
   assertEquals((await stage.wait(client.batch(batch.id))).state, "open");
   await stage.end();
 });
+
+Deno.test("members whose verdict is late cost no job of a newer batch or another publisher", async () => {
+  const { stage, client } = await start(4);
+  const { nodes, raftChecker } = stage.cluster;
+  const leaderOf = (shard: number) =>
+    nodes[raftChecker.shards(shard).findIndex(({ leading }) => leading)]!;
+  await stage.until(() => new Set([0, 1, 2].map(leaderOf)).size === 3);
+  for (const [queue, shard] of [["ends", 1], ["mails", 2]] as const) {
+    await stage.wait(client.createQueue(queue));
+    await stage.wait(client.queue(queue).move({ shards: [shard] }));
+  }
+  const mails = client.queue("mails");
+  const keys = [{ unique: "live" }, { unique: "window", uniqueForMs: 600_000 }, {
+    unique: "burst",
+    debounceMs: 5_000,
+  }];
+  let count = 0;
+  const create = (unique?: string) =>
+    stage.wait(
+      client.createBatch({ completion: { queue: "ends", body: `end-${count++} ` }, unique }),
+    );
+  const add = (name: string, batchTicket?: string) =>
+    stage.wait(
+      Promise.all(
+        keys.map((key) => mails.publish(`${name}-${key.unique}`, { ...key, batchTicket })),
+      ),
+    );
+  const [canceled, replaced] = [await create(), await create("import")];
+  await add("canceled", canceled.ticket);
+  await stage.pass(100);
+
+  // Both leaders keep their majority, but no verdict gets from one to the other.
+  stage.cut([leaderOf(1).machine], [leaderOf(2).machine]);
+  await stage.wait(client.cancelBatch(canceled.id));
+  const newer = await create("import");
+  await add("newer", newer.ticket);
+  await add("other");
+  await add("replaced", replaced.ticket);
+  await stage.wait(newer.seal({ count: keys.length }));
+  await stage.pass(200);
+  stage.cluster.network.healAll();
+  assertEquals((await stage.wait(mails.info())).purged, 0);
+
+  await stage.pass(20_000);
+  const ran: string[] = [];
+  await stage.wait(mails.work((job) => void ran.push(job.text()), { drain: true }));
+  const expected = ["newer", "other"].flatMap((name) => keys.map((key) => `${name}-${key.unique}`));
+  assertEquals(ran.sort(), expected.sort());
+  const { state, succeeded } = await stage.wait(client.waitForBatch(newer.id));
+  assertEquals([state, succeeded], ["completed", keys.length]);
+  await stage.wait(client.queue("ends").work(() => {}, { maxJobs: 2 }));
+  await stage.end();
+});
