@@ -19,6 +19,11 @@ export function warnOnce(kind: string, text: string): void {
   console.warn(`FlowMQ ${text}`);
 }
 
+/** Allows every warning again. For tests, which share a process. */
+export function forgetWarnings(): void {
+  warned.clear();
+}
+
 /**
  * The budget for checking published bodies for values that JSON loses, in characters of JSON per
  * sweep (every 100 ms). It keeps the check nearly free for a busy publisher.

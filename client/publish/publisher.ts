@@ -45,6 +45,7 @@ import {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
+import { isTimed, withExpiryWarning } from "./expiry_warning.ts";
 import { HeldBack } from "./held_back.ts";
 import {
   type MessageProperties,
@@ -200,6 +201,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     checkOptionNames("publish", options, publishNames, strictNames);
     const timeoutMs = this.#timeoutOf(options);
     const message = checkMessage(this.#core, body, options, request);
+    if (isTimed(options)) stored = withExpiryWarning(this.#core, this.#queue, [options], stored);
     let { create = true } = options;
     const needsTopic = isForTopic(this.#queue, options);
     if (needsTopic) [create, failed] = [false, withTopicError(failed)];
@@ -253,6 +255,9 @@ export class Publisher implements ProducerEvents, ClientPart {
         checkFieldNames("publish a message", message, messageNames);
         return checkMessage(this.#core, message.body, message);
       });
+      if (messages.some(isTimed)) {
+        resolve = withExpiryWarning(this.#core, this.#queue, messages, resolve);
+      }
       let { create = true } = options;
       const needsTopic = messages.some((message) => isForTopic(this.#queue, message));
       if (needsTopic) [create, reject] = [false, withTopicError(reject)];
