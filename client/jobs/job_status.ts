@@ -25,7 +25,10 @@ export interface JobStatus<Result = unknown> {
   readonly state: JobState;
   /** The id of its newest message. It differs from `id` after a redrive. */
   readonly messageId: string;
-  /** The number of deliveries, including one in progress. A redrive restarts it at 0. */
+  /**
+   * The number of deliveries, including one in progress and those that were released, so it can
+   * exceed `maxDeliveries`. A redrive restarts it at 0.
+   */
   readonly attempts: number;
   /** The reason of its last failed attempt. */
   readonly error?: string;
@@ -74,7 +77,7 @@ export class JobFailedError extends FlowMQError {
     const what = state === "replaced"
       ? `was replaced by ${replacedBy}`
       : FAILURES[reason === "expired" ? reason : state] ??
-        `failed after ${attempts} attempt${attempts === 1 ? "" : "s"}`;
+        `failed after ${attempts} ${attempts === 1 ? "delivery" : "deliveries"}`;
     super(`Job ${id} ${what}${error === undefined ? "" : `: ${error}`}`, {
       code: ErrorCode.jobFailed,
     });

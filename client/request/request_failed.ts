@@ -15,7 +15,7 @@ export class RequestFailedError extends FlowMQError {
   readonly reason: "rejected" | "maxDeliveries" | "overflow";
   /** The worker's last error message, if any. */
   readonly detail: string | undefined;
-  /** The number of delivery attempts. */
+  /** The number of deliveries, including those that were released. */
   readonly deliveryCount: number;
 
   /**
@@ -28,7 +28,7 @@ export class RequestFailedError extends FlowMQError {
       ? "was rejected by a worker"
       : reason === "overflow"
       ? "was removed because the queue was full"
-      : `failed after ${deliveryCount} ${deliveryCount === 1 ? "attempt" : "attempts"}`;
+      : `failed after ${deliveryCount} ${deliveryCount === 1 ? "delivery" : "deliveries"}`;
     super(
       `The request to queue ${JSON.stringify(queue)} ${how}` +
         (detail === undefined ? "" : `: ${detail}`),

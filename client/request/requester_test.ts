@@ -140,7 +140,7 @@ Deno.test("a dead-lettered request rejects with the reason, and an expired one w
     rejected!.message,
     'The request to queue "jobs" was rejected by a worker: no such customer',
   );
-  assertStringIncludes(failed!.message, "failed after 3 attempts");
+  assertStringIncludes(failed!.message, "failed after 3 deliveries");
   assertInstanceOf(expired, RequestTimeoutError);
   assertStringIncludes(
     expired!.message,

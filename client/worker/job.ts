@@ -47,6 +47,7 @@ const ACKED: JobResult = { count: "acked" };
 export interface JobHost {
   /** Set when the worker has stopped waiting for the cluster. */
   readonly isOver: boolean;
+  readonly hasResultSchema: boolean;
   /** Called when the handler has ended or was abandoned, so that another job can start. */
   handled(): void;
   /** Called when the message is settled, or is left to be redelivered. */
@@ -170,7 +171,17 @@ export class Job implements SettleObserver {
   }
 
   async #ackFailed(value: unknown, error: unknown): Promise<void> {
-    const ack = () => this.delivery.ack({ answer: value });
+    const { delivery } = this;
+    // The value is not JSON-serializable. Unless a requester or a schema expects a result, it is
+    // probably an accident, as in `(job) => fetch(url)`, and the job has succeeded.
+    if (error instanceof TypeError && !delivery.isRequest && !this.#host.hasResultSchema) {
+      warnOnce(
+        "result not serializable",
+        `completes a job without its result. ${error.message}. Return JSON, or nothing.`,
+      );
+      return this.#host.ended(this, await this.#try(() => delivery.ack(), "acked"));
+    }
+    const ack = () => delivery.ack({ answer: value });
     const result = await this.#afterError(error, "acked") ?? await this.#try(ack, "acked");
     this.#host.ended(this, result);
   }

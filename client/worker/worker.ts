@@ -227,6 +227,10 @@ class Worker implements ClientPart, JobHost {
     }
   }
 
+  get hasResultSchema(): boolean {
+    return this.#options.resultSchema !== undefined;
+  }
+
   isBusy(): boolean {
     return !this.isOver || this.#source.isSettling;
   }

@@ -5,6 +5,8 @@
  */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { captureWarnings } from "../../../client/_testing.ts";
+import { forgetWarnings } from "../../../client/common/warnings.ts";
 import {
   type CreateQueueOptions,
   ErrorCode,
@@ -139,6 +141,39 @@ Deno.test("a running worker stores results once its queue keeps them, and dead-l
     assertEquals([job.state, job.reason], ["failed", "rejected"]);
   }
   assertEquals((await stage.wait(report)).rejected, 3);
+  await stage.end();
+});
+
+Deno.test("a job that returns something unserializable is completed without a result", async () => {
+  const { stage, client, queue, publish } = await start();
+  const circular: unknown[] = [];
+  circular.push(circular);
+  const values = [new Response(), new Map(), circular, 1n];
+  const ids: string[] = [];
+  for (const at of values.keys()) ids.push(await publish(String(at)));
+  forgetWarnings();
+  const warnings = await captureWarnings(async () => {
+    const report = await stage.wait(
+      queue.work((job) => values[job.value as number], { maxJobs: 4 }),
+    );
+    assertEquals([report.acked, report.rejected], [4, 0]);
+  });
+  assertStringIncludes(warnings.join(), "its type is Response");
+  for (const id of ids) {
+    const { state, attempts, hasResult } = await stage.wait(client.job(id));
+    assertEquals([state, attempts, hasResult], ["completed", 1, false]);
+  }
+  await stage.end();
+});
+
+Deno.test("the error of a failed job does not call its releases attempts", async () => {
+  const { stage, client, queue, publish } = await start({ maxDeliveries: 1 });
+  const id = await publish("x");
+  await stage.wait(
+    queue.work((job) => job.deliveryCount < 3 ? job.release() : job.nack(), { maxJobs: 3 }),
+  );
+  const { message } = await stage.wait(rejection(client.waitForJob(id), JobFailedError));
+  assertStringIncludes(message, "failed after 3 deliveries");
   await stage.end();
 });
 
