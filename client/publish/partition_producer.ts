@@ -20,6 +20,10 @@
  * batches were rejected too, their numbers can be reused, and the timed-out batch is dropped and
  * definitely not stored.
  *
+ * **Rejected batches.** A permanent rejection leaves a gap, so the producer is retired. The broker
+ * reports that gap for the batches behind it, which proves that they are not stored, and the
+ * successor sends them.
+ *
  * **Moved partitions.** The old shard forwards requests, and the responses name the new shard. The
  * producer is then retired, with a successor in the new shard.
  *
@@ -350,22 +354,23 @@ export class PartitionProducer implements SessionMember {
     if (attempt.epoch !== this.#window.epoch || !this.#window.batches.includes(batch)) return;
     if (error.code === ErrorCode.sequenceGap) {
       // The broker has not received an earlier batch, so resend all of them. If there is no earlier
-      // batch, the sequence number is permanently wrong.
-      if (batch === this.#window.batches[0]) this.#handleSequenceMismatch(error);
-      else this.#resendAfterBackoff();
+      // batch, nothing will fill the gap.
+      if (batch !== this.#window.batches[0]) this.#resendAfterBackoff();
+      else if (this.#successor !== undefined) this.#handOver(batch, this.#successor);
+      else this.#handleSequenceMismatch(error);
     } else if (error.code === ErrorCode.queueGrown) {
       this.#handleQueueGrown(batch);
     } else if (error.code === ErrorCode.unknownRequest && isExtended(batch)) {
       this.#rejectInvalid(batch, unsupportedExtension(error));
-    } else if (
-      error.code === ErrorCode.unknownRequest && batch.messages.hasDebounce ||
-      error.code === ErrorCode.debounceUnsupported && !batch.isInDoubt
-    ) {
+    } else if (error.code === ErrorCode.unknownRequest && batch.messages.hasDebounce) {
       this.#rejectInvalid(batch, unsupportedDebounce(error));
+    } else if (error.code === ErrorCode.debounceUnsupported) {
+      this.#rejectBySettings(batch, unsupportedDebounce(error));
     } else if (error.code === ErrorCode.unknownRequest && batch.messages.hasDedupWindows) {
       this.#rejectInvalid(batch, unsupportedDedupWindow(error));
-    } else if (error instanceof QueueSizeLimitError && !batch.isInDoubt) {
-      this.#rejectInvalid(batch, largerThan(error.bytesMax, this.partition.queue), error.bytesMax);
+    } else if (error instanceof QueueSizeLimitError) {
+      const { bytesMax } = error;
+      this.#rejectBySettings(batch, largerThan(bytesMax, this.partition.queue), bytesMax);
     } else if (isTemporaryRejection(error)) {
       this.#resendAfterBackoff(error);
     } else if (needsAttach(error)) {
@@ -534,6 +539,42 @@ export class PartitionProducer implements SessionMember {
     }
     this.#events.released(bytes);
     for (const batch of rejected) batch.failSome(errorOf);
+    this.#pump();
+  }
+
+  /**
+   * Fails the messages that the queue's settings do not allow. If an earlier attempt is in doubt, it
+   * may have been stored under other settings. The valid messages are then resent under the batch's
+   * first sequence number, and later batches keep theirs, so the broker stores nothing twice: it
+   * accepts the shorter batch only if the original is not stored, and the later ones only if it is.
+   */
+  #rejectBySettings(batch: Batch, errorOf: ErrorOfMessage, bytesMax = Infinity): void {
+    if (!batch.isInDoubt) return this.#rejectInvalid(batch, errorOf, bytesMax);
+    const fitted = batch.fitted(bytesMax);
+    const valid = fitted.without(errorOf);
+    valid.baseSequence = batch.baseSequence;
+    valid.attemptsInDoubt = batch.attemptsInDoubt;
+    const isResent = valid.messages.count > 0 && !batch.isAbandoned;
+    const { batches } = this.#window;
+    batches.splice(batches.indexOf(batch), 1, ...(isResent ? [valid] : []));
+    this.#window.rewind();
+    this.#retire();
+    if (!batch.isAbandoned) {
+      this.#events.released(batch.messages.bytes - (isResent ? valid.messages.bytes : 0));
+      fitted.failSome((messages, at) => {
+        const error = errorOf(messages, at);
+        return error && withMaybeApplied(error, true);
+      });
+    }
+    this.#pump();
+  }
+
+  /** Passes all batches to the successor. They are behind a gap, so none of them is stored. */
+  #handOver(first: Batch, successor: PartitionProducer): void {
+    this.#window.resetFrom(first);
+    const batches = this.#window.batches.splice(0).filter((batch) => !batch.isAbandoned);
+    // The successor has waited for this producer, so it has sent nothing.
+    successor.#window.batches.unshift(...batches);
     this.#pump();
   }
 
