@@ -89,12 +89,13 @@ function movesIn(reports: readonly QueueReport[]): MoveProgress[] {
 
 /** Reports the messages in transfer to a queue, and the reason if they are blocked. */
 export function incomingLine(
-  { count, obstacle }: IncomingReport,
+  { count, obstacle, isIncomplete }: IncomingReport,
   noun: string,
   queue: string,
 ): string {
-  return `${formatMany(count, noun)} in transit to queue ${queue}` +
-    (obstacle === undefined ? "" : `, blocked: ${obstacle}`);
+  const counted = `${formatMany(count, noun)} in transit to queue ${queue}`;
+  if (isIncomplete) return `at least ${counted}: ${obstacle}`;
+  return obstacle === undefined ? counted : `${counted}, blocked: ${obstacle}`;
 }
 
 /** The maximum number of rows in the consumer table. */

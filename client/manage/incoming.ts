@@ -35,8 +35,13 @@ export interface IncomingMessage {
 
 /** The messages in transit to a queue. */
 export interface IncomingReport {
-  /** The total number of messages in transit. */
+  /** The total number of messages in transit, unless `isIncomplete` is set. */
   readonly count: number;
+  /**
+   * Set if a shard did not respond within 2 seconds. Its messages are then missing from `count` and
+   * `messages`, and `obstacle` names it.
+   */
+  readonly isIncomplete?: true;
   /** A human-readable reason why some of them are blocked, or `undefined` if none is. */
   readonly obstacle: string | undefined;
   /** Up to `limit` of the messages. */
@@ -80,9 +85,14 @@ export async function incomingMessages(
   // Fetch the current shard list, because shards may have been added since the client connected.
   const { shards } = await core.cluster.metadata();
   found.push(...await Promise.all(shards.slice(1).map(({ id }) => from(id))));
+  const slow = found.find(({ isIncomplete }) => isIncomplete);
+  const blocked = found.find(({ obstacle, isIncomplete }) => obstacle && !isIncomplete);
   return {
     count: found.reduce((sum, { count }) => sum + count, 0),
-    obstacle: found.find(({ obstacle }) => obstacle !== undefined)?.obstacle,
+    ...(slow && { isIncomplete: true }),
+    obstacle: blocked && slow
+      ? `${blocked.obstacle}. ${slow.obstacle}`
+      : (blocked ?? slow)?.obstacle,
     messages: found.flatMap(({ messages }) => messages).slice(0, limit),
   };
 }
@@ -108,7 +118,12 @@ async function incomingFrom(
       }
     } while (page.nextId !== undefined && messages.length < limit);
   } catch (error) {
-    if (!hasCode(error, ErrorCode.unknownRequest, ErrorCode.requestTimeout)) throw error;
+    if (hasCode(error, ErrorCode.requestTimeout)) {
+      const obstacle = `Shard ${shard} did not respond within ${options.timeoutMs} ms, so more ` +
+        "messages may be in transit";
+      return { count: page?.total ?? 0, isIncomplete: true, obstacle, messages };
+    }
+    if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
   }
   return { count: page?.total ?? 0, obstacle: page?.obstacle, messages };
 }

@@ -52,7 +52,7 @@ Deno.test("incoming() collects messages in transit from all shards, page by page
   await client.close();
 });
 
-Deno.test("incoming() skips older nodes and unresponsive shards", async () => {
+Deno.test("incoming() skips older nodes, and reports an unresponsive shard", async () => {
   const network = new FakeNetwork(1, 2);
   const client = await network.connect();
   network.servers[0]!.behavior.other = ({ request, shard }) => {
@@ -61,6 +61,11 @@ Deno.test("incoming() skips older nodes and unresponsive shards", async () => {
   };
   const outcome = outcomeOf(client.queue("mail.dead").incoming());
   await network.clock.advance(2_100);
-  assertEquals(outcome.value, { count: 0, obstacle: undefined, messages: [] });
+  assertEquals(outcome.value, {
+    count: 0,
+    isIncomplete: true,
+    obstacle: "Shard 1 did not respond within 2000 ms, so more messages may be in transit",
+    messages: [],
+  });
   await client.close();
 });

@@ -320,7 +320,7 @@ export async function checkSourceQueue(
  * @param limit The maximum number of dead letters to return. The count includes all of them.
  */
 export function stillInTransit(
-  { count, obstacle, messages }: IncomingReport,
+  { count, messages, ...rest }: IncomingReport,
   arrived: readonly DeadLetter[],
   limit: number,
 ): IncomingReport {
@@ -329,8 +329,8 @@ export function stillInTransit(
     deadLetter.death === undefined || !known.has(deadLetteringId(deadLetter))
   );
   return {
+    ...rest,
     count: count - (messages.length - pending.length),
-    obstacle,
     messages: pending.slice(0, limit),
   };
 }
@@ -342,7 +342,8 @@ function deadLetteringId({ death }: Pick<DeadLetter, "death">): string | undefin
 
 /** Reports dead letters that have not reached the dead-letter queue yet. */
 function inTransitNote(incoming: IncomingReport, deadQueue: string): string | undefined {
-  return incoming.count === 0 ? undefined : incomingLine(incoming, "dead letter", deadQueue);
+  if (incoming.count === 0 && !incoming.isIncomplete) return undefined;
+  return incomingLine(incoming, "dead letter", deadQueue);
 }
 
 function tableOf(

@@ -34,6 +34,10 @@ import type { Paint } from "../../terminal/terminal.ts";
 /** The in-transit dead letters of a dead-letter queue: none, because it never dead-letters. */
 const NO_INCOMING: IncomingReport = { count: 0, obstacle: undefined, messages: [] };
 
+function isNone({ count, isIncomplete }: IncomingReport): boolean {
+  return count === 0 && !isIncomplete;
+}
+
 const SUBSCRIPTION_ROWS_MAX = 50;
 
 export const queueInfo = clusterCommand({
@@ -96,8 +100,8 @@ export const queueInfo = clusterCommand({
         ...growthLine(report),
         ...moveLine([report]),
         countsLine(report),
-        ...(incoming.count === 0 ? [] : [incomingLine(incoming, "message", name!)]),
-        ...(dying.count === 0 ? [] : [incomingLine(dying, "dead letter", deadQueue)]),
+        ...(isNone(incoming) ? [] : [incomingLine(incoming, "message", name!)]),
+        ...(isNone(dying) ? [] : [incomingLine(dying, "dead letter", deadQueue)]),
         trafficLine(activity),
         ...keyLine(activity),
         ...historyLine(activity, storage),
