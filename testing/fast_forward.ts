@@ -9,6 +9,7 @@ import type { RunningShard } from "../broker/common/running_shard.ts";
 import { clientLimits } from "../client/common/options.ts";
 import { deadLetterQueueOf } from "../queue/format/queue_name.ts";
 import { realMs, realSleep } from "./real_time.ts";
+import type { ReceiveLoops } from "./receive_loops.ts";
 import { LEASE_MS_MAX, lengthenLeases, type RunningJob, type RunningJobs } from "./running_jobs.ts";
 import type { RunningRelays } from "./running_relays.ts";
 import type { TestClock } from "./test_clock.ts";
@@ -27,11 +28,15 @@ const TRANSFER_SWEEPS_MAX = 21;
 /** How long `advance()` waits for a relay's statement, however low `jobWaitMs` is. */
 const STATEMENT_WAIT_MS_MIN = 2_000;
 
+/** The default of `jobWaitMs`, and how long `idle()` waits for a job of a `receive()` loop. */
+export const JOB_WAIT_MS = 2_000;
+
 export class FastForward {
   readonly #clock: TestClock;
   readonly #shard: RunningShard;
   readonly #jobs: RunningJobs;
   readonly #relays: RunningRelays;
+  readonly #loops: ReceiveLoops;
   readonly #stopped: AbortSignal;
   /** The last result of `#backlog()`, and for how many sweeps it has not changed. */
   #stalled = { backlog: "", sweeps: 0 };
@@ -42,22 +47,26 @@ export class FastForward {
     shard: RunningShard,
     jobs: RunningJobs,
     relays: RunningRelays,
+    loops: ReceiveLoops,
     stopped: AbortSignal,
   ) {
     this.#clock = clock;
     this.#shard = shard;
     this.#jobs = jobs;
     this.#relays = relays;
+    this.#loops = loops;
     this.#stopped = stopped;
   }
 
   /** See `TestBroker.advance()`. */
   async advance(ms: number, jobWaitMs: number): Promise<void> {
     const clock = this.#clock;
-    const isQuerying = () => this.#relays.isQuerying(Math.max(jobWaitMs, STATEMENT_WAIT_MS_MIN));
+    const isBusy = () =>
+      this.#relays.isQuerying(Math.max(jobWaitMs, STATEMENT_WAIT_MS_MIN)) ||
+      this.#loops.isWorking(jobWaitMs);
     const settle = () =>
       this.#settle((jobs) =>
-        isQuerying() || jobs.some(({ sinceRealMs }) => realMs() < sinceRealMs + jobWaitMs)
+        isBusy() || jobs.some(({ sinceRealMs }) => realMs() < sinceRealMs + jobWaitMs)
       );
     let running = await settle();
     const startMs = clock.monotonic();
@@ -80,7 +89,7 @@ export class FastForward {
       const stopMs = Math.min(endMs, timeouts.at(-1) ?? Infinity, pollAt(nowMs, startMs, running));
       // A job that has started in the meantime may have a lease of normal length.
       const known = new Set(running);
-      if (this.#jobs.list().every((job) => known.has(job)) && !isQuerying()) {
+      if (this.#jobs.list().every((job) => known.has(job)) && !isBusy()) {
         clock.jump(this.#untilDeadlineMs(Math.max(0, Math.min(stopMs, retryAtMs) - nowMs)));
         if (clock.monotonic() >= retryAtMs) retryAtMs = Infinity;
       }
@@ -94,6 +103,8 @@ export class FastForward {
   async idle(timeoutMs: number): Promise<void> {
     const endMs = realMs() + timeoutMs;
     const check = (jobs: readonly RunningJob[]) => {
+      // A loop may leave a message to its lease on purpose, so the wait for it is not an error.
+      if (realMs() < endMs && this.#loops.isWorking(JOB_WAIT_MS)) return true;
       const isBusy = this.#relays.isQuerying(Infinity) || jobs.length > 0;
       if (!isBusy || realMs() < endMs) return isBusy;
       if (jobs.length === 0) {
@@ -152,6 +163,7 @@ export class FastForward {
     /** The result of `#occupancy()` when blocked senders were last retried. */
     let retriedAt: string | undefined;
     for (;;) {
+      this.#loops.markPending();
       await clock.whenQuiet();
       this.#stopped.throwIfAborted();
       const running = this.#jobs.list();

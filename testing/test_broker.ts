@@ -13,9 +13,10 @@ import type { RelayWatchingRuntime } from "../client/outbox/watched_relay.ts";
 import { type Client, connect, type ConnectOptions } from "../mod.ts";
 import { formatAddress } from "../runtime/address.ts";
 import { isDate, showValue } from "../runtime/realms.ts";
-import { FastForward } from "./fast_forward.ts";
+import { FastForward, JOB_WAIT_MS } from "./fast_forward.ts";
 import { ADDRESS, type MemoryNode, startMemoryNode } from "./memory_node.ts";
 import { checkRealTimers } from "./real_time.ts";
+import { ReceiveLoops } from "./receive_loops.ts";
 import { RunningJobs } from "./running_jobs.ts";
 import { RunningRelays } from "./running_relays.ts";
 import { TestClock } from "./test_clock.ts";
@@ -123,6 +124,7 @@ class InProcessBroker implements TestBroker {
   readonly #memory: MemoryNode;
   readonly #jobs: RunningJobs;
   readonly #relays = new RunningRelays();
+  readonly #loops: ReceiveLoops;
   readonly #fastForward: FastForward;
   readonly #clients = new Set<Client>();
   readonly #stopped = new AbortController();
@@ -136,11 +138,13 @@ class InProcessBroker implements TestBroker {
     this.#clock = clock;
     this.#memory = memory;
     this.#jobs = new RunningJobs(clock);
+    this.#loops = new ReceiveLoops(memory.shard);
     this.#fastForward = new FastForward(
       clock,
       memory.shard,
       this.#jobs,
       this.#relays,
+      this.#loops,
       this.#stopped.signal,
     );
     void memory.node.failed.then((cause) => {
@@ -157,6 +161,7 @@ class InProcessBroker implements TestBroker {
         random: Math.random,
         keepAlive: (isNeeded) => this.#clock.keepAlive(runtime, isNeeded),
         watchLeases: (holder) => this.#jobs.watch(holder),
+        watchReceive: (queue, messages) => this.#loops.watch(queue, messages),
         watchRelay: (relay, stopped) => this.#relays.watch(relay, stopped),
       };
       // TLS is ignored, so that a test can pass the application's own options.
@@ -172,7 +177,7 @@ class InProcessBroker implements TestBroker {
   advance(ms: number, options: AdvanceOptions = {}): Promise<void> {
     return this.#call(() => {
       checkOptionNames<AdvanceOptions>("advance the clock", options, ["jobWaitMs"], ["jobWaitMs"]);
-      const { jobWaitMs = 2_000 } = options;
+      const { jobWaitMs = JOB_WAIT_MS } = options;
       checkMs("the argument of advance()", ms, ADVANCE_MS_MAX);
       checkMs("jobWaitMs", jobWaitMs);
       const advanced = this.#advanced.then(() => this.#fastForward.advance(ms, jobWaitMs));

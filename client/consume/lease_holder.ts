@@ -21,7 +21,8 @@ export interface LeaseHolder {
   setLeaseMs(leaseMs: number): void;
 }
 
-/** A runtime that is notified of each new lease holder. */
+/** A runtime that is notified of each new lease holder, and of each `receive()` call. */
 export interface LeaseWatchingRuntime extends ClientRuntime {
   readonly watchLeases?: (holder: LeaseHolder) => void;
+  readonly watchReceive?: (queue: string, messages: Promise<readonly { index: number }[]>) => void;
 }

@@ -24,6 +24,7 @@ import { signalOf } from "../common/deadline.ts";
 import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
+import type { LeaseWatchingRuntime } from "../consume/lease_holder.ts";
 import { awaitMessages } from "./long_poll.ts";
 import { type ClaimOptions, Claims } from "./claims.ts";
 import type { LeasedMessage } from "./leased_message.ts";
@@ -91,7 +92,13 @@ export class Receiver {
   }
 
   /** See `Queue.receive()`. */
-  async receive(options: ReceiveOptions): Promise<LeasedMessage[]> {
+  receive(options: ReceiveOptions): Promise<LeasedMessage[]> {
+    const messages = this.#receive(options);
+    (this.#core.runtime as LeaseWatchingRuntime).watchReceive?.(this.#queue, messages);
+    return messages;
+  }
+
+  async #receive(options: ReceiveOptions): Promise<LeasedMessage[]> {
     const { queues, settings } = this.#core;
     checkOptionNames("receive", options, receiveOptionNames, ["max", "waitMs", "leaseMs"]);
     const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
