@@ -105,6 +105,16 @@ Deno.test("dead letters are routed", async (t) => {
     assertEquals((await info("eu/a")).settings.forDeadLetters, false);
   });
 
+  await t.step("also when failWhenFull rejects a publish, which still fails", async () => {
+    const settings = { maxMessages: 1, deadLetterOverflow: true, deadLetterForward: "eu/a" };
+    await client.createQueue("strict", settings);
+    await client.queue("strict").publish("stored");
+    const publish = () => client.queue("strict").publish("rejected", { failWhenFull: true });
+    await assertRejects(publish, Error, "it is full");
+    const message = await take(client, "eu/a");
+    assertEquals([message.text(), stepsOf(message)], ["rejected", ["strict overflow 1"]]);
+  });
+
   await t.step("or dropped without a topic, and the requester gets the failure", async () => {
     await client.createQueue("rpc", { deadLetterTopic: "none" });
     const failed = assertRejects(() => client.queue("rpc").request("x"), RequestFailedError, "no");
