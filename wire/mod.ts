@@ -73,4 +73,4 @@ export {
 } from "../queue/format/settings.ts";
 export type { TransferTarget } from "../queue/format/transfer.ts";
 export * from "./commands/job_results.ts";
-export { JOB_ID_HEADER, originOfId } from "../queue/format/job_record.ts";
+export { JOB_ID_HEADER, placeOfId } from "../queue/format/job_record.ts";

@@ -29,6 +29,7 @@ import {
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "./client_link.ts";
 import type { MemberVerdict } from "../../queue/format/job_batch.ts";
+import { type PartitionTask, taskCommand } from "../../queue/catalog/partition_task.ts";
 
 /** Frame types that only nodes use among themselves, inside relays. */
 export const InternalFrameType = {
@@ -61,6 +62,8 @@ export interface CommandResponse {
   readonly takenId?: number;
   /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
   readonly grownTo?: number;
+  /** After `deletePartition`: the partition's next offset, unless it is 0 or unknown. */
+  readonly endOffset?: number;
   /** After `reportBatch`. */
   readonly verdict?: MemberVerdict;
   /** After `copyUsers`: the shard's current user revision. */
@@ -106,6 +109,8 @@ export interface ClusterClient {
    *   below; all can be retried.
    */
   submit(shardId: number, command: CommandFrom<"node">): Promise<void>;
+  /** Performs a task of the catalog, and returns what `partitionDone` must report. */
+  perform(task: PartitionTask): Promise<Pick<CommandResponse, "endOffset">>;
   /** Proposes a transfer in the shard of its partition. */
   transfer(shardId: number, command: Uint8Array): Promise<TransferResponse>;
   /** Copies part of a moving partition to its new shard. Returns the progress. */
@@ -157,6 +162,11 @@ export class InternalClient implements ClientLink, ClusterClient {
 
   async submit(shardId: number, command: CommandFrom<"node">): Promise<void> {
     await this.#propose(shardId, encodeCommand(command));
+  }
+
+  async perform(task: PartitionTask): Promise<Pick<CommandResponse, "endOffset">> {
+    const { endOffset } = await this.#propose(task.shard, encodeCommand(taskCommand(task)));
+    return endOffset === undefined ? {} : { endOffset };
   }
 
   async transfer(shardId: number, command: Uint8Array): Promise<TransferResponse> {

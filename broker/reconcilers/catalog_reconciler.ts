@@ -8,7 +8,7 @@
  * @module
  */
 
-import { type PartitionTask, type ShardMachine, taskCommand } from "../../queue/mod.ts";
+import type { PartitionTask, ShardMachine } from "../../queue/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -57,8 +57,15 @@ export class CatalogReconciler extends Reconciler<PartitionTask> {
     const where = movingTo === undefined ? {} : { shard };
     const { client } = this.host;
     if (task.settings.removeUnusedMs > 0) this.#unused.watch(task.queueName);
-    await client.submit(shard, taskCommand(task));
-    await client.submit(0, { kind: "partitionDone", partitionId, action, revision, ...where });
+    const result = await client.perform(task);
+    await client.submit(0, {
+      kind: "partitionDone",
+      partitionId,
+      action,
+      revision,
+      ...where,
+      ...result,
+    });
   }
 
   protected override fieldsOf({ partitionId: partition, shard }: PartitionTask): LogFields {

@@ -8,6 +8,8 @@
  * - partitions and queues: a new queue would get a partition that already exists;
  * - queue and user revisions: the other shards would ignore changes as outdated.
  *
+ * Clients have seen offsets that would be reused too: a stored job id would name another job.
+ *
  * All of these counters are therefore advanced by a large margin.
  *
  * @module
@@ -15,6 +17,8 @@
 
 import { FEATURES, hasFeature, ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
+import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
+import { skippedTo } from "../../queue/structures/offset_gaps.ts";
 
 /** The margin for transfer IDs: more than a survivor can have missed. */
 const TRANSFERS_AHEAD = 2 ** 32;
@@ -30,12 +34,14 @@ const NUMBERS_AHEAD = 1_000_000;
  *
  * @param machine The state after the last log entry. At least one entry must have been applied.
  * @param term The term of that entry.
+ * @param nowMs The current date.
  * @param members For shard 0: the new member list.
  * @param shardCount How many shards are recovered. A pending addition of more is canceled.
  */
 export function machineAfterLoss(
   machine: ShardMachine,
   term: number,
+  nowMs: number,
   members?: MemberList,
   shardCount: number = Infinity,
 ): ShardMachine {
@@ -43,6 +49,10 @@ export function machineAfterLoss(
   // Raise the level only as far as the member list needs. Going further would finalize an upgrade
   // that the operator has deferred.
   const isRaised = members !== undefined && !hasFeature(machine.level, "members");
+  const lostMs = nowMs - timestampMs - machine.calendarAheadMs;
+  const offsetFloor = hasFeature(machine.level, "uniqueIds")
+    ? offsetOutOfReach(machine.highestOffset, lostMs)
+    : undefined;
   const restorer = ShardMachine.restorer({ shard: machine.shard });
   let count = 0;
   const take = (part: SnapshotPart) => {
@@ -60,6 +70,7 @@ export function machineAfterLoss(
         ...(shards && (shards.coming ?? 0) > shardCount && { shards: { count: shards.count } }),
         ...(catalog && {
           catalog: {
+            ...(offsetFloor !== undefined && { offsetFloor }),
             nextQueueId: catalog.nextQueueId + NUMBERS_AHEAD,
             nextPartitionId: catalog.nextPartitionId + NUMBERS_AHEAD,
           },
@@ -79,6 +90,8 @@ export function machineAfterLoss(
         return { ...queue, revision: (queue.revision ?? 0) + NUMBERS_AHEAD };
       });
       take({ ...part, queues });
+    } else if (part.kind === "partition" && offsetFloor !== undefined && !part.isTopic) {
+      take({ ...part, ...skippedTo(part, offsetFloor) });
     } else if (part.kind === "end") {
       take({ ...part, parts: count });
     } else if (part.kind !== "outbox") {

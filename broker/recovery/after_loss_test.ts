@@ -22,8 +22,8 @@ class Rig {
   }
 
   /** Recovers from a survivor's state. */
-  recover(survivor: ShardMachine, members?: Parameters<typeof machineAfterLoss>[2]): void {
-    this.machine = machineAfterLoss(survivor, 2, members);
+  recover(survivor: ShardMachine, members?: Parameters<typeof machineAfterLoss>[3]): void {
+    this.machine = machineAfterLoss(survivor, 2, 1_700_000_060_000, members);
     assertEquals(this.machine.appliedIndex, survivor.appliedIndex);
     this.#index = this.machine.appliedIndex;
   }
@@ -123,3 +123,27 @@ Deno.test("recovery raises the feature level only as far as the member list need
     assertEquals(other.machine.level, level);
   }
 });
+
+for (const level of [3, FEATURE_LEVEL]) {
+  Deno.test(`a recovery at feature level ${level} ${level === 3 ? "keeps" : "skips"} the offsets of lost messages`, () => {
+    const rig = new Rig(0, level);
+    const place = { partitionId: 1, queueId: 1, queueName: "q", partitionNumber: 0 };
+    rig.apply({ kind: "createPartition", ...place, settings });
+    const opened = rig.apply({ kind: "openSession", timeoutMs: 60_000, clientName: "test" });
+    assert(opened.kind === "sessionOpened");
+    const { sessionId } = opened;
+    const publish = (baseSequence: number) => {
+      const batch = { sessionId, partitionId: 1, baseSequence, count: 1, bytes: 1 };
+      const reply = rig.apply({ kind: "publish", ...batch });
+      return reply.kind === "published" && reply.firstOffset;
+    };
+    publish(0);
+    const survivor = copyOf(rig.machine);
+    assertEquals(publish(1), 1);
+    rig.recover(survivor, members);
+    assertEquals(publish(1), level === 3 ? 1 : 2e9);
+    const { published, ready } = rig.machine.stats(1)!;
+    assertEquals([published, ready], [2, 2]);
+    assertEquals(rig.machine.catalog!.numbers.offsetFloor, level === 3 ? undefined : 2e9);
+  });
+}

@@ -61,7 +61,7 @@ export async function recoverNode(
     await directory.setNewestReplica(replica);
     const found = new LogReplay(files, shardPath, shard).finish();
     const list = shard === 0 ? members : undefined;
-    const machine = machineAfterLoss(found, term, list, sources.length);
+    const machine = machineAfterLoss(found, term, clock.now(), list, sources.length);
     await makeSoleMember(files, shardPath, shard, replica, {
       index,
       term,

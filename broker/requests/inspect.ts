@@ -146,7 +146,7 @@ export function messageHistory(
   const { historyMs } = partition.identity.settings;
   return {
     nowMs,
-    state: found?.state ?? (offset < nextOffset ? "gone" : "unpublished"),
+    state: found?.state ?? (partition.wasPublished(offset) ? "gone" : "unpublished"),
     nextOffset,
     historyMs,
     ...(partition.historyOf(offset) ?? { sinceMs: nowMs, happenings: [] }),

@@ -49,6 +49,10 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     const respondWith = (answer: CommandResponse) => {
       link.send(encodeCommandReply(frame.correlationId, answer));
     };
+    if (command.kind === "deletePartition") {
+      const endOffset = shard.machine.endOffsetOf(command.partitionId);
+      if (endOffset > 0) return respondWith({ endOffset });
+    }
     const { moved } = shard.clients;
     const isNew = command.kind === "openSession" && command.isNew === true;
     if (!isNew || !moved.hasProducerMoved(command)) return respondWith(responseOf(outcome.reply));

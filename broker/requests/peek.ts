@@ -106,7 +106,7 @@ export function findMessage(
   const { nextOffset } = partition.stats();
   const found = partition.find(offset);
   if (found === undefined) {
-    if (offset >= nextOffset) return { nowMs, state: "unpublished", nextOffset };
+    if (!partition.wasPublished(offset)) return { nowMs, state: "unpublished", nextOffset };
     const departure = departureOf(shard, partitionId, offset);
     return { nowMs, state: "gone", nextOffset, ...(departure === undefined ? {} : { departure }) };
   }

@@ -6,6 +6,7 @@
 
 import {
   type ArriveStateCommand,
+  type CommandOf,
   type DryRunResult,
   FEATURES,
   hasFeature,
@@ -15,15 +16,17 @@ import {
 } from "../../queue/mod.ts";
 import {
   checkArriveMessages,
+  COMMAND_BOUNDS,
   commandPartitionId,
   decodeCommand,
   type RequestOf,
 } from "../../wire/mod.ts";
-import { RESTORE_NAMES_MAX } from "../../wire/messages/restore_messages.ts";
+import { RESTORE_NAMES_MAX, type UsedIds } from "../../wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
+import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
 
 const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
@@ -77,13 +80,30 @@ export function countInTransit(call: ShardCall, { after = "" }: RequestOf<"count
 
 export function restoreQueue(
   call: ShardCall,
-  request: RequestOf<"restoreQueue" | "stageQueue">,
+  { usedIds, ...request }: RequestOf<"restoreQueue" | "stageQueue"> & {
+    readonly usedIds?: UsedIds;
+  },
 ): void {
   const shardCount = call.host.shardCount();
-  call.propose({ ...request, shardCount }, ({ reply }) => {
+  call.propose({ ...request, ...firstIds(call, usedIds), shardCount }, ({ reply }) => {
     if (reply.kind !== "queue") return call.rejectWithReply(reply);
     call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
   });
+}
+
+/** More partitions than a cluster creates between a backup and its restore. */
+const PARTITION_IDS_AHEAD = 100_000;
+
+/** The first ids that the cluster of the backup cannot have assigned since. */
+function firstIds(
+  { shard }: ShardCall,
+  used: UsedIds | undefined,
+): Pick<CommandOf<"stageQueue">, "firstOffset" | "firstPartitionId"> {
+  if (used === undefined || !hasFeature(shard.machine.level, "uniqueIds")) return {};
+  return {
+    firstOffset: offsetOutOfReach(used.offset, shard.dateOf(shard.nowMs) - used.atMs),
+    firstPartitionId: Math.min(used.partitionId, COMMAND_BOUNDS.u32Max) + PARTITION_IDS_AHEAD,
+  };
 }
 
 /** Proposes restored data, using the same commands as a partition move. */

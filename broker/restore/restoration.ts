@@ -26,6 +26,7 @@ import {
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
 import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
 import { ScratchCluster, unrestorableError } from "./scratch_cluster.ts";
+import type { UsedIds } from "../../wire/messages/restore_messages.ts";
 
 /** The contents of a backup. */
 export interface SavedCluster {
@@ -72,11 +73,13 @@ export class Restorer {
   readonly #backup: SavedCluster;
   readonly #shards: readonly SavedShard[];
   readonly #transfers: SavedTransfers;
+  readonly #usedIds: UsedIds;
   readonly #partitions: readonly Map<number, PartitionRestore>[];
 
   /** Quiesces the backup's state. */
   constructor(backup: SavedCluster, choice: RestoreChoice) {
     this.#backup = backup;
+    this.#usedIds = usedIdsOf(backup.machines);
     this.#shards = backup.machines.map((machine) => new SavedShard(machine));
     this.#transfers = new SavedTransfers(this.#shards, backup.transfers());
     this.batchLinks = backup.machines.flatMap(batchLinksOf);
@@ -126,6 +129,8 @@ export class Restorer {
           restoration,
           ...(topic && { topic }),
           ...(subscriptions && { subscriptions }),
+          // The cluster of the backup assigned no ids under a new name.
+          ...(name === saved.name && { usedIds: this.#usedIds }),
         });
         for (const { id: savedId, number, shard } of saved.partitions) {
           const from = this.#shards[shard]!;
@@ -233,6 +238,15 @@ export class Restorer {
     }
     throw new InterruptedError(queue.name);
   }
+}
+
+function usedIdsOf(machines: readonly ShardMachine[]): UsedIds {
+  const { catalog, timestampMs, calendarAheadMs } = machines[0]!;
+  return {
+    offset: Math.max(...machines.map(({ highestOffset }) => highestOffset)),
+    partitionId: catalog!.numbers.nextPartitionId,
+    atMs: Math.max(0, Math.floor(timestampMs + calendarAheadMs)),
+  };
 }
 
 /** A queue was changed or deleted during its restore. */

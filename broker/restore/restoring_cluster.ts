@@ -6,6 +6,7 @@
 
 import type { QueueInfo, Subscription } from "../../queue/mod.ts";
 import type { ArrivalProgress } from "../cluster/internal_client.ts";
+import type { UsedIds } from "../../wire/messages/restore_messages.ts";
 
 /** The target cluster. Every request is idempotent. */
 export interface RestoringCluster {
@@ -14,7 +15,11 @@ export interface RestoringCluster {
   restoreQueue(
     queue:
       & Pick<QueueInfo, "name" | "settings" | "paused" | "growingFrom" | "topic">
-      & { readonly restoration: string; readonly subscriptions?: readonly Subscription[] },
+      & {
+        readonly restoration: string;
+        readonly subscriptions?: readonly Subscription[];
+        readonly usedIds?: UsedIds;
+      },
   ): Promise<QueueInfo>;
   restorePartition(shard: number, arrival: Uint8Array): Promise<ArrivalProgress>;
   endRestoration(restoration: string): Promise<void>;

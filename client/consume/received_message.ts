@@ -12,7 +12,7 @@ import {
   type Message,
   type MessageHeaders,
   type MessageOptions,
-  originOfId,
+  placeOfId,
 } from "../../wire/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
@@ -96,7 +96,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    */
   get jobId(): string {
     const id = this.headers[JOB_ID_HEADER];
-    return originOfId(this.queue, id) === undefined ? this.id : id!;
+    return placeOfId(this.queue, id) === undefined ? this.id : id!;
   }
 
   /** The publish time on the leader's clock. */

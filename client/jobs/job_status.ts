@@ -4,7 +4,12 @@
  * @module
  */
 
-import { type FoundJob, isPendingJob, type JobState } from "../../queue/format/job_status.ts";
+import {
+  type FoundJob,
+  isPendingJob,
+  type JobState,
+  LOST_MESSAGE_CAUSE,
+} from "../../queue/format/job_status.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
 import { argumentTypeError, ErrorCode, type PartitionInfo } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -305,9 +310,12 @@ function checkAwaitable(place: MessagePlace, { state, resultTtlMs }: FoundJob): 
 }
 
 function notFound(place: MessagePlace): FlowMQError {
-  return new FlowMQError(`Job ${formatMessageId(place)} not found: no such job was published`, {
-    code: ErrorCode.jobNotFound,
-  });
+  return new FlowMQError(
+    `Job ${formatMessageId(place)} not found: it was never published, or ${LOST_MESSAGE_CAUSE}`,
+    {
+      code: ErrorCode.jobNotFound,
+    },
+  );
 }
 
 function noRecords(verb: string, place: MessagePlace): FlowMQError {

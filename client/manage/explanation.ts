@@ -18,6 +18,7 @@ import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
+import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
@@ -88,7 +89,9 @@ const NAMES_MAX = 3;
 export function explainMessage(report: MessageReport, partition: PartitionInspection): Explanation {
   const { id, state, nextOffset, nowMs, message } = report;
   if (state === "unpublished") {
-    const why = `has not been published: the next offset in its partition is ${nextOffset}`;
+    const why = report.offset < nextOffset
+      ? `does not exist: ${LOST_MESSAGE_CAUSE}`
+      : `has not been published: the next offset in its partition is ${nextOffset}`;
     return because("unpublished", id, why);
   }
   if (message === undefined) {

@@ -58,6 +58,7 @@ import {
 import { type TopicSettings, topicSettings } from "../format/topic.ts";
 import { notAQueue, restoredKindProblem } from "../topics/entry_kinds.ts";
 import { Topics } from "../topics/topics.ts";
+import { FLOOR_MAX, OffsetFloors } from "./offset_floors.ts";
 
 const NONE: readonly never[] = [];
 
@@ -71,6 +72,7 @@ interface CatalogShard {
 /** All queues of the cluster. */
 export class Catalog {
   readonly topics: Topics;
+  readonly floors = new OffsetFloors();
   readonly #limits: MachineLimits;
   /** By name. */
   readonly #queues = new Map<string, CatalogQueue>();
@@ -139,6 +141,8 @@ export class Catalog {
     const { id: queueId, name: queueName, paused, revision } = queue.info;
     const { action, partition } = queue.tasks.get(partitionId)!;
     const { shard: home, number: partitionNumber, movingTo } = partition;
+    // The messages of a topic have no ids that a client can look up.
+    const firstOffset = action === "create" && !queue.info.topic ? this.floors.of(queueName) : 0;
     return {
       action,
       partitionId,
@@ -149,6 +153,7 @@ export class Catalog {
       partitionNumber,
       paused,
       revision,
+      ...(firstOffset > 0 && { firstOffset }),
       ...infoFor(queue, partitionNumber),
       ...extrasOf({ feedPartitions: this.#links.feedPartitions(queue.info.settings) }),
     };
@@ -252,12 +257,19 @@ export class Catalog {
    * Stages a queue for a restore: it gets partitions, but is unusable until the commit. Idempotent.
    */
   stage(command: CommandOf<"restoreQueue" | "stageQueue">): Reply {
+    if (command.kind === "stageQueue") this.#skipIds(command);
     const reply = this.#stage(command);
     if (reply.kind !== "queue" || command.kind !== "stageQueue") return reply;
     // A late retry may find the restore committed.
     if (!this.restorations.has(command.restoration)) return reply;
     const outcome = this.topics.stage(reply.queue, command.subscriptions ?? NONE);
     return outcome.kind === "refused" ? outcome : reply;
+  }
+
+  /** Skips the ids that the cluster of a backup may have assigned. The bounds leave enough for later. */
+  #skipIds({ firstOffset = 0, firstPartitionId = 0 }: CommandOf<"stageQueue">): void {
+    this.floors.raiseAll(Math.min(firstOffset, FLOOR_MAX));
+    this.#nextPartitionId = Math.max(this.#nextPartitionId, Math.min(firstPartitionId, 2 ** 31));
   }
 
   #stage(command: CommandOf<"restoreQueue" | "stageQueue">): Reply {
@@ -519,11 +531,18 @@ export class Catalog {
   }
 
   /** Records that a shard completed a task. Ignores stale reports. */
-  completeTask(partitionId: number, action: PartitionAction, revision = 0, shard?: number): void {
+  completeTask(
+    partitionId: number,
+    action: PartitionAction,
+    revision = 0,
+    shard?: number,
+    endOffset = 0,
+  ): void {
     const queue = this.#tasks.get(partitionId);
     const task = queue?.tasks.get(partitionId);
     if (queue === undefined || task?.action !== action) return;
     const { partition } = task;
+    this.floors.raise(queue.info.name, endOffset);
     if (shard !== undefined && shard !== partition.shard) return;
     if (action === "delete" && partition.movingTo !== undefined) {
       // The partition was moving and may also exist in the target shard, so repeat the task there.
@@ -570,7 +589,11 @@ export class Catalog {
 
   /** The next ids to assign. */
   get numbers(): CatalogCounters {
-    return { nextQueueId: this.#nextQueueId, nextPartitionId: this.#nextPartitionId };
+    return {
+      nextQueueId: this.#nextQueueId,
+      nextPartitionId: this.#nextPartitionId,
+      ...this.floors.capture(),
+    };
   }
 
   /**
@@ -604,7 +627,8 @@ export class Catalog {
       .sort((a, b) => a.info.id - b.info.id);
   }
 
-  restoreNumbers({ nextQueueId, nextPartitionId }: CatalogCounters): void {
+  restoreNumbers({ nextQueueId, nextPartitionId, ...floors }: CatalogCounters): void {
+    this.floors.restore(floors);
     this.#nextQueueId = nextQueueId;
     this.#nextPartitionId = nextPartitionId;
   }

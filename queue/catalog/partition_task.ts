@@ -23,6 +23,8 @@ export interface PartitionTask extends PartitionExtras {
   readonly paused: boolean;
   /** The queue revision that this task carries. */
   readonly revision: number;
+  /** For `create`: see `offset_floors.ts`. Absent if 0. */
+  readonly firstOffset?: number;
 }
 
 /** The command that performs a task. */
@@ -30,7 +32,7 @@ export function taskCommand(
   task: PartitionTask,
 ): CommandOf<"createPartition" | "updatePartition" | "deletePartition" | "leavePartition"> {
   const { action, partitionId, queueId, queueName, partitionNumber } = task;
-  const { settings, paused, revision } = task;
+  const { settings, paused, revision, firstOffset } = task;
   switch (action) {
     case "create":
       return {
@@ -43,6 +45,7 @@ export function taskCommand(
         paused,
         revision,
         ...extrasOf(task),
+        ...(firstOffset !== undefined && { firstOffset }),
       };
     case "update":
       return {

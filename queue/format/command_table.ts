@@ -477,6 +477,8 @@ export const COMMANDS = {
       growingFrom: "uint?",
       /** See `PartitionIdentity`. */
       feedPartitions: "uints?",
+      /** The lowest offset of new messages, also in a restored partition. Needs the feature `uniqueIds`. */
+      firstOffset: "uint?",
     },
   },
   /** Apply a change of a partition's queue. Idempotent; older revisions are ignored. */
@@ -640,6 +642,10 @@ export const COMMANDS = {
       topic: "topicOptions?",
       /** Subscriptions from or to it, which the commit adds. A repeated command may bring more. */
       subscriptions: "subscriptions?",
+      /** From now on, all new partitions start at this offset or later. Needs the feature `uniqueIds`. */
+      firstOffset: "uint?",
+      /** The same for partition ids, which are part of lease ids. */
+      firstPartitionId: "uint?",
       shardCount: "uint",
     },
   },
@@ -713,6 +719,8 @@ export const COMMANDS = {
       revision: "uint?",
       /** For a moving partition: the shard that deleted it. The other shard must delete it too. */
       shard: "uint?",
+      /** The next offset of a deleted partition. Needs the feature `uniqueIds`. */
+      endOffset: "uint?",
     },
   },
   /** A partition arrived in its target shard. Idempotent. */

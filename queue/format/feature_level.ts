@@ -154,6 +154,8 @@ export const FEATURES = {
   rejectedMembers: 4,
   /** The members of a batch can be listed (`member_lists.ts`, `member_places.ts`). */
   memberLists: 4,
+  /** A recreated, restored or recovered queue skips the offsets of earlier jobs (`offset_floors.ts`). */
+  uniqueIds: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

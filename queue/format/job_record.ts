@@ -63,21 +63,35 @@ export const JOB_ID_HEADER = "flowmq-job-id";
 
 const PARTITIONS_MAX = QUEUE_SETTINGS.partitions.max;
 
+/** An origin has room for the offset modulo this number. Only a skip reaches higher offsets. */
+const ORIGIN_OFFSETS = 2 ** 53 / PARTITIONS_MAX;
+
 /** Packs the partition number and offset of a job's first message into one number. */
 export function jobOrigin(partition: number, offset: number): number {
-  return offset * PARTITIONS_MAX + partition;
+  return offset % ORIGIN_OFFSETS * PARTITIONS_MAX + partition;
 }
 
-export function placeOfOrigin(origin: number): { partition: number; offset: number } {
-  return { partition: origin % PARTITIONS_MAX, offset: Math.floor(origin / PARTITIONS_MAX) };
+/** A partition number and an offset. */
+export interface JobPlace {
+  readonly partition: number;
+  readonly offset: number;
 }
 
-/** The origin that a job id names; `undefined` if it is not an id in `queue`. */
-export function originOfId(queue: string, id: string | undefined): number | undefined {
+/** Unpacks an origin. The one of `candidates` that has this origin supplies an offset that did not fit. */
+export function placeOfOrigin(
+  origin: number,
+  candidates: readonly (JobPlace | undefined)[],
+): JobPlace {
+  return candidates.find((place) => place && jobOrigin(place.partition, place.offset) === origin) ??
+    { partition: origin % PARTITIONS_MAX, offset: Math.floor(origin / PARTITIONS_MAX) };
+}
+
+/** The place that a job id names; `undefined` if it is not an id in `queue`. */
+export function placeOfId(queue: string, id: string | undefined): JobPlace | undefined {
   if (id === undefined || !id.startsWith(queue)) return undefined;
-  const match = /^\/(\d{1,4})\/(\d{1,12})$/.exec(id.slice(queue.length));
+  const match = /^\/(\d{1,4})\/(\d{1,15})$/.exec(id.slice(queue.length));
   if (match === null || Number(match[1]) >= PARTITIONS_MAX) return undefined;
-  return jobOrigin(Number(match[1]), Number(match[2]));
+  return { partition: Number(match[1]), offset: Number(match[2]) };
 }
 
 export const RECORD_HEAD_BYTES = 37;

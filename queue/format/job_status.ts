@@ -94,3 +94,7 @@ export function jobSettingsOf(
 export function areSameJobSettings(a: JobSettings, b: JobSettings): boolean {
   return a.maxDeliveries === b.maxDeliveries && a.resultBytesMax === b.resultBytesMax;
 }
+
+/** Why an id in a partition's skipped offsets names no message. */
+export const LOST_MESSAGE_CAUSE =
+  "its id is from before the queue was recreated, restored or recovered";

@@ -157,6 +157,8 @@ export interface ShardPart {
   readonly timestampMs: number;
   /** Deleted partitions, oldest first. */
   readonly tombstones: Uint32Array;
+  /** The next offset of each of those. From feature level 4; absent if all are 0. */
+  readonly tombstoneOffsets?: Float64Array;
   /** In shard 0 only. */
   readonly catalog?: CatalogCounters;
   /** Absent if there never was a user. */
@@ -234,6 +236,10 @@ export interface UserSnapshot extends StoredUser {
 export interface CatalogCounters {
   readonly nextQueueId: number;
   readonly nextPartitionId: number;
+  /** The first offset of new partitions (`offset_floors.ts`). From feature level 4. */
+  readonly offsetFloor?: number;
+  /** Higher floors of some queues: pairs of the hash of a name and an offset, oldest first. */
+  readonly offsetFloors?: Float64Array;
 }
 
 /** A queue. Queues are sorted by id. */
@@ -365,6 +371,10 @@ export interface PartitionPart extends PartitionIdentity {
   readonly freshOffset: number;
   readonly bytesPublished: number;
   readonly redelivered: number;
+  /** The number of offsets below `nextOffset` that no message had. From feature level 4. */
+  readonly skipped?: number;
+  /** Their ranges, except for old ones: see `offset_gaps.ts`. */
+  readonly gaps?: readonly (readonly [start: number, end: number])[];
   /** Only while its queue grows: the messages below this offset must drain first. */
   readonly drainTo?: number;
   /** While its queue grows: the old partitions whose deduplication windows it has inherited. */

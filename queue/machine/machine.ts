@@ -308,6 +308,21 @@ export class ShardMachine {
     return partitions.identity(id) ?? departures.find(id)?.partition.identity;
   }
 
+  /** The next offset of a recently deleted partition; 0 if it is unknown. */
+  endOffsetOf(partitionId: number): number {
+    return this.#tables.tombstones.endOffsetOf(partitionId);
+  }
+
+  /** An offset above that of every message that this shard has had, as far as it remembers. */
+  get highestOffset(): number {
+    const { catalog, partitions, tombstones } = this.#tables;
+    return Math.max(
+      catalog?.floors.highest ?? 0,
+      partitions.highestOffset,
+      tombstones.highestOffset,
+    );
+  }
+
   stats(id: number): PartitionStats | undefined {
     return this.#tables.partitions.stats(id);
   }
@@ -349,7 +364,10 @@ export class ShardMachine {
 
   /** The queues of the cluster, in shard 0. */
   get catalog():
-    | Pick<Catalog, "find" | "list" | "isUpToDate" | "tasks" | "restorations" | "topics">
+    | Pick<
+      Catalog,
+      "find" | "list" | "isUpToDate" | "tasks" | "restorations" | "topics" | "numbers"
+    >
     | undefined {
     return this.#tables.catalog;
   }
@@ -663,6 +681,7 @@ export class ShardMachine {
             command.action,
             command.revision,
             command.shard,
+            command.endOffset,
           );
         }
         return OK;

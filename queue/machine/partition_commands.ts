@@ -39,6 +39,7 @@ import { hasFeature } from "../format/feature_level.ts";
 import { ackRejection, announceJobSettings } from "./job_commands.ts";
 import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
+import { LOST_MESSAGE_CAUSE } from "../format/job_status.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCommand): Reply {
@@ -194,11 +195,11 @@ export function changeMessage(
   const { queueName, number } = partition.identity;
   const { nextOffset } = partition;
   const id = `${queueName}/${number}/${offset}`;
-  if (!isIntegerIn(offset, 0, nextOffset - 1)) {
-    return refused(
-      "messageNotFound",
-      `Message ${id} not found: the next published message gets offset ${nextOffset}`,
-    );
+  if (!partition.wasPublished(offset)) {
+    const why = offset < nextOffset
+      ? LOST_MESSAGE_CAUSE
+      : `the next published message gets offset ${nextOffset}`;
+    return refused("messageNotFound", `Message ${id} not found: ${why}`);
   }
   if (command.kind === "cancelJob") return cancelJob(tables, partition, command);
   if (partition.isLeased(offset)) {
@@ -236,11 +237,27 @@ export function changeMessage(
 }
 
 export function createPartition(tables: ShardTables, command: CommandOf<"createPartition">): Reply {
-  const { partitionId, queueId, queueName, partitionNumber, settings } = command;
-  const { revision = 0, paused = false } = command;
+  const { partitionId, firstOffset } = command;
   if (!isIntegerIn(partitionId, 1, COMMAND_BOUNDS.u32Max)) return badPartitionId(partitionId);
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
   if (tables.departures.has(partitionId)) return tables.absentRejection(partitionId);
+  const existed = tables.partitions.has(partitionId);
+  const reply = activateOrCreate(tables, command);
+  // A late retry must not move a partition that is in use to a newer floor.
+  if (!existed && firstOffset !== undefined) skipOffsets(tables, partitionId, firstOffset);
+  return reply;
+}
+
+function skipOffsets(tables: ShardTables, partitionId: number, firstOffset: number): void {
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return;
+  partition.skipTo(firstOffset);
+  tables.touch(partition);
+}
+
+function activateOrCreate(tables: ShardTables, command: CommandOf<"createPartition">): Reply {
+  const { partitionId, queueId, queueName, partitionNumber, settings } = command;
+  const { revision = 0, paused = false } = command;
   activateRestored(tables, partitionId);
   // The partition may already exist with an older revision of the queue, so update it.
   if (tables.partitions.has(partitionId)) {

@@ -230,7 +230,8 @@ export class ShardTables {
 
   /** Deletes a partition, or what has arrived of it, and ends its consumers. */
   deletePartition(partitionId: number): void {
-    this.tombstones.add(partitionId);
+    const last = this.partitions.peek(partitionId) ?? this.departures.find(partitionId)?.partition;
+    this.tombstones.add(partitionId, hasFeature(this.level, "uniqueIds") ? last?.nextOffset : 0);
     this.publishers.deletePartition(partitionId);
     this.schedules.deletePartition(partitionId);
     this.arrivals.get(partitionId)?.abandon();
@@ -319,7 +320,7 @@ export class ShardTables {
       ...(this.calendarAheadMs === 0 ? {} : { calendarAheadMs: this.calendarAheadMs }),
       appliedIndex: this.appliedIndex,
       timestampMs: this.nowMs,
-      tombstones: this.tombstones.capture(),
+      ...this.tombstones.capture(),
       ...(catalog === undefined ? {} : { catalog: catalog.numbers }),
       ...(access === undefined ? {} : { access }),
       ...(shards === undefined ? {} : { shards }),
@@ -354,7 +355,7 @@ export class ShardTables {
     this.lastBackups = part.lastBackups;
     this.terms.restore(part.terms ?? []);
     for (const one of part.retired ?? []) this.retired.set(one.partitionId, one);
-    for (const id of part.tombstones) this.tombstones.add(id);
+    this.tombstones.restore(part);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);
     if (part.shards !== undefined) this.shardNumbers?.restore(part.shards);

@@ -13,9 +13,10 @@ import { type NumberRanges, type RangeCapture, RangeIndex } from "../structures/
 
 /** The state of the partition when tracking starts. */
 export interface HeldMessages {
-  /** The oldest live offset, and the next offset. */
+  /** The oldest live offset. */
   readonly lowOffset: number;
-  readonly nextOffset: number;
+  /** The number of messages ever published. */
+  readonly published: number;
   /** The number of live messages. */
   readonly live: number;
   /** Bytes ever published. */
@@ -47,12 +48,12 @@ export class HeldBytes {
   }
 
   /** Starts tracking. Idempotent. */
-  begin({ lowOffset, nextOffset, live, bytesPublished }: HeldMessages): void {
+  begin({ lowOffset, published, live, bytesPublished }: HeldMessages): void {
     if (this.#isCounting) return;
     this.#isCounting = true;
     this.#allocate();
     if (live === 0) return;
-    const each = Math.ceil(bytesPublished / nextOffset);
+    const each = Math.ceil(bytesPublished / published);
     this.#sizes.append(lowOffset, each);
     this.#bytes = live * each;
   }

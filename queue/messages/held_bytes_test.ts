@@ -10,7 +10,7 @@ Deno.test("the ready bytes are updated per message, without listing the leases a
       return [0];
     },
   };
-  held.begin({ lowOffset: 0, nextOffset: 0, live: 0, bytesPublished: 0 });
+  held.begin({ lowOffset: 0, published: 0, live: 0, bytesPublished: 0 });
   held.add(0, 2, 20);
   held.add(2, 1, 7);
   assertEquals(held.readyBytes(owner), 17);

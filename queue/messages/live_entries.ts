@@ -16,6 +16,7 @@ import type {
   SnapshotPart,
 } from "../format/machine_snapshot.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
+import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
 
 /** The state collected so far from one partition's snapshot parts. */
 interface PartialPartition {
@@ -133,7 +134,7 @@ export class LiveEntries {
   *#search(
     { partition, runs, known, passed, replayable, replaying }: PartialPartition,
   ): Generator<void> {
-    const { freshOffset, nextOffset } = partition;
+    const { freshOffset, nextOffset, gaps = NO_GAPS } = partition;
     let lastOffset = -1;
     let lastIndex = 0;
     /** Whether the set has a message of the previous batch, which ends at `end`. */
@@ -141,7 +142,8 @@ export class LiveEntries {
     /** Reports the previous batch if it is needed, and starts the next one at `offset`. */
     const pass = (offset: number, entryIndex: number) => {
       if (lastOffset >= 0) {
-        const isFresh = passed.nextGap(Math.max(lastOffset, freshOffset), offset) < offset;
+        const isFresh =
+          nextOutside(gaps, passed, Math.max(lastOffset, freshOffset), offset) < offset;
         const isKept = has(replayable, offset) || has(replaying, offset);
         if (isFresh || isKept || has(known, offset)) this.#found(lastIndex);
       }

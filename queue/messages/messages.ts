@@ -56,6 +56,7 @@ import { ReadyLists } from "./ready_lists.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { afterGap, skippedTo } from "../structures/offset_gaps.ts";
 
 /** The number of offsets to scan linearly before looking up the next message in the table. */
 const STEPS_MIN = 1_000;
@@ -77,6 +78,8 @@ export type MessagesPart = Pick<
   PartitionPart,
   | "nextOffset"
   | "freshOffset"
+  | "skipped"
+  | "gaps"
   | "bytesPublished"
   | "bytesHeld"
   | "passedOver"
@@ -139,6 +142,27 @@ export class Messages {
 
   get nextOffset(): number {
     return this.#fresh.nextOffset;
+  }
+
+  /** The number of offsets that no message had. */
+  get skipped(): number {
+    return this.#fresh.skipped;
+  }
+
+  /** The lowest offset from `offset` on that was not skipped. */
+  unskipped(offset: number): number {
+    return afterGap(this.#fresh.gaps, offset);
+  }
+
+  /** Whether a message has or had this offset. Accepts any number from a client. */
+  wasPublished(offset: number): boolean {
+    return Number.isSafeInteger(offset) && offset >= 0 && offset < this.nextOffset &&
+      this.unskipped(offset) === offset;
+  }
+
+  /** Continues at a higher offset. */
+  skipTo(offset: number): void {
+    this.#fresh.state = skippedTo(this.#fresh.state, offset, this.lowOffset);
   }
 
   /** Bytes ever published. */
@@ -520,7 +544,7 @@ export class Messages {
     const range = this.#ranges.expiries.due(nowMs, this.nextOffset);
     if (range === undefined) return undefined;
     const expired: number[] = [];
-    for (let offset = range.start; offset < range.end; offset++) {
+    for (let offset = range.start; offset < range.end; offset = this.unskipped(offset + 1)) {
       if (this.isWaiting(offset)) expired.push(offset);
     }
     return expired;
@@ -550,8 +574,7 @@ export class Messages {
     const { expiresAtMs, offset } = expiries.lastExpired;
     const { passedOver } = this.#lines;
     return {
-      nextOffset: this.nextOffset,
-      freshOffset: this.#fresh.firstOffset,
+      ...this.#fresh.state,
       bytesPublished: this.#bytesPublished,
       ...(bytesHeld === 0 ? {} : { bytesHeld }),
       ...(passedOver === 0 ? {} : { passedOver }),
@@ -577,8 +600,8 @@ export class Messages {
    * Restores the fields of the partition's snapshot header. Must be called before `restorePart`.
    */
   restore(part: MessagesPart): void {
-    this.#fresh.nextOffset = part.nextOffset;
-    this.#fresh.firstOffset = this.lowOffset = part.freshOffset;
+    this.#fresh.state = part;
+    this.lowOffset = part.freshOffset;
     this.#bytesPublished = part.bytesPublished;
     const { bytesHeld, passedOver, expiredToMs, expiredToOffset = 0 } = part;
     if (bytesHeld !== undefined) this.#ranges.ownHeld.restoreBytes(bytesHeld);

@@ -8,29 +8,49 @@
  * @module
  */
 
+import type { ShardPart } from "../format/machine_snapshot.ts";
+
+type TombstonesPart = Pick<ShardPart, "tombstones" | "tombstoneOffsets">;
+
 /** A bounded set of partition ids. */
 export class Tombstones {
   readonly #capacity: number;
-  readonly #ids = new Set<number>();
+  /** By id: the partition's next offset, which the catalog needs (`offset_floors.ts`). */
+  readonly #endOffsets = new Map<number, number>();
 
   constructor(capacity: number) {
     this.#capacity = capacity;
   }
 
   has(id: number): boolean {
-    return this.#ids.has(id);
+    return this.#endOffsets.has(id);
   }
 
-  add(id: number): void {
-    this.#ids.add(id);
-    if (this.#ids.size <= this.#capacity) return;
-    for (const oldest of this.#ids) {
-      this.#ids.delete(oldest);
-      break;
-    }
+  endOffsetOf(id: number): number {
+    return this.#endOffsets.get(id) ?? 0;
   }
 
-  capture(): Uint32Array {
-    return Uint32Array.from(this.#ids);
+  get highestOffset(): number {
+    return this.#endOffsets.values().reduce((a, b) => Math.max(a, b), 0);
+  }
+
+  /** A repeated deletion keeps the offset of the first. */
+  add(id: number, endOffset = 0): void {
+    if (this.has(id)) return;
+    this.#endOffsets.set(id, endOffset);
+    if (this.#endOffsets.size <= this.#capacity) return;
+    this.#endOffsets.delete(this.#endOffsets.keys().next().value!);
+  }
+
+  capture(): TombstonesPart {
+    const offsets = Float64Array.from(this.#endOffsets.values());
+    return {
+      tombstones: Uint32Array.from(this.#endOffsets.keys()),
+      ...(offsets.some((offset) => offset > 0) && { tombstoneOffsets: offsets }),
+    };
+  }
+
+  restore({ tombstones, tombstoneOffsets }: TombstonesPart): void {
+    for (const [at, id] of tombstones.entries()) this.add(id, tombstoneOffsets?.[at]);
   }
 }

@@ -12,9 +12,9 @@ import {
   JOB_ID_HEADER,
   type JobEnding,
   type JobNote,
+  jobOrigin,
   type JobRecord,
-  originOfId,
-  placeOfOrigin,
+  placeOfId,
 } from "../format/job_record.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { PART_ITEMS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
@@ -218,10 +218,11 @@ export class JobTable implements RecordObserver {
   ): void {
     const { queueName, number } = this.#partition.identity;
     for (let position = 0; position < count; position++) {
-      const origin = originOfId(queueName, labels.headersOf(position)[JOB_ID_HEADER]);
+      const place = placeOfId(queueName, labels.headersOf(position)[JOB_ID_HEADER]);
       // A full queue may have dropped the message already.
-      if (origin === undefined || hasEnded(firstOffset + position)) continue;
-      const { partition, offset } = placeOfOrigin(origin);
+      if (place === undefined || hasEnded(firstOffset + position)) continue;
+      const { partition, offset } = place;
+      const origin = jobOrigin(partition, offset);
       const last = this.linkOf(origin) ?? (partition === number ? offset : undefined);
       const ending = last === undefined ? undefined : this.recordOf(last)?.ending;
       const isFree = last === undefined ||

@@ -43,7 +43,7 @@ export function findJob(
   const linked = jobs?.linkOf(jobOrigin(home, firstOffset));
   const offset = linked ?? firstOffset;
   const head = { offset, resultTtlMs, attempts: 0 };
-  if (linked === undefined && (home !== number || offset >= messages.nextOffset)) {
+  if (linked === undefined && (home !== number || !messages.wasPublished(offset))) {
     return { ...head, state: "unknown" };
   }
   if (messages.has(offset)) {

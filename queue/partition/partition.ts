@@ -198,6 +198,17 @@ export class Partition {
     return this.#messages.nextOffset;
   }
 
+  /** Whether a message has or had this offset. */
+  wasPublished(offset: number): boolean {
+    return this.#messages.wasPublished(offset);
+  }
+
+  /** Continues at a higher offset, so that the ids in between never name a message. */
+  skipTo(offset: number): void {
+    this.#messages.skipTo(offset);
+    this.freeEnded();
+  }
+
   /** The number of ready messages. */
   get ready(): number {
     return this.#messages.ready;
@@ -745,13 +756,13 @@ export class Partition {
   }
 
   stats(): PartitionStats {
-    const { ready, delayed, nextOffset, bytesPublished } = this.#messages;
+    const { ready, delayed, nextOffset, skipped, bytesPublished } = this.#messages;
     const leased = this.#messages.leases.size;
     const { id, settings } = this.#identity;
     const { redelivered } = this.dispatcher;
     const { bytes: bytesHeld } = this.#ranges.held;
     return statsOf(
-      { id, settings, nextOffset, bytesPublished, bytesHeld, redelivered },
+      { id, settings, nextOffset, skipped, bytesPublished, bytesHeld, redelivered },
       this.#outcomes,
       { ready, delayed, leased, consumers: this.consumerCount },
     );

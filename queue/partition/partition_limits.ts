@@ -58,9 +58,9 @@ export class PartitionLimits {
       bytes: readyShare(maxReadyBytes),
       drops: overflow === "dropOldest",
     };
-    const { lowOffset, nextOffset, count: live, bytesPublished } = this.#messages;
+    const { lowOffset, nextOffset, skipped, count: live, bytesPublished } = this.#messages;
     if (hasByteLimit(settings)) {
-      this.#held.begin({ lowOffset, nextOffset, live, bytesPublished });
+      this.#held.begin({ lowOffset, published: nextOffset - skipped, live, bytesPublished });
     } else this.#held.end();
   }
 

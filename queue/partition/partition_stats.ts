@@ -54,6 +54,7 @@ interface StoredCounters {
   readonly id: number;
   readonly settings: QueueSettings;
   readonly nextOffset: number;
+  readonly skipped?: number;
   readonly bytesPublished: number;
   readonly bytesHeld?: number;
   readonly redelivered: number;
@@ -74,15 +75,17 @@ const NO_LIVE_STATS: LiveStats = { ready: 0, delayed: 0, leased: 0, consumers: 0
  * counter.
  */
 export function statsOf(
-  { id, settings, nextOffset, bytesPublished, bytesHeld = 0, redelivered }: StoredCounters,
+  { id, settings, nextOffset, skipped = 0, bytesPublished, bytesHeld = 0, redelivered }:
+    StoredCounters,
   { dead = 0, expired = 0, dropped = 0, purged = 0, repeated = 0 }: EndedCounters,
   { ready, delayed, leased, consumers }: LiveStats = NO_LIVE_STATS,
 ): PartitionStats {
   const endedUnacked = dead + expired + dropped + purged + repeated;
+  const published = nextOffset - skipped;
   const stats = {
     partitionId: id,
-    published: nextOffset,
-    acked: nextOffset - ready - delayed - leased - endedUnacked,
+    published,
+    acked: published - ready - delayed - leased - endedUnacked,
     ready,
     leased,
     bytesPublished,

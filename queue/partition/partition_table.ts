@@ -41,6 +41,11 @@ export class PartitionTable {
     return this.#busy;
   }
 
+  /** The highest next offset of any partition. */
+  get highestOffset(): number {
+    return this.#partitions.values().reduce((high, one) => Math.max(high, one.nextOffset), 0);
+  }
+
   /** Returns a partition, unless it is idle. */
   findBusy(id: number): Partition | undefined {
     const found = this.#partitions.get(id);
@@ -67,7 +72,7 @@ export class PartitionTable {
   /** The counters of each partition, except those of topics and those that never had a message. */
   *flows(): Generator<readonly [id: number, flow: PartitionFlow]> {
     for (const [id, one] of this.#partitions) {
-      if (!(one instanceof Partition) && one.nextOffset === 0) continue;
+      if (!(one instanceof Partition) && one.nextOffset === (one.skipped ?? 0)) continue;
       // Their messages are counted where the copies arrive.
       if ((one instanceof Partition ? one.identity : one).isTopic) continue;
       yield [id, flowOf(this.stats(id)!, one.delivered)];

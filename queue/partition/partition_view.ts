@@ -215,6 +215,11 @@ export class PartitionView {
       }));
   }
 
+  /** Whether a message has or had this offset. */
+  wasPublished(offset: number): boolean {
+    return this.#tables.messages.wasPublished(offset);
+  }
+
   /** Whether a message is ready, delayed or leased; `undefined` if it is not live. */
   stateOf(offset: number): LiveState | undefined {
     const { messages } = this.#tables;
@@ -227,7 +232,7 @@ export class PartitionView {
   /** Scans the live messages. */
   scan({ fromOffset, state, key, priority, messagesMax, offsetsMax }: ScanOptions): MessagePage {
     const { lowOffset, nextOffset } = this.#tables.messages;
-    const first = Math.max(fromOffset, lowOffset);
+    const first = this.#tables.messages.unskipped(Math.max(fromOffset, lowOffset));
     const end = Math.min(nextOffset, first + offsetsMax);
     const hash = key === undefined ? NO_KEY : hashKey(key);
     const wanted = state && MessageState[state];
@@ -242,6 +247,7 @@ export class PartitionView {
       next = offset + 1;
       break;
     }
+    next = this.#tables.messages.unskipped(next);
     return { messages, nextOffset: next < nextOffset ? next : undefined };
   }
 

@@ -9,7 +9,7 @@ import type { MessageHeaders } from "./message_record.ts";
 import { DEATH_REASONS } from "../messages/redrive_messages.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
-import { JOB_ID_HEADER, placeOfOrigin } from "../../queue/format/job_record.ts";
+import { JOB_ID_HEADER, placeOfId, placeOfOrigin } from "../../queue/format/job_record.ts";
 import {
   type DeadLetterRecord,
   DEATH_HISTORY_HEADER,
@@ -98,7 +98,9 @@ export function withDeadLetterHeaders(
 ): MessageHeaders {
   const { queue, partition, offset, deliveryCount, reason, detail, stack, atMs } = death;
   const { ttlMs, publishedAtMs, unique, partitionId } = original;
-  const job = death.origin === undefined ? undefined : placeOfOrigin(death.origin);
+  const job = death.origin === undefined
+    ? undefined
+    : placeOfOrigin(death.origin, [death, placeOfId(queue, headers[JOB_ID_HEADER])]);
   return {
     ...withoutDeadLetterHeaders(withoutJobId(headers)),
     [DeadLetterHeader.reason]: reason,

@@ -4,10 +4,20 @@
  * @module
  */
 
-import { boolean, bytes, text, uint } from "../format/readers.ts";
+import { boolean, bytes, type Reader, record, text, uint } from "../format/readers.ts";
 import { storedUser } from "./access_messages.ts";
 import { allSettings } from "./queue_messages.ts";
 import { subscription, topicOptions } from "./topic_messages.ts";
+
+/** The next ids of the cluster that a backup is from, and its date. */
+export interface UsedIds {
+  /** The highest next offset of any partition. */
+  readonly offset: number;
+  readonly partitionId: number;
+  readonly atMs: number;
+}
+
+const usedIds: Reader<UsedIds> = record({ offset: uint, partitionId: uint, atMs: uint });
 
 /** The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in milliseconds. */
 export const RESTORE_LEASE_MS = 15_000;
@@ -61,6 +71,8 @@ export const restoreRequests = {
       "topic?": topicOptions,
       /** Subscriptions from or to it, which the commit adds. Repeat the request to send more. */
       "subscriptions?": [subscription],
+      /** From feature level 4, new messages and partitions get ids far above these. */
+      "usedIds?": usedIds,
     },
     "queueReply",
     { needs: "atomicRestores" },

@@ -18,15 +18,17 @@ import { switchFlag } from "../../flags/flags.ts";
 import { formatBytes, formatCount, formatMs, formatTable } from "../../terminal/format.ts";
 import { formatState } from "../../messages/message_report.ts";
 import { messageJson } from "../../../http/common/json_forms.ts";
+import { LOST_MESSAGE_CAUSE } from "../../../queue/format/job_status.ts";
 
 const newline = Uint8Array.of(10);
 
 /** Explains why the message cannot be shown. */
 function notFoundMessage(report: MessageReport): string {
-  const { id, state, nextOffset } = report;
-  return state === "unpublished"
-    ? `${id} is not published yet: the next message of its partition gets offset ${nextOffset}`
-    : explainGone(report);
+  const { id, state, offset, nextOffset } = report;
+  if (state !== "unpublished") return explainGone(report);
+  return offset < nextOffset
+    ? `${id} does not exist: ${LOST_MESSAGE_CAUSE}`
+    : `${id} is not published yet: the next message of its partition gets offset ${nextOffset}`;
 }
 
 export const msgGet = clusterCommand({

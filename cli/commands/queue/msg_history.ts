@@ -42,7 +42,7 @@ function clientLabel({ sessionId, consumerId, clientName = "" }: MessageHappenin
 
 /** Explains why the history is empty. */
 function noHistoryMessage({ id, queue, state, historyMs }: MessageHistoryReport): string {
-  if (state === "unpublished") return `${id} is not published yet`;
+  if (state === "unpublished") return `${id} was not published to this queue`;
   if (historyMs === 0) {
     return `queue ${queue} keeps no history. To record future events, run: ` +
       `flowmq queue edit ${queue} --history 10m`;

@@ -1,0 +1,21 @@
+import { assert, assertEquals } from "@std/assert";
+import { FLOOR_MAX, FLOORS_MAX, OffsetFloors, offsetOutOfReach } from "./offset_floors.ts";
+
+Deno.test("a forgotten queue name still starts above its old offsets", () => {
+  const floors = new OffsetFloors();
+  floors.raise("first", 70);
+  floors.raise("first", 7);
+  assertEquals([floors.of("first"), floors.of("other")], [70, 0]);
+  for (let at = 0; at < FLOORS_MAX; at++) floors.raise(`queue-${at}`, 100 + at);
+  const restored = new OffsetFloors();
+  restored.restore(floors.capture());
+  assertEquals(restored.capture().offsetFloors!.length, 2 * FLOORS_MAX);
+  assertEquals([restored.of("first"), restored.of("queue-5")], [70, 105]);
+});
+
+Deno.test("a skip outruns a million messages per second, whatever the clock reports", () => {
+  assertEquals(offsetOutOfReach(17, -5), 2e9);
+  assert(offsetOutOfReach(17, 86_400_000) > 17 + 86_400 * 1e6);
+  assert(offsetOutOfReach(0, Infinity) < FLOOR_MAX / 5);
+  assertEquals(offsetOutOfReach(FLOOR_MAX, 1), FLOOR_MAX);
+});
