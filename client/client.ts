@@ -78,7 +78,6 @@ import {
   waitForBatch,
 } from "./batches/batch_requests.ts";
 import {
-  jobPlace,
   type JobStatus,
   jobStatus,
   waitForJob,
@@ -96,6 +95,7 @@ import {
   type ListTopicsOptions,
   putTopic,
 } from "./topics/topic_requests.ts";
+import { jobTarget } from "./common/job_id.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
@@ -701,7 +701,7 @@ export class Client implements AsyncDisposable {
    * Returns the status of a job: its state, attempts, last error, progress and result. In a queue
    * without a `resultTtlMs`, only the state and attempts of unfinished jobs are available.
    *
-   * @param id The job's id, which is the `id` of its publish receipt.
+   * @param id The `id` of the job's publish receipt, or `QUEUE/jobs/ID` for a `jobId`.
    * @param options The timeout and abort signal.
    * @returns The status of the job.
    * @throws {FlowMQError} with code `jobNotFound` when no such job was published,
@@ -709,14 +709,14 @@ export class Client implements AsyncDisposable {
    *   queue that keeps no records.
    */
   async job(id: string, options: WaitOptions = {}): Promise<JobStatus> {
-    return await jobStatus(this.#core, jobPlace(id), options);
+    return await jobStatus(this.#core, jobTarget(id), options);
   }
 
   /**
    * Waits until a job has finished, also through failovers and outages. Its queue must have a
    * `resultTtlMs`.
    *
-   * @param id The job's id, which is the `id` of its publish receipt.
+   * @param id The `id` of the job's publish receipt, or `QUEUE/jobs/ID` for a `jobId`.
    * @param options The longest wait, and an abort signal.
    * @returns The return value of the handler; `undefined` if the job was acked without a result.
    * @throws {JobFailedError} when the job was dead-lettered, expired, dropped or removed.
@@ -725,7 +725,7 @@ export class Client implements AsyncDisposable {
    * @throws {FlowMQError} with the codes of {@linkcode job}.
    */
   async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<unknown> {
-    return await waitForJob(this.#core, jobPlace(id), options);
+    return await waitForJob(this.#core, jobTarget(id), options);
   }
 
   /**
@@ -762,7 +762,8 @@ export class Client implements AsyncDisposable {
    * signal of its handler aborts with a `JobCanceledError`, and a later ack fails. Idempotent.
    * Needs the `manage` permission.
    *
-   * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts.
+   * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts. `QUEUE/jobs/ID` cancels all
+   *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived.
    * @param options Timeout and abort signal.
    * @returns Whether this call canceled the job, and in which state.
    * @throws {TypeError} when the string is not a job id.
@@ -778,7 +779,7 @@ export class Client implements AsyncDisposable {
    * ```
    */
   async cancelJob(job: string | MessagePlace, options: WaitOptions = {}): Promise<Cancellation> {
-    const place = typeof job === "object" && job !== null ? job : jobPlace(job);
+    const place = typeof job === "object" && job !== null ? job : jobTarget(job);
     return await cancelJob(this.#core, place, options);
   }
 

@@ -63,7 +63,6 @@ import type { MessageSchema } from "./typed/message_schema.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./worker/work_options.ts";
 import { work } from "./worker/worker.ts";
 import {
-  jobPlace,
   type JobStatus,
   jobStatus,
   waitForJob,
@@ -72,6 +71,7 @@ import {
 import { reportLeaseProgress } from "./receive/lease_progress.ts";
 import type { Subscription } from "../queue/format/topic.ts";
 import { listSubscriptions, type ListSubscriptionsOptions } from "./topics/topic_requests.ts";
+import { jobTarget } from "./common/job_id.ts";
 
 /**
  * A handle for a queue. `Client.queue()` returns one without contacting the cluster.
@@ -404,25 +404,25 @@ export class Queue<
   /**
    * Like `Client.job()`, with the result validated and typed by the `resultSchema`.
    *
-   * @param id The id of a job in this queue.
+   * @param id The id of a job in this queue, or the `jobId` of its publish.
    * @param options The timeout and abort signal.
    * @returns The status of the job.
    * @throws {MessageInvalidError} when the stored result does not match the schema.
    */
   async job(id: string, options: WaitOptions = {}): Promise<JobStatus<Result>> {
-    return await jobStatus(this.#host.core, jobPlace(id, this.name), options, this.#resultSchema);
+    return await jobStatus(this.#host.core, jobTarget(id, this.name), options, this.#resultSchema);
   }
 
   /**
    * Like `Client.waitForJob()`, with the result validated and typed by the `resultSchema`.
    *
-   * @param id The id of a job in this queue.
+   * @param id The id of a job in this queue, or the `jobId` of its publish.
    * @param options The longest wait, and an abort signal.
    * @returns The result of the job.
    * @throws {MessageInvalidError} when the stored result does not match the schema.
    */
   async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<Result> {
-    return await waitForJob(this.#host.core, jobPlace(id, this.name), options, this.#resultSchema);
+    return await waitForJob(this.#host.core, jobTarget(id, this.name), options, this.#resultSchema);
   }
 
   /**

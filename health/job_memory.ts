@@ -19,7 +19,7 @@ const LOWER_TTL = "Lower their result TTL with: flowmq queue edit QUEUE --result
 /** Lists the problems of one shard, the worst first. */
 export function jobMemoryProblems(shard: number, memory?: JobMemory): JobMemoryProblem[] {
   if (memory === undefined) return [];
-  const { completed, other } = memory;
+  const { completed, other, customIds } = memory;
   const problems: JobMemoryProblem[] = [];
   if (isNearlyFull(completed)) {
     const isFull = completed.bytes >= completed.bytesMax;
@@ -36,6 +36,13 @@ export function jobMemoryProblems(shard: number, memory?: JobMemory): JobMemoryP
     problems.push({
       kind: "jobRecordsNearlyFull",
       message: describe(`job failures, errors and progress in shard ${shard}`, other, effect),
+    });
+  }
+  if (customIds !== undefined && isNearlyFull(customIds)) {
+    const effect = "While it is full, messages with a jobId wait as for a full queue.";
+    problems.push({
+      kind: "jobRecordsNearlyFull",
+      message: describe(`custom job ids in shard ${shard}`, customIds, effect),
     });
   }
   return problems;

@@ -161,6 +161,7 @@ export const PERMISSIONS: {
 
   peek: ["partition", "consume"],
   findJob: ["partition", "publish", "consume"],
+  findCustomJob: ["partition", "publish", "consume"],
   findMessage: ["partition", "consume"],
   messageHistory: ["partition", "consume"],
   incoming: ["queue", "consume"],

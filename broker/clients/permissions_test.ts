@@ -163,6 +163,7 @@ function requestsOf(
     emptyPartition: { kind: "emptyPartition", partitionId },
     removeMessage: { kind: "removeMessage", partitionId, offset: 0 },
     promoteMessage: { kind: "promoteMessage", partitionId, offset: 0 },
+    findCustomJob: { kind: "findCustomJob", partitionId, customId: "a" },
     findJob: { kind: "findJob", partitionId, offset: 0 },
     reportProgress: {
       kind: "reportProgress",
@@ -292,6 +293,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     emptyPartition: "manage admin",
     removeMessage: "cancel manage admin",
     promoteMessage: "manage admin",
+    findCustomJob: "publish consume admin",
     findJob: "publish consume admin",
     reportProgress: "consume admin",
     cancelJob: "cancel manage admin",
@@ -536,6 +538,7 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     removeMessage: callerName,
     promoteMessage: callerName,
     findJob: callerName,
+    findCustomJob: callerName,
     reportProgress: callerName,
     cancelJob: callerName,
     replay: callerName,

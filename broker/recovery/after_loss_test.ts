@@ -130,7 +130,7 @@ for (const level of [3, FEATURE_LEVEL]) {
     const place = { partitionId: 1, queueId: 1, queueName: "q", partitionNumber: 0 };
     rig.apply({ kind: "createPartition", ...place, settings });
     const opened = rig.apply({ kind: "openSession", timeoutMs: 60_000, clientName: "test" });
-    assert(opened.kind === "sessionOpened");
+    if (opened.kind !== "sessionOpened") throw new Error(opened.kind);
     const { sessionId } = opened;
     const publish = (baseSequence: number) => {
       const batch = { sessionId, partitionId: 1, baseSequence, count: 1, bytes: 1 };

@@ -8,11 +8,18 @@ import { type FoundJob, hasFeature, isPendingJob } from "../../queue/mod.ts";
 import { COMMAND_BOUNDS, type RequestOf, utf8Length } from "../../wire/mod.ts";
 import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
 
-export function findJob(call: ShardCall, request: RequestOf<"findJob">): void {
+export function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob">): void {
   const { link, shard } = call;
-  const { partitionId, home, waitMs = 0 } = request;
-  const find = (): FoundJob | undefined =>
-    shard.machine.partition(partitionId)?.job(request.offset, home);
+  const { partitionId, waitMs = 0 } = request;
+  if (request.kind === "findCustomJob" && !hasFeature(shard.machine.level, "customJobIds")) {
+    return rejectUnsupported(link, call.frame, shard, "customJobIds");
+  }
+  const find = (): FoundJob | undefined => {
+    const partition = shard.machine.partition(partitionId);
+    return request.kind === "findJob"
+      ? partition?.job(request.offset, request.home)
+      : partition?.customJob(request.customId);
+  };
   call.read(() => {
     const job = find();
     const mustWait = job !== undefined && isPendingJob(job.state) && job.resultTtlMs > 0;

@@ -342,6 +342,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   // Jobs.
 
   findJob,
+  findCustomJob: findJob,
   reportProgress,
 
   // Schedules.

@@ -20,6 +20,7 @@ import {
   textFlag,
 } from "./flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
+import { parseJobId } from "../../client/common/job_id.ts";
 
 /** The default client address of a node. */
 export const defaultClientAddress = "127.0.0.1:7400";
@@ -81,6 +82,24 @@ export const messageIdArgument = {
   name: "ID",
   help: "QUEUE/PARTITION/OFFSET, as printed by flowmq pub and flowmq queue peek --long.",
 } as const;
+
+export const jobIdArgument = {
+  name: "ID",
+  help: "QUEUE/PARTITION/OFFSET, as printed by flowmq pub, or QUEUE/jobs/ID for a --job-id.",
+} as const;
+
+/**
+ * Validates and returns a job id.
+ *
+ * @throws {UsageError} If the id is malformed.
+ */
+export function checkJobId(id: string): string {
+  if (parseJobId(id) !== undefined) return id;
+  throw new UsageError(
+    `${JSON.stringify(id)} is not a valid job ID: expected QUEUE/PARTITION/OFFSET, such as ` +
+      "orders/0/17, or QUEUE/jobs/ID for a --job-id",
+  );
+}
 
 /**
  * Validates and returns a message id.

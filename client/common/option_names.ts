@@ -23,7 +23,6 @@ const foreignOptionHints: ReadonlyMap<string, string> = new Map(Object.entries({
   expires: "use `ttlMs` to set a TTL",
   expiration: "use `ttlMs` to set a TTL",
   persistent: "every message is persisted on a majority of the nodes",
-  jobId: "use `unique` to set a deduplication key",
   attempts: "the queue setting `maxDeliveries` limits the number of attempts",
   noAck: "every message must be acked with `ack()`",
   autoAck: "every message must be acked with `ack()`",

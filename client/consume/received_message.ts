@@ -18,6 +18,8 @@ import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import { batchIdOf } from "../publish/batch_membership.ts";
+import { customIdOf } from "../../queue/format/custom_job_id.ts";
+import { formatJobId } from "../common/job_id.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {
@@ -92,9 +94,11 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
 
   /**
    * The id for `Client.job()`. It is the message id, except after a redrive, when it is the id of
-   * the message that was first published.
+   * the message that was first published. If the publisher chose a `jobId`, it is `QUEUE/jobs/ID`.
    */
   get jobId(): string {
+    const customId = customIdOf(this.headers);
+    if (customId !== undefined) return formatJobId({ queue: this.queue, customId });
     const id = this.headers[JOB_ID_HEADER];
     return placeOfId(this.queue, id) === undefined ? this.id : id!;
   }

@@ -4,31 +4,28 @@
  * @module
  */
 
-import {
-  type FoundJob,
-  isPendingJob,
-  type JobState,
-  LOST_MESSAGE_CAUSE,
-} from "../../queue/format/job_status.ts";
+import { type FoundJob, isPendingJob, type JobState } from "../../queue/format/job_status.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
-import { argumentTypeError, ErrorCode, type PartitionInfo } from "../../wire/mod.ts";
+import { ErrorCode } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";
-import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
-import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";
+import { formatJobId, type JobTarget } from "../common/job_id.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { decodeResult, validateResult } from "../typed/job_result.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
+import { type LocatedJob, locateJob, noRecords, notFound } from "./job_lookup.ts";
 
 /** The status of a job. */
 export interface JobStatus<Result = unknown> {
-  /** The job's id, such as `thumbnails/0/17`. */
+  /** The job's id, such as `thumbnails/0/17` or `thumbnails/jobs/photo-7`. */
   readonly id: string;
   /** The state of the job. */
   readonly state: JobState;
-  /** The id of its newest message. It differs from `id` after a redrive. */
+  /** The id of its newest message. It differs from `id` after a redrive, and for a custom id. */
   readonly messageId: string;
   /**
    * The number of deliveries, including one in progress and those that were released, so it can
@@ -91,27 +88,10 @@ export class JobFailedError extends FlowMQError {
   }
 }
 
-/** A partition's report about a job. */
-export interface LocatedJob {
-  readonly found: FoundJob;
-  readonly partition: PartitionInfo;
-}
-
 /** The duration of one long poll. */
 const POLL_MS = 30_000;
 
 const timedOut = new Error("Timed out");
-
-/** Parses a job id, which must be in `queue` if that is given, or throws a `TypeError`. */
-export function jobPlace(id: string, queue?: string): MessagePlace {
-  const place = typeof id === "string" ? parseMessageId(id) : undefined;
-  if (place !== undefined && (queue ?? place.queue) === place.queue) return place;
-  throw argumentTypeError(
-    `Cannot find job ${JSON.stringify(id)}: invalid id, expected ${
-      queue ?? "QUEUE"
-    }/PARTITION/OFFSET`,
-  );
-}
 
 /** A schema that validates the result, or a JSON parser for the result and the progress. */
 type ResultReader<Result> = MessageSchema<Result> | ((json: string) => Result);
@@ -123,25 +103,25 @@ type ResultReader<Result> = MessageSchema<Result> | ((json: string) => Result);
  */
 export async function jobStatus<Result>(
   core: ClientCore,
-  place: MessagePlace,
+  target: JobTarget,
   options: WaitOptions,
   schema?: ResultReader<Result>,
   waitMs = 0,
 ): Promise<JobStatus<Result>> {
   checkOptionNames("find a job", options, waitOptionNames);
-  const located = await locateJob(core, place, options, waitMs);
-  if (waitMs > 0) checkAwaitable(place, located.found);
-  return await statusOf(place, located, schema);
+  const located = await locateJob(core, target, options, waitMs);
+  if (waitMs > 0) checkAwaitable(target, located.found);
+  return await statusOf(target, located, schema);
 }
 
 /** See `Client.waitForJob()`. */
 export async function waitForJob<Result>(
   core: ClientCore,
-  place: MessagePlace,
+  target: JobTarget,
   options: WaitForJobOptions,
   schema?: MessageSchema<Result>,
 ): Promise<Result> {
-  const job = await finishedJob(core, place, options, schema);
+  const job = await finishedJob(core, target, options, schema);
   const failure = failureOf(job);
   if (failure !== undefined) throw failure;
   if (job.hasResult || schema === undefined) return job.result as Result;
@@ -157,7 +137,7 @@ export function failureOf(job: JobStatus): FlowMQError | undefined {
 /** Waits until a job has finished in any way, through any outage, and returns its status. */
 export async function finishedJob<Result>(
   core: ClientCore,
-  place: MessagePlace,
+  target: JobTarget,
   options: WaitForJobOptions,
   schema?: ResultReader<Result>,
 ): Promise<JobStatus<Result>> {
@@ -174,9 +154,11 @@ export async function finishedJob<Result>(
   try {
     for (;;) {
       try {
-        const located = await locateJob(core, place, { signal }, POLL_MS);
-        if (!isPendingJob(located.found.state)) return await statusOf(place, located, schema);
-        checkAwaitable(place, located.found);
+        const located = await locateJob(core, target, { signal }, POLL_MS);
+        const { state } = located.found;
+        const mayArrive = state === "unknown" && "customId" in target;
+        if (!mayArrive && !isPendingJob(state)) return await statusOf(target, located, schema);
+        checkAwaitable(target, located.found);
         cause = undefined;
       } catch (error) {
         if (!(error instanceof RequestTimeoutError) || signal?.aborted) throw error;
@@ -185,98 +167,28 @@ export async function finishedJob<Result>(
     }
   } catch (error) {
     if (error !== timedOut) throw error;
-    const what = `wait for job ${formatMessageId(place)}`;
+    const unfinished = `the job has not ${"customId" in target ? "arrived or " : ""}finished`;
+    const what = `wait for job ${formatJobId(target)}`;
     throw new RequestTimeoutError(what, timeoutMs, {
       maybeApplied: false,
       cause,
-      detail: cause === undefined ? "the job has not finished" : "the cluster is not responding",
+      detail: cause === undefined ? unfinished : "the cluster is not responding",
     });
   } finally {
     deadline?.end();
   }
 }
 
-/**
- * Finds the newest message of a job. A redrive may have put it into any partition of the queue.
- *
- * @param waitMs How long to wait for a pending job to finish. It may return earlier.
- */
-export async function locateJob(
-  core: ClientCore,
-  place: MessagePlace,
-  options: WaitOptions,
-  waitMs = 0,
-): Promise<LocatedJob> {
-  const { queues } = core;
-  const homeIn = ({ partitions }: { readonly partitions: readonly PartitionInfo[] }) =>
-    partitions.find(({ number }) => number === place.partition);
-  const ask = (partition: PartitionInfo, ms: number) =>
-    askPartition(core, place, partition, options, ms);
-  let home: LocatedJob | undefined;
-  try {
-    const cached = homeIn(await queues.find(place.queue, options, "publish", "consume"));
-    home = cached && await ask(cached, waitMs);
-  } catch (error) {
-    // The cached queue may have been deleted, recreated or moved.
-    if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-  }
-  if (home !== undefined && !mayContinue(home.found)) return home;
-  const queue = await queues.refresh(place.queue, options, "publish", "consume");
-  const partition = homeIn(queue);
-  if (partition === undefined) throw notFound(place);
-  if (home?.partition.id !== partition.id) home = await ask(partition, waitMs);
-  if (!mayContinue(home.found)) return home;
-  const others = queue.partitions.filter((other) => other !== partition);
-  const newest = (await Promise.all(others.map((other) => ask(other, 0))))
-    .reduce((best, one) => rankOf(one.found) > rankOf(best.found) ? one : best, home);
-  if (waitMs === 0 || !isPendingJob(newest.found.state)) return newest;
-  return await ask(newest.partition, waitMs);
-}
-
-/** Whether a redrive may have continued a job in another partition. */
-function mayContinue({ state, resultTtlMs }: FoundJob): boolean {
-  return resultTtlMs > 0 && (state === "failed" || state === "unrecorded");
-}
-
-/** Orders the messages of one job. Every message but the newest has failed. */
-function rankOf({ state, finishedAtMs }: FoundJob): number {
-  if (state === "unknown" || state === "unrecorded") return 0;
-  return state === "failed" ? finishedAtMs ?? Number.MAX_VALUE : Infinity;
-}
-
-async function askPartition(
-  core: ClientCore,
-  place: MessagePlace,
-  partition: PartitionInfo,
-  { signal, timeoutMs = core.settings.requestTimeoutMs }: WaitOptions,
-  waitMs: number,
-): Promise<LocatedJob> {
-  const found = await core.shards.request(
-    `find job ${formatMessageId(place)}`,
-    {
-      kind: "findJob",
-      partitionId: partition.id,
-      offset: place.offset,
-      ...(partition.number === place.partition ? {} : { home: place.partition }),
-      ...(waitMs === 0 ? {} : { waitMs }),
-    },
-    { signal, timeoutMs: waitMs === 0 ? timeoutMs : timeoutMs + waitMs },
-    partition.shard,
-    { moved: () => core.queues.evict(place.queue) },
-  );
-  return { found, partition };
-}
-
 async function statusOf<Result>(
-  place: MessagePlace,
+  target: JobTarget,
   { found, partition }: LocatedJob,
   schema: ResultReader<Result> = JSON.parse,
 ): Promise<JobStatus<Result>> {
-  const id = formatMessageId(place);
+  const id = formatJobId(target);
   const { state, offset, attempts, error, reason, progress, result, dueAtMs, finishedAtMs } = found;
-  if (state === "unknown") throw notFound(place);
+  if (state === "unknown") throw notFound(target);
   if (state === "unrecorded") {
-    if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", place);
+    if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", target);
     throw new FlowMQError(
       `Job ${id} has finished, but has no record: the record expired after the queue's ` +
         `resultTtlMs of ${found.resultTtlMs} ms, the job finished before the queue kept records, ` +
@@ -292,7 +204,7 @@ async function statusOf<Result>(
   return {
     id,
     state,
-    messageId: formatMessageId({ queue: place.queue, partition: partition.number, offset }),
+    messageId: formatMessageId({ queue: target.queue, partition: partition.number, offset }),
     attempts,
     ...(error === undefined ? {} : { error }),
     ...(reason === undefined ? {} : { reason }),
@@ -305,23 +217,6 @@ async function statusOf<Result>(
   };
 }
 
-function checkAwaitable(place: MessagePlace, { state, resultTtlMs }: FoundJob): void {
-  if (resultTtlMs === 0 && isPendingJob(state)) throw noRecords("wait for", place);
-}
-
-function notFound(place: MessagePlace): FlowMQError {
-  return new FlowMQError(
-    `Job ${formatMessageId(place)} not found: it was never published, or ${LOST_MESSAGE_CAUSE}`,
-    {
-      code: ErrorCode.jobNotFound,
-    },
-  );
-}
-
-function noRecords(verb: string, place: MessagePlace): FlowMQError {
-  return new FlowMQError(
-    `Cannot ${verb} job ${formatMessageId(place)}: its queue keeps no job records. ` +
-      "Enable them with the queue setting resultTtlMs (flowmq queue edit --result-ttl)",
-    { code: ErrorCode.noJobRecords },
-  );
+function checkAwaitable(target: JobTarget, { state, resultTtlMs }: FoundJob): void {
+  if (resultTtlMs === 0 && isPendingJob(state)) throw noRecords("wait for", target);
 }

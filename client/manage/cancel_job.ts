@@ -11,7 +11,8 @@ import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
-import { locateJob } from "../jobs/job_status.ts";
+import type { CustomJob, JobTarget } from "../common/job_id.ts";
+import { locateJob, notFound } from "../jobs/job_lookup.ts";
 import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
 
 /**
@@ -32,8 +33,46 @@ export type Cancellation =
   | "finished"
   | "unknown";
 
-/** Cancels a job, following it through redrives if it has a record; see `Client.cancelJob()`. */
-export async function cancelJob(
+/** See `Client.cancelJob()`. */
+export function cancelJob(
+  core: ClientCore,
+  job: JobTarget,
+  options: WaitOptions,
+  precondition?: MessagePrecondition,
+): Promise<Cancellation> {
+  return "customId" in job
+    ? cancelByCustomId(core, job, options)
+    : cancelByPlace(core, job, options, precondition);
+}
+
+/** Cancels every unfinished job that has the id. */
+async function cancelByCustomId(
+  core: ClientCore,
+  job: CustomJob,
+  options: WaitOptions,
+): Promise<Cancellation> {
+  const results = new Set<Cancellation>();
+  for (;;) {
+    const { found: { state, offset }, partition } = await locateJob(core, job, options);
+    if (isPendingJob(state)) {
+      results.add(
+        await cancelMessage(
+          core,
+          { queue: job.queue, partition: partition.number, offset },
+          options,
+        ),
+      );
+      continue;
+    }
+    if (results.size === 0 && state === "unknown") throw notFound(job);
+    if (state === "canceled") results.add("alreadyCanceled");
+    const order = ["canceledRunning", "canceledWaiting", "unknown", "alreadyCanceled"] as const;
+    return order.find((result) => results.has(result)) ?? "finished";
+  }
+}
+
+/** Follows the job through redrives if it has a record. */
+async function cancelByPlace(
   core: ClientCore,
   place: MessagePlace,
   options: WaitOptions,

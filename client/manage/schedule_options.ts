@@ -14,7 +14,6 @@ import {
   checkHeaders,
   type MessageHeaders,
   type ScheduleTiming,
-  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ScheduledMessage } from "../../queue/format/schedule.ts";
@@ -27,7 +26,8 @@ import {
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
-import { routedHeaders, withoutRoutingKey } from "../topics/routing_key.ts";
+import { routedHeaders, strictOptionNames } from "../topics/routing_key.ts";
+import { withJobId } from "../common/job_id.ts";
 
 /** When a schedule publishes, and what. Requires exactly one of `cron` and `everyMs`. */
 export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions {
@@ -141,7 +141,7 @@ export function checkSchedule(
   const { cron, everyMs, tz, timeZone = tz ?? "UTC", key } = options;
   const { unique, uniqueUntil } = options;
   const body = options.body === undefined ? "" : encodeBody(options.body);
-  checkOptionNames("add a schedule", options, knownNames, withoutRoutingKey(ownNames));
+  checkOptionNames("add a schedule", options, knownNames, strictOptionNames(ownNames));
   const headers = routedHeaders(options) ?? {};
   encodeProperties(options, clock);
   uniqueTimeOf({ unique, uniqueUntil });
@@ -156,7 +156,7 @@ export function checkSchedule(
     // CBOR encodes a Map like an object, so schedules have always accepted one.
     headers: headers instanceof Map
       ? headers
-      : checkHeaders(withoutJobId(withoutRequestHeaders(headers))),
+      : checkHeaders(withJobId(withoutRequestHeaders(headers), options.jobId)!),
     body: typeof body === "string" ? encoder.encode(body) : body,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),

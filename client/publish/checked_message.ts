@@ -19,7 +19,6 @@ import {
   utf8Length,
   withoutBatchHeaders,
   withoutDeathHistory,
-  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import { newBytes } from "../../wire/format/new_bytes.ts";
@@ -30,6 +29,7 @@ import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./messag
 import type { Membership } from "../../queue/format/job_batch.ts";
 import { encodeMembership, membershipOf, withMembership } from "./batch_membership.ts";
 import { routedHeaders } from "../topics/routing_key.ts";
+import { withJobId } from "../common/job_id.ts";
 
 /** A validated message, with encoded headers and options. */
 export interface CheckedMessage {
@@ -117,11 +117,11 @@ function headersOf(
   request: ReplyAddress | undefined,
   membership: Membership | undefined,
 ): Uint8Array | undefined {
-  const given = routedHeaders(properties);
+  const given = withJobId(routedHeaders(properties), properties.jobId);
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }
-  let headers = given && withoutDeathHistory(withoutJobId(withoutBatchHeaders(given)));
+  let headers = given && withoutDeathHistory(withoutBatchHeaders(given));
   if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
   if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
   return headers === undefined ? undefined : encodeShared(withoutRequestHeaders(headers));

@@ -30,6 +30,12 @@ export interface MessageProperties {
    * `flowmq-routing-key`. Unlike `key`, it does not affect the order.
    */
   readonly routingKey?: string | undefined;
+  /**
+   * An id of your choice, of up to 128 characters without `/`. The job can then be read, awaited and
+   * canceled as `QUEUE/jobs/ID` in each queue that it reaches, if that queue has a `resultTtlMs`. It
+   * does not deduplicate: for that, also pass it as `unique`.
+   */
+  readonly jobId?: string | number | undefined;
   /** Custom headers, as names and values. */
   readonly headers?: MessageHeaders | undefined;
   /** Delays delivery by at least this long, up to ten years. */
@@ -105,6 +111,7 @@ export interface OutgoingMessage<Body = string | Uint8Array> extends MessageProp
 export const propertyNames: OptionNames<MessageProperties> = [
   "key",
   "routingKey",
+  "jobId",
   "headers",
   "delayMs",
   "at",

@@ -36,7 +36,7 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session, SessionMember } from "../cluster/session.ts";
-import { asTopicError, isForTopic, withoutRoutingKey } from "../topics/routing_key.ts";
+import { asTopicError, isForTopic, strictOptionNames } from "../topics/routing_key.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
@@ -65,7 +65,7 @@ export interface NumberedProperties extends MessageProperties {
 }
 
 const numberedNames: OptionNames<NumberedProperties> = ["sequence", ...propertyNames];
-const strictNames = withoutRoutingKey(numberedNames);
+const strictNames = strictOptionNames(numberedNames);
 /**
  * Some programs pass the same options to a queue and to a producer, so the producer's own options
  * are tolerated here.

@@ -58,7 +58,7 @@ import { warnOnce } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import { asTopicError, isForTopic, withoutRoutingKey } from "../topics/routing_key.ts";
+import { asTopicError, isForTopic, strictOptionNames } from "../topics/routing_key.ts";
 
 /** Options for `publish()` and `publishBatch()`. */
 export interface PublishOptions {
@@ -92,7 +92,7 @@ const publishNames: OptionNames<PublishMessageOptions> = [
   ...publishOptionNames,
   ...propertyNames,
 ];
-const strictNames = withoutRoutingKey(propertyNames);
+const strictNames = strictOptionNames(propertyNames);
 const messageNames: OptionNames<OutgoingMessage> = ["body", ...propertyNames];
 
 /**

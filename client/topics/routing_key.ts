@@ -38,10 +38,10 @@ export function routedHeaders({ routingKey, headers }: Routed): MessageHeaders |
 
 /**
  * The options whose misspelling throws on a queue. Released versions ignored names such as
- * `routing_key`, so those only cause a warning.
+ * `routing_key` and `job_id`, so those only cause a warning.
  */
-export function withoutRoutingKey<Name extends string>(names: readonly Name[]): Name[] {
-  return names.filter((name) => name !== "routingKey");
+export function strictOptionNames<Name extends string>(names: readonly Name[]): Name[] {
+  return names.filter((name) => name !== "routingKey" && name !== "jobId");
 }
 
 /**

@@ -5,12 +5,12 @@
  */
 
 import { coreOf } from "../../client/client.ts";
-import { jobPlace, jobStatus } from "../../client/jobs/job_status.ts";
+import { jobStatus } from "../../client/jobs/job_status.ts";
 import { parseLossless } from "../../text/lossless_json.ts";
 import { anyJson, jobJson, jobShape } from "../common/job_json.ts";
 import { annotate, text } from "../common/json_schema.ts";
 import { httpLimits } from "../common/limits.ts";
-import { idOf } from "./messages.ts";
+import { cancellationResponse, idOf } from "./messages.ts";
 import {
   json,
   jsonBody,
@@ -21,33 +21,68 @@ import {
 } from "./operation.ts";
 import { duration } from "./parameters.ts";
 import { lostLeaseResponse } from "./receiving.ts";
+import { type JobTarget, jobTarget } from "../../client/common/job_id.ts";
+import { cancelJob } from "../../client/manage/cancel_job.ts";
+import { customIdProblem } from "../../queue/format/custom_job_id.ts";
+import { RequestError } from "../common/problem.ts";
 
 const tag = "Messages";
+
+const statusExchange = {
+  method: "GET",
+  tag,
+  query: {
+    wait: duration(
+      "The long-poll time if the job has not finished. Afterward, its current status is returned. Default: 0.",
+      httpLimits.waitMsMax,
+    ),
+  },
+  answers: {
+    200: jsonResponseSpec("The status of the job", jobShape),
+    409: problemResponseSpec("The queue keeps no job records"),
+    410: problemResponseSpec("The job has finished, and its record has expired"),
+  },
+} as const;
+
+function customJob({ queue, jobId }: { queue: string; jobId: string }): JobTarget {
+  const problem = customIdProblem(jobId);
+  if (problem !== undefined) throw new RequestError(`Cannot find the job: ${problem}`);
+  return { queue, customId: jobId };
+}
 
 export const jobOperations = [
   operation({
     id: "getJob",
-    method: "GET",
     path: "/v1/queues/{queue}/messages/{partition}/{offset}/job",
-    tag,
     summary: "Get the state, progress and result of a job, or wait until it has finished",
     description: "Errors, progress, finished jobs and waiting need the queue setting resultTtlMs.",
-    query: {
-      wait: duration(
-        "The long-poll time if the job has not finished. Afterward, its current status is returned. Default: 0.",
-        httpLimits.waitMsMax,
-      ),
-    },
-    answers: {
-      200: jsonResponseSpec("The status of the job", jobShape),
-      409: problemResponseSpec("The queue keeps no job records"),
-      410: problemResponseSpec("The job has finished, and its record has expired"),
-    },
+    ...statusExchange,
     async handle({ client, path, query, wait }) {
-      const place = jobPlace(idOf(path));
-      return json(
-        jobJson(await jobStatus(coreOf(client), place, wait, parseLossless, query.wait)),
-      );
+      const job = jobTarget(idOf(path));
+      return json(jobJson(await jobStatus(coreOf(client), job, wait, parseLossless, query.wait)));
+    },
+  }),
+  operation({
+    id: "getCustomJob",
+    path: "/v1/queues/{queue}/jobs/{jobId}",
+    summary:
+      "Get a job by the id that its publisher chose, or wait until it has arrived and finished",
+    description: "The queue needs the setting resultTtlMs.",
+    ...statusExchange,
+    async handle({ client, path, query, wait }) {
+      const job = customJob(path);
+      return json(jobJson(await jobStatus(coreOf(client), job, wait, parseLossless, query.wait)));
+    },
+  }),
+  operation({
+    id: "cancelCustomJob",
+    method: "POST",
+    path: "/v1/queues/{queue}/jobs/{jobId}:cancel",
+    tag,
+    summary: "Cancel the unfinished jobs with an id that their publisher chose",
+    answers: { 200: cancellationResponse },
+    async handle({ client, path, wait }) {
+      return json({ cancellation: await cancelJob(coreOf(client), customJob(path), wait) });
     },
   }),
   operation({

@@ -32,6 +32,19 @@ export const preview = integerParameter(
   { minimum: 0 },
 );
 
+export const cancellationResponse = jsonResponseSpec(
+  "Whether this request canceled the job, and in which state; unknown if a response was lost",
+  {
+    cancellation: word(
+      "canceledWaiting",
+      "canceledRunning",
+      "alreadyCanceled",
+      "finished",
+      "unknown",
+    ),
+  },
+);
+
 /** Builds a message id from the path parameters. */
 export function idOf(
   { queue, partition, offset }: { queue: string; partition: string; offset: string },
@@ -148,20 +161,7 @@ export const messageOperations = [
     tag,
     summary: "Cancel a waiting or running job",
     query: precondition,
-    answers: {
-      200: jsonResponseSpec(
-        "Whether this request canceled the job, and in which state; unknown if a response was lost",
-        {
-          cancellation: word(
-            "canceledWaiting",
-            "canceledRunning",
-            "alreadyCanceled",
-            "finished",
-            "unknown",
-          ),
-        },
-      ),
-    },
+    answers: { 200: cancellationResponse },
     async handle({ client, path, query: { queueId }, wait }) {
       const place = messagePlace(idOf(path));
       return json({ cancellation: await cancelJob(coreOf(client), place, wait, { queueId }) });

@@ -35,6 +35,7 @@ import {
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
 import { warnOfMissingTopics } from "./warnings.ts";
+import { customIdProblem } from "../../queue/format/custom_job_id.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 
@@ -81,6 +82,7 @@ const query = {
     "With debounce: the maximum wait, measured from the first message of a burst.",
     messageTimeMsMax,
   ),
+  "job-id": text("An id of your choice, with which the job can be read, awaited and canceled."),
   join: text("The ticket of an unfinished job batch. The message becomes a member of it."),
   create: booleanParameter("Whether to create the queue if it does not exist. Default: true."),
   "routing-key": text("The routing key, which the subscriptions of a topic match."),
@@ -100,6 +102,7 @@ const OPTIONS: Readonly<Record<string, string>> = {
   "unique-until": "uniqueUntil",
   debounce: "debounceMs",
   "debounce-max": "debounceMaxMs",
+  "job-id": "jobId",
   join: "batchTicket",
   "fail-when-full": "failWhenFull",
   timeout: "timeoutMs",
@@ -113,6 +116,8 @@ function optionsOf(
   for (const [name, value] of Object.entries(query)) {
     if (name !== "lines") options[OPTIONS[name] ?? name] = value;
   }
+  const idProblem = typeof options.jobId === "string" && customIdProblem(options.jobId);
+  if (idProblem) throw new RequestError(`Cannot publish: ${idProblem}`);
   if (routingKey === undefined) return options;
   const problem = routingKeyProblem(routingKey);
   if (problem !== undefined) throw new RequestError(problem);

@@ -13,6 +13,7 @@ import type {
 } from "../../client/mod.ts";
 import { routedHeaders } from "../../client/topics/routing_key.ts";
 import type { Delivery } from "./shapes.ts";
+import { customIdProblem } from "../../queue/format/custom_job_id.ts";
 
 /** A message before it is published. */
 export interface SourceMessage {
@@ -51,6 +52,7 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
   "uniqueDigest",
   "debounceMs",
   "debounceMaxMs",
+  "jobId",
 ];
 
 /**
@@ -87,6 +89,7 @@ export function publishedMessage(
     throw new SyntaxError("options must be a JSON object");
   }
   rejectUnknown("option", options ?? {}, optionNames);
+  checkJobId((options as MessageProperties | undefined)?.jobId);
   return {
     body: bodyOf(object),
     properties: {
@@ -127,6 +130,12 @@ function propertiesOf(
   return Number.isNaN(publishedAtMs)
     ? { ...others, delayMs }
     : { ...others, at: publishedAtMs + delayMs };
+}
+
+function checkJobId(jobId: unknown): void {
+  if (jobId === undefined || jobId === null) return;
+  const problem = typeof jobId === "string" ? customIdProblem(jobId) : "jobId must be a string";
+  if (problem !== undefined) throw new SyntaxError(problem);
 }
 
 function bodyOf({ body, bodyBase64 }: Readonly<Record<string, unknown>>): Uint8Array {

@@ -90,6 +90,7 @@ export const outgoing = named("Outgoing", {
     "uniqueDigest?": text,
     "debounceMs?": uint,
     "debounceMaxMs?": uint,
+    "jobId?": text,
   }, "Publish options. atMs is in milliseconds since 1970."),
 }, "A message to publish. It needs body or bodyBase64.");
 

@@ -16,6 +16,7 @@ import type { NodeStatus } from "../../wire/mod.ts";
 import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";
+import type { JobMemoryPool } from "../../queue/format/job_memory.ts";
 
 /** The inputs of a node's metrics. */
 export interface NodeFacts {
@@ -184,8 +185,8 @@ function shardMetrics(
 function jobMemoryMetrics({ shards }: NodeStatus): Metric[] {
   const samples = (field: "bytes" | "bytesMax"): Sample[] =>
     shards.flatMap(({ id, jobMemory }) =>
-      jobMemory === undefined ? [] : (["completed", "other"] as const).map((pool) => ({
-        value: jobMemory[pool][field],
+      Object.entries<JobMemoryPool>({ ...jobMemory }).map(([pool, use]) => ({
+        value: use[field],
         labels: { shard: id, pool },
       }))
     );

@@ -156,6 +156,8 @@ export const FEATURES = {
   memberLists: 4,
   /** A recreated, restored or recovered queue skips the offsets of earlier jobs (`offset_floors.ts`). */
   uniqueIds: 4,
+  /** Jobs are found by the ids that their publishers chose (`custom_ids.ts`). */
+  customJobIds: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

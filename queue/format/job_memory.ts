@@ -23,6 +23,8 @@ export interface JobMemory {
   readonly completed: JobMemoryPool;
   /** Errors, progress and all other endings. They are not recorded while it is full. */
   readonly other: JobMemoryPool;
+  /** The ids that publishers chose. Messages with one wait while it is full. Absent if unused. */
+  readonly customIds?: JobMemoryPool;
 }
 
 /** `deploy/prometheus/alerts.yml` uses the same fraction. */
@@ -38,5 +40,9 @@ export function visibleJobMemory(memory: JobMemory, canSee: (queue: string) => b
     ...pool,
     queues: pool.queues.filter(({ name }) => canSee(name)),
   });
-  return { completed: visible(memory.completed), other: visible(memory.other) };
+  return {
+    completed: visible(memory.completed),
+    other: visible(memory.other),
+    ...(memory.customIds && { customIds: visible(memory.customIds) }),
+  };
 }

@@ -131,6 +131,8 @@ export type PartitionContent =
   }
   /** Finished jobs as in `job_record.ts`, in the order in which they ended. */
   | { readonly kind: "jobRecords"; readonly records: Uint8Array }
+  /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
+  | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
   /** Only if the partition has a history. A long client list spans several of these parts. */
   | HistoryPart & { readonly kind: "history" }
   /** Oldest first. */

@@ -12,6 +12,8 @@ import { refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { customIdOf } from "../format/custom_job_id.ts";
+import type { MessageLabels } from "../format/feeds.ts";
 
 /** Why acks in a queue with job records are rejected; `undefined` if they are not. */
 export function ackRejection(
@@ -37,6 +39,34 @@ export function ackRejection(
   // Consumers that send no results may be older, and then retry only the errors that they know.
   const mayBeOlder = results === undefined && sessionId !== 0;
   return recordsFull(tables, mayBeOlder ? "overloaded" : "jobRecordsFull");
+}
+
+/** The custom ids of arriving messages, by position; `undefined` if there are none to record. */
+export function arrivingCustomIds(
+  { level }: ShardTables,
+  { jobs }: Partition,
+  count: number,
+  labels: Pick<MessageLabels, "headersOf"> | undefined,
+): Map<number, string> | undefined {
+  if (jobs === undefined || labels === undefined || !hasFeature(level, "customJobIds")) {
+    return undefined;
+  }
+  let ids: Map<number, string> | undefined;
+  for (let position = 0; position < count; position++) {
+    const id = customIdOf(labels.headersOf(position));
+    if (id !== undefined) (ids ??= new Map()).set(position, id);
+  }
+  return ids;
+}
+
+/** Why messages with custom ids must wait, as for a full queue; `undefined` if they need not. */
+export function customIdsRejection({ jobBudget, shard }: ShardTables): Reply | undefined {
+  if (jobBudget.customIdBytes < jobBudget.customIdBytesMax) return undefined;
+  return refused(
+    "queueFull",
+    `The memory for custom job ids in shard ${shard} is full. Retry when jobs have finished and ` +
+      "their records have expired, or lower the resultTtlMs of its queues",
+  );
 }
 
 /** Stores the progress of jobs for their lease holder. */

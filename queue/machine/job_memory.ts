@@ -10,25 +10,28 @@ import type { Partition } from "../partition/partition.ts";
 
 const QUEUES_MAX = 3;
 
+type PoolField = "ackedBytes" | "otherBytes" | "customIdBytes";
+
 /** `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full. */
 export function measureJobMemory(
   budget: JobBudget,
   partitions: Iterable<Partition>,
 ): JobMemory | undefined {
-  if (budget.ackedBytes === 0 && budget.otherBytes === 0) return undefined;
-  const pool = (field: "ackedBytes" | "otherBytes", bytesMax: number): JobMemoryPool => {
+  if (budget.ackedBytes + budget.otherBytes + budget.customIdBytes === 0) return undefined;
+  const pool = (field: PoolField, bytesMax: number): JobMemoryPool => {
     const use = { bytes: budget[field], bytesMax };
     return { ...use, queues: isNearlyFull(use) ? largestQueues(partitions, field) : [] };
   };
   return {
     completed: pool("ackedBytes", budget.bytesMax),
     other: pool("otherBytes", budget.failureBytesMax),
+    ...(budget.customIdBytes > 0 && { customIds: pool("customIdBytes", budget.customIdBytesMax) }),
   };
 }
 
 function largestQueues(
   partitions: Iterable<Partition>,
-  field: "ackedBytes" | "otherBytes",
+  field: PoolField,
 ): JobMemoryPool["queues"] {
   const byQueue = new Map<string, number>();
   for (const { jobs, identity: { queueName } } of partitions) {

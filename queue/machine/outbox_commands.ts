@@ -21,7 +21,7 @@ import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { ackRejection } from "./job_commands.ts";
+import { ackRejection, arrivingCustomIds, customIdsRejection } from "./job_commands.ts";
 import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
 
@@ -150,6 +150,14 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
     return notUpgraded(tables);
   }
   if (partition.isFull) return queueFull(partition.identity);
+  const customIds = arrivingCustomIds(
+    tables,
+    partition,
+    count,
+    command.labels ?? command.returning,
+  );
+  const rejection = customIds && customIdsRejection(tables);
+  if (rejection !== undefined) return rejection;
   const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
     hasFeature(tables.level, "largeTransfers");
   // The reconciler continues with small transfers.
@@ -167,6 +175,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
     batchMembers && arrivingMembers(tables, batchMembers, true, count),
   );
   if (command.returning !== undefined) partition.linkJobs(count, command.returning);
+  if (customIds !== undefined) partition.identifyJobs(firstOffset, customIds);
   tables.transferMarks.set(partitionId, sourceShard, lastId);
   tables.touch(partition);
   return { kind: "transferred", takenId: lastId, firstOffset };

@@ -36,7 +36,12 @@ import { queueSettingsProblem, sharedSettings } from "../format/settings.ts";
 import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { ackRejection, announceJobSettings } from "./job_commands.ts";
+import {
+  ackRejection,
+  announceJobSettings,
+  arrivingCustomIds,
+  customIdsRejection,
+} from "./job_commands.ts";
 import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
 import { LOST_MESSAGE_CAUSE } from "../format/job_status.ts";
@@ -100,7 +105,9 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   // Rejections from here on consume no sequence numbers: the batch may be retried, here or
   // elsewhere.
   const { batchMembers } = command;
+  const customIds = arrivingCustomIds(tables, partition, count, command.labels);
   const rejection = publishRejection(partition, command) ??
+    (customIds && customIdsRejection(tables)) ??
     (batchMembers && membersRejection(tables, partition, batchMembers, count));
   if (rejection !== undefined) return rejection;
   const { index, term, timestampMs: publishedAtMs } = meta;
@@ -119,6 +126,10 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   );
   let repeats = stored === 0 ? undefined : partition.repeats;
   if (stored > admitted) partition.overflowFrom(firstOffset + admitted);
+  if (customIds !== undefined) {
+    for (let position = admitted; position < count; position++) customIds.delete(position);
+    partition.identifyJobs(firstOffset, customIds);
+  }
   if (admitted < count) repeats = withOverflow(repeats, admitted, count);
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
   tables.touch(partition);

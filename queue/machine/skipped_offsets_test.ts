@@ -1,4 +1,4 @@
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { searchSize } from "../../tests/search_size.ts";
 import { JobsShard } from "../_model/jobs_shard.ts";
@@ -50,7 +50,7 @@ class Twin extends JobsShard {
 
   work(countMax: number, operation: SettleOperation | undefined): number[] {
     const reply = this.apply({ kind: "receive", partitionId, countMax, leaseMs: 300 });
-    assert(reply.kind === "received");
+    if (reply.kind !== "received") throw new Error(reply.kind);
     const offsets = reply.messages.map(({ offset }) => offset);
     const deliveryCounts = reply.messages.map(({ deliveryCount }) => deliveryCount);
     if (operation !== undefined) {

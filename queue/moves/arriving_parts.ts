@@ -144,6 +144,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "dated":
     case "parked":
     case "jobNotes":
+    case "customIds":
     case "replayable":
     case "replaying":
     case "copies":

@@ -95,10 +95,14 @@ export class JobRecords {
     this.#index(chunk);
   }
 
+  has(offset: number): boolean {
+    return this.#addressOf(offset) !== 0;
+  }
+
   /** Finds a record. Its result is a view of the chunk. */
   get(offset: number): JobRecord | undefined {
-    const address = this.#pages.get(Math.floor(offset / PAGE_OFFSETS))?.[offset % PAGE_OFFSETS];
-    if (address === undefined || address === 0) return undefined;
+    const address = this.#addressOf(offset);
+    if (address === 0) return undefined;
     const chunk = this.#chunkAt(address);
     const { bytes, view } = chunk;
     const at = address - chunk.address;
@@ -166,6 +170,11 @@ export class JobRecords {
     }
     for (const page of this.#pages.values()) count -= page[PAGE_OFFSETS]!;
     invariant(count === 0, "Every job record is indexed");
+  }
+
+  /** 0 if the job has no record. */
+  #addressOf(offset: number): number {
+    return this.#pages.get(Math.floor(offset / PAGE_OFFSETS))?.[offset % PAGE_OFFSETS] ?? 0;
   }
 
   /** Adds the record that was just written at the end of a chunk. */

@@ -22,6 +22,7 @@ import type { PartitionIdentity } from "../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
 import type { DeathReason } from "../format/transfer.ts";
+import { CustomIds, type CustomIdsCapture, partsOfCustomIds } from "./custom_ids.ts";
 
 /** The offset in `Effects.jobsEnded` that stands for any job of the partition. */
 export const ANY_JOB = -1;
@@ -44,11 +45,17 @@ export class JobBudget {
   ackedBytes = 0;
   /** All other records, the notes and the links. */
   otherBytes = 0;
+  /** The ids that publishers chose. A message with one is rejected while they are at their limit. */
+  customIdBytes = 0;
 
   constructor(readonly bytesMax: number) {}
 
   get isFull(): boolean {
     return this.ackedBytes >= this.bytesMax;
+  }
+
+  get customIdBytesMax(): number {
+    return Math.floor(this.bytesMax / 2);
   }
 
   /** The limit of `otherBytes` for failures, errors and progress. */
@@ -90,6 +97,7 @@ export interface JobShard {
 export interface JobsCapture {
   readonly notes: readonly (readonly [offset: number, note: JobNote])[];
   readonly records: readonly Uint8Array[];
+  readonly customIds: CustomIdsCapture;
 }
 
 export class JobTable implements RecordObserver {
@@ -99,7 +107,12 @@ export class JobTable implements RecordObserver {
   readonly #notes = new Map<number, JobNote>();
   /** By origin: the redriven messages of that job that have a note or a record. */
   readonly #links = new Map<number, number[]>();
+  readonly #customIds = new CustomIds((bytes) => {
+    this.#customIdBytes += bytes;
+    this.#budget.customIdBytes += bytes;
+  });
   #budget: JobBudget;
+  #customIdBytes = 0;
   #ackedBytes = 0;
   #otherBytes = 0;
 
@@ -110,7 +123,7 @@ export class JobTable implements RecordObserver {
   }
 
   get isEmpty(): boolean {
-    return this.#records.isEmpty && this.#notes.size === 0;
+    return this.#records.isEmpty && this.#notes.size === 0 && this.#customIds.size === 0;
   }
 
   /** Its part of {@linkcode JobBudget.ackedBytes}. */
@@ -121,6 +134,11 @@ export class JobTable implements RecordObserver {
   /** Its part of {@linkcode JobBudget.otherBytes}. */
   get otherBytes(): number {
     return this.#otherBytes;
+  }
+
+  /** Its part of {@linkcode JobBudget.customIdBytes}. */
+  get customIdBytes(): number {
+    return this.#customIdBytes;
   }
 
   /** When the oldest record expires; `Infinity` if there is none. */
@@ -140,6 +158,16 @@ export class JobTable implements RecordObserver {
   /** The newest message in this partition that a redrive created for a job. */
   linkOf(origin: number): number | undefined {
     return this.#links.get(origin)?.reduce((a, b) => Math.max(a, b));
+  }
+
+  /** The jobs that have a custom id, oldest first. */
+  offsetsOf(customId: string): Iterable<number> {
+    return this.#customIds.offsetsOf(customId);
+  }
+
+  /** Records the custom id of a new job, which must be live or have a record. */
+  identify(offset: number, customId: string): void {
+    this.#customIds.add(offset, customId);
   }
 
   /** Changes the note of a live job. Returns `false` if there is no memory for it. */
@@ -181,6 +209,7 @@ export class JobTable implements RecordObserver {
       const share = BULK_ENDINGS.has(ending) ? Share.bulk : Share.failures;
       // A note takes more memory than its record, so that record always fits.
       if (note === undefined && !this.#budget.fits(RECORD_BYTES + result.length, share)) {
+        this.#customIds.delete(offset);
         return false;
       }
     }
@@ -202,6 +231,9 @@ export class JobTable implements RecordObserver {
     for (const offset of messages.offsets()) if (messages.isWaiting(offset) && !end(offset)) break;
     for (const offset of [...this.#notes.keys()].sort((a, b) => a - b)) {
       if (messages.isWaiting(offset)) end(offset);
+    }
+    for (const offset of this.#customIds.offsets()) {
+      if (messages.isWaiting(offset) && !this.#records.has(offset)) this.#customIds.delete(offset);
     }
     this.wake(ANY_JOB);
   }
@@ -250,19 +282,26 @@ export class JobTable implements RecordObserver {
     this.wake(ANY_JOB);
     this.#budget.ackedBytes -= this.#ackedBytes;
     this.#budget.otherBytes -= this.#otherBytes;
+    this.#budget.customIdBytes -= this.#customIdBytes;
     this.#budget = new JobBudget(this.#budget.bytesMax);
   }
 
   counted(offset: number, origin: number, isAcked: boolean, bytes: number): void {
     this.#charge(isAcked, bytes);
+    if (bytes < 0) this.#customIds.delete(offset);
     if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
   }
 
   capture(): JobsCapture | undefined {
-    return this.isEmpty ? undefined : { notes: [...this.#notes], records: this.#records.capture() };
+    if (this.isEmpty) return undefined;
+    const customIds = this.#customIds.capture();
+    return { notes: [...this.#notes], records: this.#records.capture(), customIds };
   }
 
-  restore(part: Extract<SnapshotPart, { kind: "jobNotes" | "jobRecords" }>): void {
+  restore(part: Extract<SnapshotPart, { kind: "jobNotes" | "jobRecords" | "customIds" }>): void {
+    if (part.kind === "customIds") {
+      return part.id.forEach((id, at) => this.identify(part.offset[at]!, id));
+    }
     if (part.kind === "jobRecords") return this.#records.restore(part.records);
     for (const { offset, ...note } of part.notes) this.annotate(offset, note, Infinity);
   }
@@ -271,6 +310,12 @@ export class JobTable implements RecordObserver {
     this.#records.checkInvariants((offset) => messages.hasEnded(offset));
     for (const offset of this.#notes.keys()) {
       invariant(messages.has(offset), "Only live jobs have a note");
+    }
+    for (const offset of this.#customIds.offsets()) {
+      invariant(
+        messages.has(offset) || this.#records.has(offset),
+        "Only live and recorded jobs have a custom id",
+      );
     }
     invariant(
       !this.isEmpty || this.#ackedBytes === 0 && this.#otherBytes === 0 && this.#links.size === 0,
@@ -317,7 +362,7 @@ function bytesOf({ error = "", progress = "" }: JobNote): number {
 }
 
 /** Generates the snapshot parts for a captured table. */
-export function* partsOfJobs({ notes, records }: JobsCapture): Generator<SnapshotPart> {
+export function* partsOfJobs({ notes, records, customIds }: JobsCapture): Generator<SnapshotPart> {
   const sorted = notes.toSorted(([a], [b]) => a - b);
   for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
     yield {
@@ -332,4 +377,5 @@ export function* partsOfJobs({ notes, records }: JobsCapture): Generator<Snapsho
     };
   }
   for (const group of groupRecords(records)) yield { kind: "jobRecords", records: group };
+  yield* partsOfCustomIds(customIds);
 }

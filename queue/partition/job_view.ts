@@ -70,6 +70,21 @@ export function findJob(
   };
 }
 
+/** Finds the newest unfinished job with a custom id, or else the newest finished one. */
+export function findCustomJob(
+  identity: PartitionIdentity,
+  messages: Messages,
+  jobs: JobTable | undefined,
+  customId: string,
+): FoundJob {
+  let [newest, pending] = [-1, -1];
+  for (newest of jobs?.offsetsOf(customId) ?? []) {
+    if (messages.has(newest) && messages.table.dueMsOf(newest) !== PARKED_DUE_MS) pending = newest;
+  }
+  if (newest >= 0) return findJob(identity, messages, jobs, pending >= 0 ? pending : newest);
+  return { offset: 0, resultTtlMs: identity.settings.resultTtlMs, attempts: 0, state: "unknown" };
+}
+
 function detailsOf(
   { error, progress, ending }: JobNote = {},
 ): Pick<FoundJob, "error" | "progress" | "reason"> {

@@ -563,6 +563,15 @@ export class Partition {
     return this.#outcomes.isSettled(offset);
   }
 
+  /** Records the custom ids of new messages, by their position. A discarded duplicate is no job. */
+  identifyJobs(firstOffset: number, customIds: ReadonlyMap<number, string>): void {
+    const jobs = this.jobs!;
+    for (const [position, id] of customIds) {
+      const offset = firstOffset + position;
+      if (this.#messages.has(offset) || jobs.recordOf(offset)) jobs.identify(offset, id);
+    }
+  }
+
   /** Links the last `count` messages, which return to the queue, to the jobs that they continue. */
   linkJobs(count: number, labels: Pick<MessageLabels, "headersOf">): void {
     this.jobs?.link(this.nextOffset - count, count, labels, (one) => this.#messages.hasEnded(one));

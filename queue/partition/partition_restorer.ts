@@ -75,6 +75,7 @@ export class PartitionRestorer {
         return this.#tables.uniques.windows.restore(part);
       case "jobNotes":
       case "jobRecords":
+      case "customIds":
         // A backup may be restored into a queue that keeps no job records.
         return this.#tables.outcomes.jobs?.restore(part);
       case "history":

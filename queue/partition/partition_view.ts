@@ -42,7 +42,7 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 import type { FoundJob } from "../format/job_status.ts";
 import type { JobTable } from "./job_table.ts";
 import { replacementId } from "./debounce.ts";
-import { findJob } from "./job_view.ts";
+import { findCustomJob, findJob } from "./job_view.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
 const STEPS_MAX = 16_384;
@@ -112,6 +112,10 @@ export class PartitionView {
   /** The status of a job: see {@linkcode findJob}. */
   job(offset: number, home?: number): FoundJob {
     return findJob(this.identity, this.#tables.messages, this.#partition.jobs, offset, home);
+  }
+
+  customJob(customId: string): FoundJob {
+    return findCustomJob(this.identity, this.#tables.messages, this.#partition.jobs, customId);
   }
 
   /** The number of a live message's deliveries that were released without a failure. */

@@ -45,6 +45,8 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
     body: "one",
   }],
   receiveMessages: ["POST /v1/queues/orders/messages:receive?max=5&wait=1s&lease=1m", 200],
+  getCustomJob: ["GET /v1/queues/orders/jobs/first", 409],
+  cancelCustomJob: ["POST /v1/queues/orders/jobs/first:cancel", 409],
   getJob: ["GET /v1/queues/orders/messages/0/0/job", 200],
   // An unknown lease. `jobs_test.ts` has the other cases.
   reportProgress: ["POST /v1/queues/orders/messages:progress", 404, {

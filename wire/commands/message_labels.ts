@@ -12,8 +12,11 @@ import {
   findBody,
   type MessageHeaders,
   readMessageDetails,
+  RecordFlag,
 } from "./message_record.ts";
 import type { MemberLabels } from "../../queue/format/job_batch.ts";
+
+const NO_HEADERS: MessageHeaders = Object.freeze({});
 
 /**
  * A message's labels are its key and headers. The command must have the publish layout and be
@@ -32,8 +35,9 @@ export class CommandLabels implements MessageLabels {
 
   headersOf(position: number): MessageHeaders {
     const command = this.#command;
-    return decodeMessage(command, messageStart(command, position), messageEnd(command, position))
-      .headers;
+    const start = messageStart(command, position);
+    if ((command[start]! & RecordFlag.headers) === 0) return NO_HEADERS;
+    return decodeMessage(command, start, messageEnd(command, position)).headers;
   }
 
   partitionOf(position: number, partitions: number): number | undefined {

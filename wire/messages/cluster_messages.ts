@@ -227,6 +227,7 @@ const jobMemoryPool: Reader<JobMemoryPool> = record({
 export const jobMemory: Reader<JobMemory> = record({
   completed: jobMemoryPool,
   other: jobMemoryPool,
+  "customIds?": jobMemoryPool,
 });
 
 const shardStatus: Reader<ShardStatus> = record({

@@ -46,6 +46,14 @@ export const jobRequests = {
     "reads",
     { needs: "jobRecords" },
   ],
+  /** Like `findJob`, for the newest job of the partition that has an id chosen by its publisher. */
+  findCustomJob: [
+    102,
+    { partitionId: u32, customId: text, "waitMs?": uint },
+    "jobFound",
+    "reads",
+    { needs: "customJobIds" },
+  ],
   /** Stores the progress of leased jobs. */
   reportProgress: [
     101,

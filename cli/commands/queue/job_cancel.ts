@@ -6,7 +6,7 @@
 
 import { hasCode } from "../../../client/common/errors.ts";
 import { type Cancellation, type Client, ErrorCode } from "../../../mod.ts";
-import { messageIdArgument } from "../../flags/common_arguments.ts";
+import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { forEachMessageId, type ResultDetails } from "./msg_change.ts";
 
@@ -50,7 +50,7 @@ export const jobCancel = clusterCommand({
     "If the queue keeps job records, the output names the replacement of a debounced job (replacedBy).",
     "Several ids are processed independently, and the exit code is that of the first error.",
   ],
-  positionals: [{ ...messageIdArgument, repeats: true }],
+  positionals: [{ ...jobIdArgument, repeats: true }],
   examples: { "flowmq job cancel videos/0/17": "Cancel a job, even if it is running." },
 
   answer: forEachMessageId(
@@ -59,5 +59,6 @@ export const jobCancel = clusterCommand({
     cancellationMessages,
     (client, id) => client.cancelJob(id),
     replacementOf,
+    checkJobId,
   ),
 });

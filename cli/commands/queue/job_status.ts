@@ -5,16 +5,18 @@
  */
 
 import { coreOf } from "../../../client/client.ts";
-import { failureOf, finishedJob, jobPlace, jobStatus } from "../../../client/jobs/job_status.ts";
+import { failureOf, finishedJob, jobStatus } from "../../../client/jobs/job_status.ts";
 import { jobJson } from "../../../http/common/job_json.ts";
 import { type JobStatus, RequestTimeoutError } from "../../../mod.ts";
 import { parseLossless } from "../../../text/lossless_json.ts";
-import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
+import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatCount, formatTable } from "../../terminal/format.ts";
+import { jobTarget } from "../../../client/common/job_id.ts";
+import { parseMessageId } from "../../../client/common/message_id.ts";
 
 const encoder = new TextEncoder();
 
@@ -27,13 +29,13 @@ export const jobGet = clusterCommand({
     "keeps working after the job is dead-lettered and redriven. If the job was never published, " +
     "or its record has expired, the exit code is 4.",
   ],
-  positionals: [messageIdArgument],
+  positionals: [jobIdArgument],
   examples: { "flowmq job get videos/0/17": "Show the status of a job." },
 
   async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout }) {
-    const id = checkMessageId(text!);
+    const id = checkJobId(text!);
     const job = await withCluster((client) =>
-      jobStatus(coreOf(client), jobPlace(id), {}, parseLossless)
+      jobStatus(coreOf(client), jobTarget(id), {}, parseLossless)
     );
     if (json) stdout.line(JSON.stringify(jobJson(job)));
     else {stdout.text(
@@ -52,7 +54,7 @@ export const jobWait = clusterCommand({
     "outages. If the job failed or was canceled, the exit code is 1. With --json, it prints the " +
     "final status in either case.",
   ],
-  positionals: [messageIdArgument],
+  positionals: [jobIdArgument],
   flags: {
     maxWait: durationFlag({
       help: "Give up after this long, with exit code 8. The job is not canceled.",
@@ -68,7 +70,7 @@ export const jobWait = clusterCommand({
 
   async answer({ flags: { json, raw, maxWait }, positionals: [text] }, withCluster, terminal) {
     const { stdout, interrupted: signal } = terminal;
-    const place = jobPlace(checkMessageId(text!));
+    const place = jobTarget(checkJobId(text!));
     const job = await withCluster(async (client) => {
       try {
         return await finishedJob(
@@ -104,7 +106,7 @@ function detailRows(job: JobStatus): string[][] {
   const dateOf = (ms: number | undefined) => ms && new Date(ms).toISOString();
   const rows = {
     state: reason === undefined ? state : `${state} (${reason})`,
-    "redriven as": messageId === id ? undefined : messageId,
+    [parseMessageId(id) ? "redriven as" : "message"]: messageId === id ? undefined : messageId,
     "replaced by": job.replacedBy,
     attempts: formatCount(attempts),
     "last error": JSON.stringify(error),

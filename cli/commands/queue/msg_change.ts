@@ -89,9 +89,10 @@ export function forEachMessageId<Result extends string>(
   sentences: Readonly<Record<Result, (id: string) => string>>,
   change: (client: Client, id: string) => Promise<Result>,
   detailsOf?: (client: Client, id: string, result: Result) => Promise<ResultDetails | undefined>,
+  checkId: (id: string) => string = checkMessageId,
 ): Parameters<typeof clusterCommand>[0]["answer"] {
   return async ({ flags: { json }, positionals }, withCluster, { stdout, stderr }) => {
-    const ids = positionals.map(checkMessageId);
+    const ids = positionals.map(checkId);
     let firstExitCode: ExitCode = ExitCode.ok;
     await withCluster(async (client) => {
       for (const id of ids) {

@@ -41,6 +41,7 @@ import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";
 import { UnmatchedWarning } from "../../messages/unmatched_warning.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { checkTicket } from "./batch.ts";
+import { customIdProblem } from "../../../queue/format/custom_job_id.ts";
 
 const flags = {
   key: textFlag({
@@ -49,6 +50,11 @@ const flags = {
   routingKey: textFlag({
     valueName: "KEY",
     help: "For a topic: the routing key that its subscriptions match, such as order.paid.eu.",
+  }),
+  jobId: textFlag({
+    valueName: "ID",
+    help:
+      "An id of your choice: flowmq job then accepts QUEUE/jobs/ID. The queue needs --result-ttl.",
   }),
   header: headersFlag({ short: "H", help: "A header to set on every message." }),
   delay: durationFlag({
@@ -156,9 +162,12 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   }
   const problem = routingKeyProblem(values.routingKey);
   if (problem !== undefined) throw new UsageError(`cannot use --routing-key: ${problem}`);
+  const { jobId } = values;
+  const idProblem = jobId === undefined ? undefined : customIdProblem(jobId);
+  if (idProblem !== undefined) throw new UsageError(`cannot use --job-id: ${idProblem}`);
   const headers = withRoutingKey(collectHeaders(header, terminal), values.routingKey);
   return {
-    ...omitUndefined({ key, delayMs: delay, at, ttlMs: ttl, priority }),
+    ...omitUndefined({ key, jobId, delayMs: delay, at, ttlMs: ttl, priority }),
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
     ...omitUndefined({ debounceMs: debounce, debounceMaxMs: debounceMax }),
     ...(Object.keys(headers).length === 0 ? {} : { headers }),

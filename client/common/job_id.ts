@@ -1,0 +1,77 @@
+/**
+ * Job ids: a message id, or `QUEUE/jobs/ID` for an id that the publisher has chosen.
+ *
+ * @module
+ */
+
+import { CUSTOM_ID_HEADER, customIdProblem } from "../../queue/format/custom_job_id.ts";
+import {
+  argumentTypeError,
+  checkHeaders,
+  type MessageHeaders,
+  withoutJobId,
+} from "../../wire/mod.ts";
+import { formatMessageId, type MessagePlace, parseMessageId } from "./message_id.ts";
+import { warnOnce } from "./warnings.ts";
+
+/** A job, by the id that its publisher has chosen. */
+export interface CustomJob {
+  readonly queue: string;
+  readonly customId: string;
+}
+
+/** The parts of a job id. */
+export type JobTarget = MessagePlace | CustomJob;
+
+export function formatJobId(job: JobTarget): string {
+  return "customId" in job ? `${job.queue}/jobs/${job.customId}` : formatMessageId(job);
+}
+
+export function parseJobId(id: string): JobTarget | undefined {
+  const [, queue, customId] = /^(.+)\/jobs\/([^/]+)$/su.exec(id) ?? [];
+  if (queue === undefined || customId === undefined) return parseMessageId(id);
+  return customIdProblem(customId) === undefined ? { queue, customId } : undefined;
+}
+
+/**
+ * Parses a job id, or throws a `TypeError`.
+ *
+ * @param queue The queue that the job must be in. A custom id then needs no prefix.
+ */
+export function jobTarget(id: string, queue?: string): JobTarget {
+  const isBare = queue !== undefined && typeof id === "string" && !id.includes("/");
+  const job = typeof id === "string" ? parseJobId(isBare ? `${queue}/jobs/${id}` : id) : undefined;
+  if (job !== undefined && (queue ?? job.queue) === job.queue) return job;
+  const prefix = queue ?? "QUEUE";
+  throw argumentTypeError(
+    `Cannot find job ${JSON.stringify(id)}: invalid id, expected ${prefix}/PARTITION/OFFSET, ` +
+      `or ${prefix}/jobs/ID for the jobId of a publish`,
+  );
+}
+
+/**
+ * The headers of a new job: without the ids of the job that they may be copied from, and with its
+ * own `jobId`, if it has one.
+ */
+export function withJobId(
+  headers: MessageHeaders | undefined,
+  jobId?: string | number | null,
+): MessageHeaders | undefined {
+  const copied = headers && withoutJobId(headers);
+  // A database row has `null` for an absent value.
+  const id = jobId === undefined || jobId === null ? undefined : validCustomId(jobId);
+  if (id !== undefined) return { ...checkHeaders(copied ?? {}), [CUSTOM_ID_HEADER]: id };
+  if (copied?.[CUSTOM_ID_HEADER] === undefined) return copied;
+  const { [CUSTOM_ID_HEADER]: _, ...others } = copied;
+  return others;
+}
+
+/** Earlier versions ignored `jobId` with a warning, so an invalid one must not fail the publish. */
+function validCustomId(jobId: string | number): string | undefined {
+  const problem = typeof jobId === "string" || Number.isSafeInteger(jobId)
+    ? customIdProblem(String(jobId))
+    : `invalid job id of type ${typeof jobId}: use a string or an integer`;
+  if (problem === undefined) return String(jobId);
+  warnOnce("invalid jobId", `publishes a message without its ${problem}`);
+  return undefined;
+}
