@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CUSTOM_ID_HEADER, customIdProblem } from "../../queue/format/custom_job_id.ts";
+import { CUSTOM_ID_HEADER, customIdProblem } from "../../queue/format/job_record.ts";
 import {
   argumentTypeError,
   checkHeaders,

@@ -23,7 +23,7 @@ import { duration } from "./parameters.ts";
 import { lostLeaseResponse } from "./receiving.ts";
 import { type JobTarget, jobTarget } from "../../client/common/job_id.ts";
 import { cancelJob } from "../../client/manage/cancel_job.ts";
-import { customIdProblem } from "../../queue/format/custom_job_id.ts";
+import { customIdProblem } from "../../queue/format/job_record.ts";
 import { RequestError } from "../common/problem.ts";
 
 const tag = "Messages";

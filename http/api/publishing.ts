@@ -35,7 +35,7 @@ import {
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
 import { warnOfMissingTopics } from "./warnings.ts";
-import { customIdProblem } from "../../queue/format/custom_job_id.ts";
+import { customIdProblem } from "../../queue/format/job_record.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 

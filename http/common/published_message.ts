@@ -13,7 +13,7 @@ import type {
 } from "../../client/mod.ts";
 import { routedHeaders } from "../../client/topics/routing_key.ts";
 import type { Delivery } from "./shapes.ts";
-import { customIdProblem } from "../../queue/format/custom_job_id.ts";
+import { customIdProblem } from "../../queue/format/job_record.ts";
 
 /** A message before it is published. */
 export interface SourceMessage {

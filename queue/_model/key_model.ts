@@ -5,7 +5,7 @@
  * @module
  */
 
-import { hashKey } from "../keys/key_hash.ts";
+import { hashKey } from "../structures/key_hash.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
 interface KeyedMessage {

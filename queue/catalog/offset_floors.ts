@@ -9,7 +9,7 @@
  */
 
 import type { CatalogCounters } from "../format/machine_snapshot.ts";
-import { hashKey } from "../keys/key_hash.ts";
+import { hashKey } from "../structures/key_hash.ts";
 
 /** The number of deleted queues that are remembered. Older ones raise the floor of all names. */
 export const FLOORS_MAX = 16_384;

@@ -19,7 +19,7 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { NO_KEY } from "./key_hash.ts";
+import { NO_KEY } from "../structures/key_hash.ts";
 import { type KeyLimits, NO_LIMITS } from "./key_limits.ts";
 import type { KeyRuns } from "./key_runs.ts";
 import { type KeyTable, Place } from "./key_table.ts";

@@ -12,7 +12,7 @@ import { refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { customIdOf } from "../format/custom_job_id.ts";
+import { customIdOf } from "../format/job_record.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 
 /** Why acks in a queue with job records are rejected; `undefined` if they are not. */

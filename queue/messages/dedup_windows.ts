@@ -21,7 +21,7 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { hashKey } from "../keys/key_hash.ts";
+import { hashKey } from "../structures/key_hash.ts";
 import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
 import { jobOrigin } from "../format/job_record.ts";
 import { unscopedKey } from "./member_keys.ts";

@@ -9,7 +9,7 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { NO_KEY } from "../keys/key_hash.ts";
+import { NO_KEY } from "../structures/key_hash.ts";
 import type { KeyLimits } from "../keys/key_limits.ts";
 import { type KeyBlock, KeyLine, UNKEYED } from "../keys/key_line.ts";
 import { KeyLinks } from "../keys/key_links.ts";

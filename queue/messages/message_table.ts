@@ -21,7 +21,7 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { NO_KEY } from "../keys/key_hash.ts";
+import { NO_KEY } from "../structures/key_hash.ts";
 import { NO_NUMBERS } from "../structures/empty_collections.ts";
 import { type Page, Pages } from "../structures/pages.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";

@@ -32,7 +32,7 @@ import { DelayedMessages, type DelayedState } from "./delayed_messages.ts";
 import type { SettingChange } from "./expiry_index.ts";
 import { FreshMessages } from "./fresh_messages.ts";
 import { invariant } from "../structures/invariant.ts";
-import { hashKey, NO_KEY } from "../keys/key_hash.ts";
+import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import { keyLimits, NO_LIMITS } from "../keys/key_limits.ts";
 import { UNKEYED } from "../keys/key_line.ts";
 import {

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { JobsShard } from "../_model/jobs_shard.ts";
-import { CUSTOM_ID_HEADER } from "../format/custom_job_id.ts";
+import { CUSTOM_ID_HEADER } from "../format/job_record.ts";
 import { queueSettings } from "../format/settings.ts";
 
 function setUp(level: number) {

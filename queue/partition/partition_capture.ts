@@ -13,7 +13,7 @@ import type { WaitingCopies } from "../fanout/copies.ts";
 import { drainByDueTime } from "../messages/delayed_messages.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { HistoryState } from "./history.ts";
-import { NO_KEY } from "../keys/key_hash.ts";
+import { NO_KEY } from "../structures/key_hash.ts";
 import type { KeysCapture } from "../messages/keyed_messages.ts";
 import {
   type ConsumerSnapshot,

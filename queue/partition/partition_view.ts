@@ -10,7 +10,7 @@ import type { Consumer } from "../messages/consumer.ts";
 import { type HappeningName, HistoryEventKind } from "./history_events.ts";
 import type { Copies } from "../fanout/copies.ts";
 import type { History, HistoryReport, PartitionShard } from "./history.ts";
-import { hashKey, NO_KEY } from "../keys/key_hash.ts";
+import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import { MessageState } from "../messages/message_table.ts";

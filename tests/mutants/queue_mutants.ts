@@ -365,8 +365,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "published = ready + leased + acked, at every moment",
     edits: [{
       file: "queue/partition/partition.ts",
-      find: "    const { ready, delayed, nextOffset, bytesPublished } = this.#messages;",
-      replace: "    const { delayed, nextOffset, bytesPublished } = this.#messages;\n" +
+      find: "    const { ready, delayed, nextOffset, skipped, bytesPublished } = this.#messages;",
+      replace: "    const { delayed, nextOffset, skipped, bytesPublished } = this.#messages;\n" +
         "    const ready = nextOffset - this.#messages.part.freshOffset;",
     }],
     foundBy: "cluster",

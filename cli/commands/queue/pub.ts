@@ -41,7 +41,7 @@ import { findTopic, intendedTopic } from "../../messages/topic_lookup.ts";
 import { UnmatchedWarning } from "../../messages/unmatched_warning.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { checkTicket } from "./batch.ts";
-import { customIdProblem } from "../../../queue/format/custom_job_id.ts";
+import { customIdProblem } from "../../../queue/format/job_record.ts";
 
 const flags = {
   key: textFlag({
