@@ -1,6 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
 import { ManualClock } from "../../runtime/_testing.ts";
-import { type ClientRequest, decodeFrame, encodeRequest, type Frame } from "../../wire/mod.ts";
+import {
+  type ClientRequest,
+  decodeFrame,
+  decodeReply,
+  encodeRequest,
+  type Frame,
+} from "../../wire/mod.ts";
 import { rejectNotLeader, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
@@ -128,6 +134,17 @@ Deno.test("a line has no secret, and long values are truncated", () => {
   const line = JSON.stringify(lines);
   assert(!line.includes("SECRET") && line.length < 500, line);
   assertEquals(lines[0]!["addToken"], "abababababab");
+});
+
+Deno.test("a pending capture gets an error when the next one replaces it", () => {
+  const { send, replies } = setUp();
+  const [first, frame] = send({ kind: "captureState", mark: 1 });
+  respond(first, frame, { kind: "stateCaptured", level: 3, messages: 0 });
+  for (const mark of [2, 3]) send({ kind: "captureState", mark });
+  const kinds = replies.map((one) => decodeFrame(one)).map((one) =>
+    decodeReply(one.type, one.payload).kind
+  );
+  assertEquals(kinds, ["stateCaptured", "error"]);
 });
 
 Deno.test("a capture stays open until the next one, or until its client disconnects", () => {

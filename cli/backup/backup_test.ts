@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { BackupReader } from "../../broker/backup/backup_reader.ts";
 import { backupOf, beginMove, sampleShards } from "../../broker/backup/_testing.ts";
 import { connect, FlowMQError } from "../../mod.ts";
@@ -10,6 +10,8 @@ import { Shards } from "../../client/cluster/shards.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { fastTerminal, flowmq, SMALL_FILES, withDirectory, withNode } from "../_testing.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
+import { coreOf } from "../../client/client.ts";
+import { ClusterCapture } from "./cluster_capture.ts";
 import { bodiesIn } from "./_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
@@ -210,6 +212,28 @@ Deno.test("flowmq backup waits for a queue that is switching shards, and reports
       assertEquals((await call(["backup", path])).code, ExitCode.ok);
     })
   ));
+
+Deno.test("flowmq backup fails if its node answers pings, but not the backup's requests", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const options = { queues: [], timeoutMs: 1_000, signal: new AbortController().signal };
+  for (const ignored of ["captureState", "readCapture"]) {
+    using _ = before(
+      Connection.prototype,
+      "request",
+      (kind) => kind === ignored ? new Promise(() => {}) : undefined,
+    );
+    const backUp = async () =>
+      await ClusterCapture.take(coreOf(client), options).then((capture) =>
+        capture.read(0, "state").next()
+      );
+    await assertRejects(
+      () => cluster.advanceDuring(backUp(), 5_000),
+      Error,
+      "did not respond within",
+    );
+  }
+});
 
 Deno.test("flowmq backup includes a queue that is adding partitions", () =>
   withNode(async (call, server) =>

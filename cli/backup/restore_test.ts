@@ -5,7 +5,7 @@ import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { FEATURE_LEVEL, queueSettings } from "../../queue/mod.ts";
 import { ErrorCode, hashToken } from "../../wire/mod.ts";
-import { type Call, fastTerminal, withDirectory, withNode } from "../_testing.ts";
+import { type Call, fastTerminal, flowmq, withDirectory, withNode } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";
 import { exportedLine } from "../messages/exported_message.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -374,3 +374,75 @@ Deno.test("a restore reports the temporary queues that it skips, and restored au
     assertMatch(stderr[1]!, /^auto-delete queues .*: "auto"$/);
     assertEquals((await call([...restore, "--queue", "auto"])).stderr, [stderr[1]]);
   }));
+
+Deno.test("backup check and a dry run fail on an intact file that a cluster rejects", () =>
+  withBackup(async (call, _client, path) => {
+    const shard = new ShardOfOne(0);
+    const { id: partitionId } = createQueue([shard], "jobs")[0]!;
+    shard.publish(shard.openSession(), partitionId, "one");
+    // The partition tracks sizes, although its queue has no byte limit.
+    const settings = queueSettings({ maxBytes: 1_000 });
+    shard.apply({ kind: "updatePartition", partitionId, revision: 1, settings, paused: false });
+    Deno.writeFileSync(path, await backupOf([shard]));
+    for (
+      const result of [
+        await flowmq(["backup", "check", path]),
+        await call(["restore", path, "--dry-run"]),
+        await call(["restore", path]),
+      ]
+    ) {
+      assertMatch(
+        result.stderr.join(),
+        /cannot restore .*Sizes are tracked only with a byte limit/,
+      );
+      assertEquals(result.code === ExitCode.ok, false);
+    }
+  }));
+
+Deno.test("a restore warns of batches that it separates from their members", () =>
+  withBackup(async (call, client, path) => {
+    const batch = await client.createBatch({ completion: { queue: "done" } });
+    for (const body of ["a", "b"]) await batch.add("members", body);
+    await call(["backup", `${path}.2`]);
+    const warnings = async (flags: string) =>
+      (await call(`restore ${path}.2 --dry-run ${flags}`)).stderr.join("\n");
+    assertEquals(await warnings("--replace"), "");
+    assertMatch(
+      await warnings("--replace --queue members"),
+      /--replace discards 2 unfinished batch members of queue "members", so their batches in queue "done" cannot/,
+    );
+    assertMatch(
+      await warnings("--replace --queue done"),
+      /lacks 2 unfinished batch members of queue "members"/,
+    );
+    assertMatch(
+      await warnings("--queue members --as copy"),
+      /^warning: the restore has 2 [^\n]* ordinary jobs$/,
+    );
+  }));
+
+Deno.test("a restore warns of a fallback that is neither restored nor in the cluster", () =>
+  withBackup(async (call, client, path) => {
+    await client.createQueue("rest");
+    await client.createTopic("events", { fallback: "rest" });
+    await call(["backup", `${path}.2`]);
+    const warnings = async (flags: string) =>
+      (await call(`restore ${path}.2 --dry-run --replace${flags}`)).stderr.join();
+    assertEquals(await warnings(" --queue topic:events"), "");
+    await client.deleteQueue("rest");
+    assertEquals(await warnings(""), "");
+    assertMatch(
+      await warnings(" --queue topic:events"),
+      /fallback of "topic:events" is neither .*: "rest"/,
+    );
+  }));
+
+Deno.test("a cluster that is held at 0.4.0 rejects the backup of a finalized 0.5.0", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      Deno.writeFileSync(`${directory}/b`, await sample());
+      const { code, stderr } = await call(`restore ${directory}/b`);
+      assertEquals(code, ExitCode.refused);
+      assertMatch(stderr.join(), /nothing was changed.*flowmq cluster upgrade finish/);
+    }, { shards: 1, holdsUpgrade: true, heldLevel: 3 })
+  ));

@@ -133,6 +133,23 @@ Deno.test("a restored job batch completes once, and a restored copy does not aff
   assertEquals(await finish(outer.id), ["completed", 1, 1]);
 });
 
+Deno.test("the expiry of a batch continues after a restore", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  const { id } = await client.createBatch({ completion: { queue: "done" }, expiresInMs: 40_000 });
+  const { expiresAtMs } = await client.batch(id);
+  const backup = backupOf(inside);
+  await client.deleteQueue("done");
+  await cluster.advance(45_000);
+  await restoreInto(client, backup);
+  const restored = await client.batch(id);
+  assertEquals(restored.state, "open");
+  assert(restored.expiresAtMs >= expiresAtMs + 45_000);
+  await cluster.advance(45_000);
+  assertEquals((await client.waitForBatch(id)).state, "expired");
+});
+
 Deno.test("in a restored copy, a replaced job names its replacement in the copy", async () => {
   const { cluster, inside } = await startNode(1);
   await using _ = cluster;

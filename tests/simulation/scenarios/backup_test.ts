@@ -78,6 +78,21 @@ async function makeBackups(
   return made;
 }
 
+Deno.test("two backups on one client end, as does a backup of a cluster that is down", async () => {
+  const stage = new ScenarioHarness(1, { shards: 2 });
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "operator" });
+  await stage.wait(stage.publish(client, "a"));
+  for (const gapMs of [0, 0.5, 2]) {
+    const first = backUp(client);
+    await stage.pass(gapMs);
+    await stage.wait(Promise.all([first, backUp(client)]));
+  }
+  assertEquals(await bodiesIn((await stage.wait(backUp(client)))!), ["message-0 "]);
+  for (const node of stage.cluster.nodes) node.kill();
+  assertEquals(await stage.wait(backUp(client)), undefined);
+});
+
 Deno.test("each backup contains each message once, even while messages are in transit", async () => {
   for (let seed = 1; seed <= 2; seed++) assertEquals(await makeBackups(seed, () => {}), BACKUPS);
 });
