@@ -31,6 +31,8 @@ export interface RunOptions {
   readonly hasMistakenRecovery?: boolean;
   /** Whether applications use topics. @default {the seed decides} */
   readonly usesTopics?: boolean;
+  /** Whether backups are taken and restored. @default {the seed decides} */
+  readonly takesBackups?: boolean;
 }
 
 /** The result of a run. */
@@ -53,6 +55,8 @@ const RECOVERY_MS = {
   draining: 150_000,
   /** Waiters and lease holders are notified. It is shorter than a long poll, which must be woken. */
   notifying: 20_000,
+  /** A backup completes or fails, which may take the timeout of a read. */
+  backingUp: 90_000,
   /** Clients are closed. */
   closing: 30_000,
   /** Leaders are spread evenly: two attempts with their backoff included. */
@@ -76,6 +80,8 @@ const TINY_QUOTA = 6;
 const TOPICS = 7;
 /** Selects the random number stream for routed dead letters and other queue options. */
 const QUEUE_OPTIONS = 8;
+/** Selects the random number stream that decides whether a run takes backups. */
+const BACKUPS = 9;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -155,7 +161,12 @@ function drawRun(world: World, options: RunOptions): DrawnRun {
   const faultsMs = options.faultsMs ??
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
   const usesTopics = options.usesTopics ?? new Random(world.seed, TOPICS).chance(0.15);
-  const basics = { ...drawWorkload(random.fork(), faultsMs), ...(usesTopics && { usesTopics }) };
+  const takesBackups = options.takesBackups ?? new Random(world.seed, BACKUPS).chance(0.5);
+  const basics = {
+    ...drawWorkload(random.fork(), faultsMs),
+    ...(usesTopics && { usesTopics }),
+    ...(takesBackups && { takesBackups }),
+  };
   return { cluster, plan: drawQueueOptions(world, basics), faultsMs, mistakes };
 }
 
@@ -243,6 +254,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
       return unnotified().length === 0;
     }, () => unnotified().join("; "));
   }
+  await within(world, RECOVERY_MS.backingUp, "backups end", restarts, () => !workload.isBackingUp);
   workload.close();
   await within(world, RECOVERY_MS.closing, "clients close", () => {}, () => workload.closed);
   broken.length = 0;

@@ -25,6 +25,7 @@ import { consume } from "./consuming.ts";
 import type { PublishRecord } from "../checkers/queue_checker.ts";
 import { RequestChecker } from "../checkers/request_checker.ts";
 import type { Random } from "../world/random.ts";
+import { takeBackups } from "./backup_operator.ts";
 import { runBatches } from "./batcher.ts";
 import { runWorkers } from "./job_handler.ts";
 import { cancelJobs, watchJobs } from "./job_watcher.ts";
@@ -48,6 +49,8 @@ import { Machine, type Process, type World } from "../world/world.ts";
 
 /** Timeout of a publish after the faults end, in virtual milliseconds. */
 const FINAL_PUBLISH_MS = 45_000;
+
+const BACKUP_OPERATOR = "backup-operator";
 
 const encoder = new TextEncoder();
 
@@ -99,6 +102,7 @@ export class Workload {
       for (let i = 0; i < 2; i++) add(`topic-publisher-${i}`, publishToTopic);
     }
     if (settings.usesQueueOptions) add("tenant", useTemporaryQueues);
+    if (settings.takesBackups) add(BACKUP_OPERATOR, takeBackups);
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);
@@ -142,6 +146,10 @@ export class Workload {
   /** Whether no publish is in flight. */
   get published(): boolean {
     return this.applications.every(({ publishing }) => publishing === 0);
+  }
+
+  get isBackingUp(): boolean {
+    return this.applications.some(({ name, waits }) => name === BACKUP_OPERATOR && waits.size > 0);
   }
 
   /** Describes what the applications are waiting for. */

@@ -121,6 +121,8 @@ export interface WorkloadSettings {
   readonly usesTopics?: boolean;
   /** Whether the run has the features of `queue_options.ts`. */
   readonly usesQueueOptions?: boolean;
+  /** Whether an operator takes backups, each of which is restored. */
+  readonly takesBackups?: boolean;
 }
 
 /** How a run uses job records, cancellation and job batches. */

@@ -14,6 +14,7 @@ import type { QueueInfo, Reply, ShardMachine, Transfer } from "../../../queue/mo
 import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
 import type { Shard } from "../../../broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
+import { BackupChecker } from "./backup_checker.ts";
 import { Conservation } from "./conservation.ts";
 import { JobBatchChecker } from "./job_batch_checker.ts";
 import { JobChecker } from "./job_checker.ts";
@@ -67,6 +68,7 @@ export class QueueChecker {
   readonly jobs: JobChecker;
   readonly batches: JobBatchChecker;
   readonly topics: TopicChecker;
+  readonly backups: BackupChecker;
   readonly #conservation: Conservation[];
   /** By shard: the id of the newest transfer seen in its outbox. */
   readonly #sent: number[] = [];
@@ -92,6 +94,7 @@ export class QueueChecker {
     });
     this.batches = new JobBatchChecker(world, this.#cluster.jobBatches);
     this.topics = new TopicChecker(world);
+    this.backups = new BackupChecker(world, this.shards);
   }
 
   /** Called the first time any node applies an entry. */
@@ -110,6 +113,7 @@ export class QueueChecker {
     }
     this.#conservation[id]!.record(entry.index, model.partitions);
     this.jobs.applied();
+    this.backups.applied(id, entry);
     const mayChangeCatalog = id === 0 &&
       (reply?.kind === "queue" || reply?.kind === "ok" || machine.effects.sessionsEnded.length > 0);
     const entries = mayChangeCatalog ? machine.catalog?.list() : undefined;
@@ -172,7 +176,8 @@ export class QueueChecker {
     // For a duplicate, the receipt points to the earlier message.
     const isOther = message !== undefined && message.id !== record.id;
     const { unique } = record.asked;
-    const isRepeat = isOther && unique !== undefined && message.unique === unique;
+    const isRepeat = isOther && unique !== undefined &&
+      (message.unscopedUnique ?? message.unique) === unique;
     if (!isRepeat) record.place = place;
     if (
       message === undefined || isOther && !isRepeat || !isAt(message, place)

@@ -27,6 +27,15 @@ export class FanOutModel {
     return this.#waiting.values().reduce((sum, { length }) => sum + length, 0);
   }
 
+  /** The copies that are not yet in the outbox. */
+  list(): { name: string; target: TransferTarget }[] {
+    return [...this.#waiting].flatMap(([lane, messages]) => {
+      const at = lane.lastIndexOf("/");
+      const target = { queue: lane.slice(0, at), partition: Number(lane.slice(at + 1)) };
+      return messages.map(({ id }) => ({ name: id, target }));
+    });
+  }
+
   /** Copies a newly stored message. Returns the number of target queues. */
   copy(
     message: ModelMessage,

@@ -57,7 +57,8 @@ export class OutboxModel {
   #redriven: (Traveller & { readonly entryIndex: number })[] = [];
   /** Copies for deleted queues. A transfer that was under way may still reach the old partition. */
   readonly #dropped = new Map<number, Traveller>();
-  readonly #arrived = new Set<number>();
+  /** By transfer id: how many others had arrived before it. */
+  readonly #arrived = new Map<number, number>();
   #newestId = 0;
 
   constructor(host: Pick<ShardHost, "violated">) {
@@ -67,6 +68,20 @@ export class OutboxModel {
   /** Number of messages in transit. */
   get size(): number {
     return this.#waiting.size;
+  }
+
+  get arrivedCount(): number {
+    return this.#arrived.size;
+  }
+
+  /** How many transfers arrived before this one; `Infinity` if it has not arrived. */
+  arrivalRankOf(id: number): number {
+    return this.#arrived.get(id) ?? Infinity;
+  }
+
+  /** The messages in the outbox, including any that have arrived. */
+  list(): { id: number; name: string; target: TransferTarget }[] {
+    return Array.from(this.#waiting, ([id, { name, target }]) => ({ id, name, target }));
   }
 
   /** Records a dead letter. */
@@ -216,7 +231,7 @@ export class OutboxModel {
           `transfer ${id}, ${name}, was there before`,
         );
       }
-      this.#arrived.add(id);
+      this.#arrived.set(id, this.#arrived.size);
     }
     return {
       dead: lane.filter(([, { isDead }]) => isDead).length,
