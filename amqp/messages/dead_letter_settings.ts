@@ -6,6 +6,7 @@
 
 import { OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
 import type { QueueSettings } from "../../wire/mod.ts";
+import { AmqpError } from "../common/errors.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 
 /** The settings of a declared queue. Without an exchange, it keeps no dead letters. */
@@ -18,10 +19,21 @@ export function deadLetterSettings(
   if (exchange === undefined || exchange === "" && routingKey === "") {
     return { discardDeadLetters: true };
   }
+  if (routingKey === OWN_ROUTING_KEY) {
+    throw new AmqpError(
+      "PRECONDITION_FAILED",
+      `invalid arg 'x-dead-letter-routing-key': '${routingKey}' is reserved. Choose another key, ` +
+        "or omit the argument to keep each message's routing key",
+    );
+  }
   const deadLetterRoutingKey = routingKey ?? OWN_ROUTING_KEY;
+  // `deadLetterForward` would expand the end of such a key. The key that it inserts stays literal.
+  const queue = deadLetterRoutingKey.endsWith(OWN_ROUTING_KEY)
+    ? OWN_ROUTING_KEY
+    : deadLetterRoutingKey;
   return {
     ...(exchange === ""
-      ? { deadLetterForward: vhost.toNative(deadLetterRoutingKey) }
+      ? { deadLetterForward: vhost.toNative(queue) }
       : { deadLetterTopic: vhost.toNative(exchange) }),
     deadLetterRoutingKey,
     deadLetterExpired: true,

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { until } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
@@ -111,6 +111,21 @@ Deno.test("AMQP dead-letter exchanges", async (t) => {
     channel.sendToQueue("short", body);
     channel.sendToQueue("short", body);
     assertEquals(deathsOf(await next()), ["short maxlen 1 :short"]);
+  });
+
+  await t.step("a dead-letter routing key is never expanded as a template", async () => {
+    const key = "failed.{routingKey}";
+    await channel.assertQueue(key);
+    await channel.assertQueue("braces", {
+      deadLetterExchange: "",
+      deadLetterRoutingKey: key,
+      messageTtl: 0,
+    });
+    channel.sendToQueue("braces", body);
+    assertEquals((await (await inbox(channel, key))()).fields.routingKey, key);
+    const reserved = { deadLetterExchange: "amq.direct", deadLetterRoutingKey: "{routingKey}" };
+    const doomed = await cluster.channel();
+    await assertRejects(() => doomed.assertQueue("reserved", reserved), Error, "is reserved");
   });
 
   await t.step("the default exchange uses the message's own key, also at a TTL of 0", async () => {
