@@ -12,7 +12,6 @@ import type { Logger } from "../../broker/mod.ts";
 import type { ClientCore } from "../../client/cluster/core.ts";
 import type { Client } from "../../client/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
-import type { FieldTable } from "../codec/field_table.ts";
 import type { Method, MethodKind } from "../codec/methods.ts";
 import type { AmqpCounters } from "./counters.ts";
 import type { PartClass } from "./parts.ts";
@@ -43,8 +42,6 @@ export interface ConnectionContext {
   readonly user: string;
   /** The peer, as `host:port`. */
   readonly remoteAddress: string;
-  /** From `connection.start-ok`: `product`, `version`, `capabilities` and so on. */
-  readonly clientProperties: FieldTable;
   /** Whether the client announced a capability, such as `consumer_cancel_notify`. */
   hasCapability(name: string): boolean;
   /**

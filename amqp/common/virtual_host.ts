@@ -15,6 +15,13 @@ export class VirtualHost {
     this.prefix = this.name === "/" ? "" : `${name}/`;
   }
 
+  /** The virtual host, other than `/`, whose prefix also covers this one's names. */
+  get parent(): string | undefined {
+    // `/shop` is a common name, and is not inside another virtual host.
+    const end = this.name.lastIndexOf("/");
+    return end > 0 ? this.name.slice(0, end) : undefined;
+  }
+
   /** The FlowMQ name of an AMQP queue, or the topic name (without `topic:`) of an exchange. */
   toNative(name: string): string {
     return this.prefix + name;

@@ -51,7 +51,6 @@ export class Connection implements ChannelOwner {
   readonly transport: Transport;
   readonly remoteAddress: string;
   virtualHost: VirtualHost = new VirtualHost("/");
-  clientProperties: FieldTable = EMPTY_TABLE;
   readonly #socket: PortConnection;
   readonly #login: Login;
   readonly #acceptedAtMs: number;
@@ -59,6 +58,8 @@ export class Connection implements ChannelOwner {
   readonly #parts = new Parts<ConnectionContext>(this);
   readonly #blockers = new Set<object>();
   #state: State = "protocol header";
+  /** Private, because only the capabilities may affect behavior, and never the client's name. */
+  #clientProperties: FieldTable = EMPTY_TABLE;
   #client: Client | undefined;
   #sessions: SessionGuard | undefined;
   #channelMax = 0;
@@ -116,7 +117,7 @@ export class Connection implements ChannelOwner {
   }
 
   hasCapability(name: string): boolean {
-    const capabilities = this.clientProperties.get("capabilities");
+    const capabilities = this.#clientProperties.get("capabilities");
     return isTable(capabilities) && capabilities.get(name) === true;
   }
 
@@ -263,7 +264,7 @@ export class Connection implements ChannelOwner {
       throw new AmqpError("COMMAND_INVALID", `unexpected '${method.kind}' on channel 0${expected}`);
     }
     if (method.kind === "connection.start-ok") {
-      this.clientProperties = method.clientProperties;
+      this.#clientProperties = method.clientProperties;
       const { rejection } = this.#socket;
       if (rejection !== undefined) throw new AmqpError("ACCESS_REFUSED", rejection, "connection");
       await this.#login.start(method);
@@ -285,7 +286,15 @@ export class Connection implements ChannelOwner {
   async #open(virtualHost: string): Promise<void> {
     if (this.port.unavailable !== undefined) throw this.port.unavailable;
     this.virtualHost = virtualHostOf(virtualHost);
-    const label = labelOf(this.clientProperties);
+    const { parent } = this.virtualHost;
+    if (parent !== undefined) {
+      this.#socket.warn(
+        "An AMQP virtual host is not isolated from another",
+        `vhost '${virtualHost}' is part of vhost '${parent}', and permissions on ${parent}/* ` +
+          "cover it: use a name without '/'",
+      );
+    }
+    const label = labelOf(this.#clientProperties);
     const client = await this.#login.connect(label, {
       onBlocked: (reason) => this.setBlocked(this, reason?.message),
     });

@@ -28,6 +28,13 @@ const CAPABILITIES = [
   "direct_reply_to",
 ];
 
+/**
+ * The server whose dialect the port speaks. Clients choose the meaning of `basic.qos` by these two
+ * properties: kombu sets `global`, which Celery needs to raise its prefetch for ETA tasks, only for
+ * RabbitMQ from 3.3, and its development branch only below 4.0.
+ */
+const DIALECT = { product: "RabbitMQ", version: "3.13.0" };
+
 export function startMethod({ version, clusterId }: RunningNode): MethodOf<"connection.start"> {
   const encoder = new TextEncoder();
   return {
@@ -37,9 +44,10 @@ export function startMethod({ version, clusterId }: RunningNode): MethodOf<"conn
     serverProperties: new Map<string, FieldValue>([
       ["capabilities", new Map(CAPABILITIES.map((name) => [name, true]))],
       ["cluster_name", clusterId],
+      ["flowmq_version", version],
+      ["information", `FlowMQ ${version}, a RabbitMQ-compatible server`],
       ["platform", "Deno"],
-      ["product", "FlowMQ"],
-      ["version", version],
+      ...Object.entries(DIALECT),
     ]),
     mechanisms: encoder.encode(MECHANISMS),
     locales: encoder.encode("en_US"),

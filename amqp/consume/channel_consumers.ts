@@ -27,9 +27,6 @@ import { type UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
 /** The most consumers that a channel may have. */
 export const CONSUMERS_MAX = 10_000;
 
-/** Celery shares its prefetch among a channel's consumers only if the server is named RabbitMQ. */
-const ALWAYS_GLOBAL_PRODUCT = "py-amqp";
-
 const LATE = Symbol("late");
 
 interface AmqpConsumer extends Recipient {
@@ -66,8 +63,7 @@ export class ChannelConsumers {
       throw new AmqpError("NOT_IMPLEMENTED", `prefetch_size!=0 (${prefetchSize})`);
     }
     const limit = prefetchCount || Infinity;
-    const product = this.#channel.connection.clientProperties.get("product");
-    if (global || product === ALWAYS_GLOBAL_PRODUCT) this.#scheduler.setLimit(limit);
+    if (global) this.#scheduler.setLimit(limit);
     else this.#consumerLimit = limit;
     this.#channel.send({ kind: "basic.qos-ok" });
   }

@@ -26,6 +26,7 @@ const clients: Readonly<Record<string, { readonly line: string; readonly isHere:
       "conda/bin/python tasks.py; status=$?; kill $worker; wait $worker; exit $status",
     isHere: hasConda,
   },
+  "kombu, as Nameko uses it": { line: "conda/bin/python nested_rpc.py", isHere: hasConda },
   "Symfony Messenger": {
     line: "php messenger.php",
     isHere: succeeds(

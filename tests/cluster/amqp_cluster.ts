@@ -57,9 +57,11 @@ export class AmqpCluster implements AsyncDisposable {
   /** Connects amqplib. The connection closes with the cluster, and its `error` events are ignored. */
   async connect(
     id = 1,
-    login: { password?: string; vhost?: string } = {},
+    login: { password?: string; vhost?: string; product?: string } = {},
   ): Promise<AmqpConnection> {
-    const connection = await amqplib.connect(this.url(id, login), { noDelay: true });
+    const clientProperties = { product: login.product ?? "amqplib" };
+    const options = { noDelay: true, clientProperties };
+    const connection = await amqplib.connect(this.url(id, login), options);
     this.#connections.add(connection);
     connection.on("error", () => {}).on("close", () => this.#connections.delete(connection));
     return connection;

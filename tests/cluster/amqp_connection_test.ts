@@ -381,7 +381,7 @@ Deno.test("full disks block AMQP publishers until there is space, and confirm no
 });
 
 Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", async () => {
-  await using amqp = await AmqpCluster.start(1, { shards: 1, holdsUpgrade: true });
+  await using amqp = await AmqpCluster.start(1, { shards: 1, holdsUpgrade: true, heldLevel: 2 });
   await using client = await amqp.cluster.connect();
   await client.queue("q").publish("1");
   const publisher = await amqp.channel();
@@ -392,4 +392,16 @@ Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", asy
   const consumer = await amqp.channel();
   await assertRejects(() => consumer.consume("q", () => {}), Error, "upgrade finish");
   assertEquals((await client.queue("q").info()).ready, 1);
+});
+
+Deno.test("a virtual host that is part of another causes a warning", async () => {
+  const warnings: string[] = [];
+  const warn = (message: string, fields?: object) => {
+    if (message.includes("virtual host")) warnings.push(JSON.stringify(fields));
+  };
+  await using amqp = await AmqpCluster.start(1, { log: { ...silentLogger, warn } });
+  for (const vhost of ["/", "shop", "/shop"]) await amqp.connect(1, { vhost });
+  assertEquals(warnings, []);
+  await amqp.connect(1, { vhost: "shop/eu" });
+  assertMatch(warnings.join(), /vhost 'shop\/eu' is part of vhost 'shop'/);
 });

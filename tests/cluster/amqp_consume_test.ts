@@ -158,6 +158,23 @@ Deno.test("AMQP consumers", async (t) => {
     assertEquals(await channel.get("limit"), false);
   });
 
+  await t.step("each consumer has its own prefetch, whatever the client's name", async () => {
+    const requests = await fill("requests", 5);
+    await fill("replies", 5);
+    const channel = await (await amqp.connect(1, { product: "py-amqp" })).createChannel();
+    await channel.prefetch(2);
+    assertEquals(await (await Inbox.of(channel, "requests")).texts(2), "0 1");
+    await channel.prefetch(3);
+    assertEquals(await (await Inbox.of(channel, "replies")).texts(3), "0 1 2");
+    assertEquals((await requests.info()).leased, 2);
+  });
+
+  await t.step("the server properties make kombu choose a global prefetch for Celery", async () => {
+    const properties = (await amqp.connect()).connection.serverProperties;
+    assertMatch(`${properties.product} ${properties.version}`, /^RabbitMQ 3\.([3-9]|\d\d)\.\d+$/);
+    assertMatch(properties.information, /^FlowMQ \d/);
+  });
+
   await t.step("a global prefetch changes live, and neither hoards nor starves", async () => {
     const [busy, late] = [await fill("busy", 20), await fill("late", 5)];
     const channel = await amqp.channel();

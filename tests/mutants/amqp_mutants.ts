@@ -59,8 +59,8 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
     breaks: "the consumers of a channel share a global prefetch limit",
     edits: [{
       file: "amqp/consume/channel_consumers.ts",
-      find: "if (global || product === ALWAYS_GLOBAL_PRODUCT)",
-      replace: "if (product === ALWAYS_GLOBAL_PRODUCT)",
+      find: "if (global) this.#scheduler",
+      replace: "if (global && limit === 0) this.#scheduler",
     }],
     foundBy: "amqp",
   },
