@@ -7,6 +7,7 @@
 #   kubectl delete configmap flowmq-bootstrap
 #
 # Clients in the same namespace connect to flowmq-client:7400, or to port 7401 for HTTP and SQS.
+# For RabbitMQ clients (docs/RABBITMQ.md), uncomment the two lines that end in "# AMQP", and use flowmq-client:5672.
 #
 # By default there is no authentication. To enable it and TLS, add `scheme: HTTPS` to the three probes, and run this
 # before the first start, with your namespace in place of `default`:
@@ -39,6 +40,7 @@ spec:
   ports:
     - { name: clients, port: 7400 }
     - { name: http, port: 7401 }
+    # - { name: amqp, port: 5672 } # AMQP
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -173,6 +175,7 @@ spec:
               valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: allow, optional: true } }
             # Overrides the image's /data, so that commands run with kubectl exec find the data.
             - { name: FLOWMQ_DATA, value: /data/node }
+            # - { name: FLOWMQ_AMQP, value: "0.0.0.0:5672" } # AMQP
           ports:
             - { name: clients, containerPort: 7400 }
             - { name: http, containerPort: 7401 }
