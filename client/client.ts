@@ -412,7 +412,7 @@ export class Client implements AsyncDisposable {
       if (ifEmpty === undefined && ifUnused === undefined) {
         return await deleteQueue(this.#core, name, wait);
       }
-      const queue = await this.#core.queues.refresh(name, wait);
+      const queue = await this.#core.queues.refresh(name, wait, "manage");
       return await deleteQueueIf(this.#core, queue, options);
     } catch (error) {
       isKept = hasCode(error, ErrorCode.queueNotEmpty, ErrorCode.queueInUse);
@@ -760,7 +760,7 @@ export class Client implements AsyncDisposable {
   /**
    * Cancels a job, whether it is waiting or running. It is never retried or dead-lettered. The
    * signal of its handler aborts with a `JobCanceledError`, and a later ack fails. Idempotent.
-   * Needs the `manage` permission.
+   * Needs the `cancel` or `manage` permission.
    *
    * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts. `QUEUE/jobs/ID` cancels all
    *   unfinished jobs with that `jobId`, and throws `jobNotFound` if none has arrived.

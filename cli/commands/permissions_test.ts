@@ -11,6 +11,7 @@ import { makeUsedQueue } from "../../tests/cluster/used_queue.ts";
 import { type Call, type CommandOutcome, withNode } from "../_testing.ts";
 import { commands } from "./mod.ts";
 import { addFormerNode } from "../../tests/cluster/former_node.ts";
+import { grantUntilAllowed } from "../../tests/cluster/named_permissions.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
 /** For commands that only need to see the queue, which any permission on it allows. */
@@ -159,6 +160,24 @@ Deno.test("each command is allowed with its permission, and denied without it", 
       OTHERS.test(name) ||
       Object.keys(ALLOWED_VERBS).some((command) => `${command} `.startsWith(`${name} `));
     assertEquals(names.filter((name) => !isTried(name)), ["queue ls", "topic ls", "top"]);
+  }));
+
+Deno.test("granting the permission that a denial names allows each command", () =>
+  withUsers(async (admin, as) => {
+    const others = ["import Q", "sub Q --no-ack --count 1", "request Q hello --timeout 50ms"];
+    const onQueues = Object.keys(ALLOWED_VERBS).filter((command) =>
+      /^(?!user|token).*Q/.test(command)
+    );
+    await Promise.all([...onQueues, ...others].map(async (command, index) => {
+      const name = `q${index}`;
+      await makeUsedQueue(admin, name);
+      if (command.includes("topic")) await makeTopic(admin, name);
+      const granted = await grantUntilAllowed(admin, command, async (token) => {
+        const { code, stderr } = await as(token, command.replaceAll("Q", name));
+        return code === ExitCode.refused ? stderr.join("\n") : undefined;
+      });
+      assert(granted.length > 0 && !granted.includes("admin"), `${command}: ${granted}`);
+    }));
   }));
 
 Deno.test("no command reveals whether a queue exists to a user without permissions on it", () =>

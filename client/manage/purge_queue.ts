@@ -26,7 +26,7 @@ export async function purgeQueue(
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
   const purged = await requestEachShard(
-    await queues.refresh(name, options),
+    await queues.refresh(name, options, "manage"),
     (shard, partitions) =>
       Promise.all(partitions.map(({ id }) => {
         const kind = leased ? "emptyPartition" : "purgePartition";

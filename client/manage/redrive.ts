@@ -95,7 +95,10 @@ export async function redriveDeadLetters(
   checkDestructiveOptions("redrive", options, optionNames);
   const tally = new RedriveTally(options);
   await inEachLocation(await locateDeadLetters(core, queue, waitOf(options)), async (location) => {
-    const dead = await ifQueueExists(queueReport(core, location.queue, waitOf(options)), undefined);
+    const dead = await ifQueueExists(
+      queueReport(core, location.queue, waitOf(options), "consume"),
+      undefined,
+    );
     if (dead === undefined) return;
     const { id, partitions } = await core.queues.find(location.queue, waitOf(options));
     if (queueId !== undefined && queueId !== id) return;
@@ -276,7 +279,7 @@ export async function startRedrive(
   if (ratePerSecond !== undefined) positive("ratePerSecond", ratePerSecond);
   const wait = waitOf(options);
   // Check that the target exists, or the redrive would start and fail immediately.
-  if (to !== undefined) await core.queues.refresh(to, wait);
+  if (to !== undefined) await core.queues.refresh(to, wait, "publish");
   // A selection uses its own request kind, because older nodes would ignore it in `startRedrive`
   // and move everything.
   const isSelective = ids !== undefined || reason !== undefined || limit !== Infinity;
@@ -284,7 +287,7 @@ export async function startRedrive(
   // The client chooses the id, so that a retried request does not start a second redrive.
   const id = options.redriveId ?? randomId(core.runtime.random);
   const what = `redrive the dead letters in queue ${JSON.stringify(location.queue)}`;
-  const { partitions } = await core.queues.refresh(location.queue, wait);
+  const { partitions } = await core.queues.refresh(location.queue, wait, "consume");
   const shares = partitions.length === 1
     ? [{ partition: 0 }]
     : await sharesOf(core, location, options);
@@ -374,9 +377,12 @@ export async function listRedrives(
   options: WaitOptions,
 ): Promise<readonly RedriveInfo[]> {
   const what = `list the redrives in queue ${JSON.stringify(queue)}`;
-  const { partitions } = await ifQueueExists(core.queues.refresh(queue, options), {
-    partitions: [],
-  });
+  const { partitions } = await ifQueueExists(
+    core.queues.refresh(queue, options, "consume", "manage"),
+    {
+      partitions: [],
+    },
+  );
   const lists = await Promise.all(
     partitions.map(({ id: partitionId, shard }) =>
       core.shards.request(what, { kind: "listRedrives", partitionId }, options, shard)
@@ -400,7 +406,7 @@ export async function cancelRedrive(
   options: WaitOptions,
 ): Promise<RedriveInfo> {
   const what = `cancel a redrive in queue ${JSON.stringify(queue)}`;
-  const { partitions } = await core.queues.refresh(queue, options);
+  const { partitions } = await core.queues.refresh(queue, options, "consume", "manage");
   const results = await Promise.allSettled(
     partitions.map(({ id: partitionId, shard }) =>
       core.shards.request(what, { kind: "cancelRedrive", partitionId, id }, options, shard)

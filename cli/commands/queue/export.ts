@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withPermission } from "../../../client/common/errors.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { exportedLine } from "../../messages/exported_message.ts";
@@ -54,7 +55,9 @@ export const exportQueue = clusterCommand({
     const written = await withCluster(async (client) => {
       const queue = client.queue(name!);
       // Query the queue first, so that a missing queue leaves no file behind.
-      const [partition] = await queue.activity({ signal: terminal.interrupted });
+      const [partition] = await queue.activity({ signal: terminal.interrupted }).catch((error) =>
+        Promise.reject(withPermission(error, "export", "consume", name!))
+      );
       const clockOffsetMs = partition!.nowMs - Date.now();
       if (path === undefined) {
         return await write(queue, clockOffsetMs, terminal, terminal.stdout).catch((error) => {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withPermission } from "../../../client/common/errors.ts";
 import {
   type PublishMessageOptions,
   type Queue,
@@ -112,7 +113,7 @@ async function findQueue(queue: Queue, create: boolean): Promise<QueueReport | u
     return await queue.info();
   } catch (error) {
     if (create && error instanceof QueueNotFoundError) return undefined;
-    throw error;
+    throw withPermission(error, "publish to", "publish", queue.name);
   }
 }
 

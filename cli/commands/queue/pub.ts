@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withPermission } from "../../../client/common/errors.ts";
 import {
   type NamedProducer,
   type PublishMessageOptions,
@@ -298,7 +299,9 @@ export const pub = clusterCommand({
         await checkJoinable(client, values.join, { signal: terminal.interrupted });
       }
       const queue = client.queue(name!);
-      const topic = await findTopic(client, name!);
+      const topic = await findTopic(client, name!).catch((error) =>
+        Promise.reject(withPermission(error, "publish to", "publish", name!))
+      );
       const unmatched = topic && new UnmatchedWarning(topic, terminal);
       // The producer needs no cleanup here: closing the client closes it.
       const producer = await openProducer(queue, values);

@@ -6,7 +6,7 @@
 
 import { deliveryJson } from "../../../http/common/json_forms.ts";
 import type { Client, Delivery, Queue } from "../../../mod.ts";
-import { LeaseExpiredError } from "../../../client/common/errors.ts";
+import { LeaseExpiredError, withPermission } from "../../../client/common/errors.ts";
 import { JobCanceledError } from "../../../client/common/job_canceled.ts";
 import { graceMsDefault } from "../../../client/worker/work_options.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
@@ -361,7 +361,9 @@ async function print(
   const limits = limitsOf(values);
   const queue = client.queue(queueName);
   const { prefetch, share } = values.noAck
-    ? await noAckPrefetch(queue, limits.prefetch, values.partitions)
+    ? await noAckPrefetch(queue, limits.prefetch, values.partitions).catch((error) =>
+      Promise.reject(withPermission(error, "consume from", "consume", queueName))
+    )
     : { prefetch: limits.prefetch, share: Infinity };
   const unsettled: Unsettled = { late: 0 };
   const printer = deliveryPrinter(values, settle, unsettled, terminal);
