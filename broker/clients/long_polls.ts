@@ -11,7 +11,7 @@
 
 import type { PartitionStats } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
-import type { ClientLink } from "../cluster/client_link.ts";
+import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** How long a woken client has to request messages. */
@@ -54,21 +54,30 @@ interface Woken {
   readonly timer: TimerId;
 }
 
+/** The last poll of a partition. */
+interface LastPoll {
+  readonly atMs: number;
+  /** The link of a long poll, which may be a worker's. `undefined` for a receive. */
+  readonly link: WeakRef<ClientLink> | undefined;
+}
+
 /** The long polls of one shard. */
 export class LongPolls {
   readonly #shard: RunningShard;
   readonly #clock: Clock;
+  readonly #bindings: Pick<SessionBindings, "link">;
   readonly #pollsByLink = new Map<ClientLink, Map<number, PendingPoll>>();
   /** By partition, in arrival order. */
   readonly #waitersByPartition = new Map<number, Set<PendingPoll>>();
   readonly #woken = new Map<number, Woken>();
   /** By partition: the number of receives in flight. Each claims at least one message. */
   readonly #receivesInFlight = new Map<number, number>();
-  /** By partition, oldest first: when a receiver last polled it. */
-  readonly #polledAtMs = new Map<number, number>();
+  /** By partition, oldest first: its last poll. */
+  readonly #lastPolls = new Map<number, LastPoll>();
   #size = 0;
 
-  constructor(shard: RunningShard, clock: Clock) {
+  constructor(shard: RunningShard, clock: Clock, bindings: Pick<SessionBindings, "link">) {
+    this.#bindings = bindings;
     this.#shard = shard;
     this.#clock = clock;
   }
@@ -86,19 +95,21 @@ export class LongPolls {
   /** Whether a receiver is polling a partition, or has done so recently. */
   isPolled(partitionId: number): boolean {
     if (this.areFor(partitionId)) return true;
-    const atMs = this.#polledAtMs.get(partitionId);
+    const atMs = this.#lastPolls.get(partitionId)?.atMs;
     return atMs !== undefined && this.#clock.monotonic() - atMs < RECEIVER_TTL_MS;
   }
 
   /** The partitions for which `isPolled()` may be true. */
   get polled(): number[] {
-    return [...this.#waitersByPartition.keys(), ...this.#polledAtMs.keys()];
+    return [...this.#waitersByPartition.keys(), ...this.#lastPolls.keys()];
   }
 
   /**
    * Estimates the number of sessionless receivers of a partition. They have no identity, so each
    * open long poll counts as one. If none is open, a recent request, or a lease in a partition
    * without consumers, counts as one receiver.
+   *
+   * A worker long-polls too. Its polls count only in partitions where it has no consumer.
    */
   receivers(
     { partitionId, consumers, leased }: Pick<
@@ -106,15 +117,24 @@ export class LongPolls {
       "partitionId" | "consumers" | "leased"
     >,
   ): number {
-    return this.#waitersByPartition.get(partitionId)?.size ??
-      Number(this.isPolled(partitionId) || consumers === 0 && leased > 0);
+    if (!this.isPolled(partitionId)) return Number(consumers === 0 && leased > 0);
+    const waiters = this.#waitersByPartition.get(partitionId);
+    if (consumers === 0) return waiters?.size ?? 1;
+    const consuming = new Set(
+      this.#shard.machine.partition(partitionId)?.consumers()
+        .map(({ sessionId }) => this.#bindings.link(sessionId)),
+    );
+    const links = waiters === undefined
+      ? [this.#lastPolls.get(partitionId)!.link?.deref()]
+      : Array.from(waiters, ({ link }) => link);
+    return links.filter((link) => link === undefined || !consuming.has(link)).length;
   }
 
   /** Registers a long poll, or responds immediately if messages are available. */
   add(wait: LongPoll, waitMs: number): void {
     const { link, waitId, partitions } = wait;
     this.end(link, waitId);
-    for (const id of partitions) this.#recordPoll(id);
+    for (const id of partitions) this.#recordPoll(id, link);
     const full = partitions.find((id) => this.#unclaimed(id) > 0);
     if (full !== undefined) return this.#wake(wait, full);
     if (waitMs === 0 || link.closed) return wait.respond([]);
@@ -134,12 +154,13 @@ export class LongPolls {
     }
   }
 
-  /** Ends a long poll with an empty response, if it is still open. */
-  end(link: ClientLink, waitId: number): void {
+  /** Ends a long poll with an empty response. Returns whether it was open. */
+  end(link: ClientLink, waitId: number): boolean {
     const waiting = this.#pollsByLink.get(link)?.get(waitId);
-    if (waiting === undefined) return;
+    if (waiting === undefined) return false;
     this.#remove(waiting);
     waiting.respond([]);
+    return true;
   }
 
   /** Call when partitions have new messages, or have been deleted or moved. */
@@ -191,20 +212,21 @@ export class LongPolls {
         waiting.reject("notLeader");
       }
     }
-    this.#polledAtMs.clear();
+    this.#lastPolls.clear();
   }
 
-  #recordPoll(partitionId: number): void {
-    const polls = this.#polledAtMs;
+  #recordPoll(partitionId: number, link?: ClientLink): void {
+    const polls = this.#lastPolls;
     const nowMs = this.#clock.monotonic();
-    if (nowMs - (polls.get(partitionId) ?? -Infinity) < RECEIVER_RENEWAL_MS) return;
+    if (nowMs - (polls.get(partitionId)?.atMs ?? -Infinity) < RECEIVER_RENEWAL_MS) return;
     polls.delete(partitionId);
-    for (const [id, atMs] of polls) {
+    for (const [id, { atMs }] of polls) {
       if (nowMs - atMs < RECEIVER_TTL_MS) break;
       polls.delete(id);
     }
     // Requests for unknown partitions must not grow the table.
-    if (this.#shard.machine.stats(partitionId) !== undefined) polls.set(partitionId, nowMs);
+    if (this.#shard.machine.stats(partitionId) === undefined) return;
+    polls.set(partitionId, { atMs: nowMs, link: link && new WeakRef(link) });
   }
 
   #wakeWaiters(partitionId: number): void {
@@ -265,7 +287,7 @@ export class LongPolls {
     for (const id of partitions) {
       const waiters = this.#waitersByPartition.get(id);
       waiters?.delete(waiting);
-      this.#recordPoll(id);
+      this.#recordPoll(id, link);
       if (waiters?.size === 0) this.#waitersByPartition.delete(id);
     }
   }

@@ -18,6 +18,7 @@ class Rig {
     const machine = {
       available: (id: number) => this.available.get(id) ?? 0,
       stats: (id: number) => this.available.has(id) ? {} : undefined,
+      partition: () => undefined,
     };
     const clock = {
       monotonic: () => this.#nowMs,
@@ -30,6 +31,7 @@ class Rig {
     this.waits = new LongPolls(
       { machine } as unknown as RunningShard,
       clock as unknown as Clock,
+      { link: () => undefined },
     );
   }
 

@@ -141,8 +141,14 @@ export function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages
 }
 
 export function endWait(call: ShardCall, { waitId }: RequestOf<"endWait">): void {
-  call.shard.clients.longPolls.end(call.link, waitId);
-  call.respond({ kind: "messagesAwaited", partitions: [] });
+  const end = () => call.shard.clients.longPolls.end(call.link, waitId);
+  const respond = () => call.respond({ kind: "messagesAwaited", partitions: [] });
+  if (end()) return respond();
+  // The poll may still wait for its read. It would then stay open, and be woken in place of others.
+  call.read(() => {
+    end();
+    respond();
+  });
 }
 
 /**

@@ -36,7 +36,7 @@ export class ShardClients {
     this.#shard = shard;
     this.moved = new MovedPartitions(shard, this.bindings, host);
     this.deliveries = new DeliverySender(shard, this.bindings);
-    this.longPolls = new LongPolls(shard, host.clock);
+    this.longPolls = new LongPolls(shard, host.clock, this.bindings);
     this.jobWaiters = new JobWaiters(host.clock);
     this.jobNotices = new JobNotices(shard, this.bindings);
     this.uses = new LastUses(shard, this.longPolls);
