@@ -65,11 +65,11 @@ export function Layout({ children }: { children: ComponentChildren }) {
         {user !== null && (
           <button
             type="button"
-            class="plain"
+            class="plain log-out"
             onClick={logOut}
             title="Removes the token from this tab"
           >
-            {user} · Log out
+            <span class="user">{user}</span> · Log out
           </button>
         )}
       </header>

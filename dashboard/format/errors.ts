@@ -43,12 +43,22 @@ export function errorTitle({ reason, detail = "" }: Failure): string {
   return DETAIL_TITLES.get(line) ?? (escapeControls(line) || reasonTitle(reason));
 }
 
-/**
- * Matches status and exit codes (group 1), which grouping keeps because they identify an error, and
- * email addresses, UUIDs, hashes and numbers, which it replaces with `*`.
- */
+/** Status and exit codes, which grouping keeps because they identify an error. */
+const CODE = [
+  // With a protocol version, as in `HTTP/1.1 503`.
+  /\bhttp\/[\d.]+ \d{3}\b/,
+  /\b(?:http|[sl]mtp|ftp|grpc|sqlstate|ora|status|code|errno|error|exit|signal|returned)\W{1,3}\d{1,5}\b/,
+  // A server's reply, as in `550 mailbox unavailable` or `Send failed: 421-4.7.0 try later`.
+  /(?<=^|: )[45]\d\d(?=[ -])/,
+  // An enhanced mail status after a reply code.
+  /(?<=\b[45]\d\d[ -])[45]\.\d{1,3}\.\d{1,3}\b/,
+].map(({ source }) => source).join("|");
+
+/** Email addresses, UUIDs, hashes and numbers, which grouping replaces with `*`. */
 const VARIABLE =
-  /(\b(?:http|status|code|errno|error|exit|returned)\W{1,3}\d{1,5}\b)|[\w.+-]+@[\w.-]*\w|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b(?=[a-f]*\d)[\da-f]{8,}\b|\d+(?:[.:]\d+)*/gi;
+  /[\w.+-]+@[\w.-]*\w|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b(?=[a-f]*\d)[\da-f]{8,}\b|\d+(?:[.:]\d+)*/;
+
+const CODE_OR_VARIABLE = new RegExp(`(${CODE})|${VARIABLE.source}`, "gi");
 
 interface Signature {
   readonly title: string;
@@ -66,7 +76,7 @@ function signatureOf(letter: Failure): Signature {
   let signature = signatures.get(letter);
   if (signature === undefined) {
     const title = errorTitle(letter);
-    const pattern = title.replace(VARIABLE, (_, code?: string) => code ?? "*");
+    const pattern = title.replace(CODE_OR_VARIABLE, (_, code?: string) => code ?? "*");
     signatures.set(letter, signature = { title, pattern, key: `${letter.reason} ${pattern}` });
   }
   return signature;

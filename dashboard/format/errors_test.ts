@@ -29,3 +29,18 @@ Deno.test("errors that differ only in ids share a group, and status codes keep t
     ["Published directly", 1],
   ]);
 });
+
+Deno.test("a group keeps the status codes of mail servers, databases and HTTP status lines", () => {
+  const titleOf = (error: string) =>
+    groupByError([1, 2].map((id) => ({ detail: error.replace("ID", `${id}`) })))[0]!.title;
+  for (
+    const error of [
+      "SMTP 550 mailbox ID unavailable",
+      "550 5.1.1 no mailbox ID",
+      "Send failed: 421-4.7.0 retry in ID s",
+      "HTTP/1.1 503 for order ID",
+      "SQLSTATE 23505 in row ID",
+      "ORA-00942 in row ID",
+    ]
+  ) assertEquals(titleOf(error), error.replace("ID", "*"));
+});

@@ -1,5 +1,5 @@
 /**
- * The schedules of a queue, and when each is due next.
+ * The schedules of a queue or topic, and when each is due next.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { ApiError, type Endpoint, endpoint, fetchJson } from "../api/request.ts"
 import type { Schedule } from "../../http/common/shapes.ts";
 import { ActionButton, ConfirmButton } from "../components/buttons.tsx";
 import { Dialog } from "../components/dialog.tsx";
-import { Badge, ErrorMessage, RelativeTime } from "../components/common.tsx";
+import { Badge, ErrorMessage, RelativeTime, WideTable } from "../components/common.tsx";
 import { useResource } from "../state/resource.ts";
 import { notify } from "../state/notices.ts";
 import { hasPermission } from "../state/session.ts";
@@ -19,7 +19,11 @@ import { bytes, count, formatTime } from "../format/numbers.ts";
 import type { QueueProps } from "./queue.tsx";
 
 export function Schedules({ queue }: QueueProps) {
-  const { name } = queue;
+  return <ScheduleList name={queue.name} />;
+}
+
+/** @param name A queue name, or with `isTopic` the `topic:NAME` of a topic. */
+export function ScheduleList({ name, isTopic = false }: { name: string; isTopic?: boolean }) {
   const { value, error, reload } = useResource(
     endpoint("GET /v1/queues/{queue}/schedules", { queue: name }),
     {},
@@ -28,9 +32,10 @@ export function Schedules({ queue }: QueueProps) {
   const schedules = value?.schedules ?? [];
   return (
     <section aria-label="Schedules">
+      {isTopic && <h2>Schedules</h2>}
       {hasPermission("publish", name) && (
         <div class="tools">
-          <NewSchedule queue={name} onAdded={reload} />
+          <NewSchedule queue={name} isTopic={isTopic} onAdded={reload} />
         </div>
       )}
       <ErrorMessage error={error} />
@@ -41,7 +46,7 @@ export function Schedules({ queue }: QueueProps) {
       )}
       {schedules.length > 0 && (
         <div class="card">
-          <table>
+          <WideTable label="List of schedules">
             <thead>
               <tr>
                 <th scope="col">Schedule</th>
@@ -60,7 +65,7 @@ export function Schedules({ queue }: QueueProps) {
                 <Row key={one.id} queue={name} schedule={one} reload={reload} />
               ))}
             </tbody>
-          </table>
+          </WideTable>
         </div>
       )}
     </section>
@@ -93,7 +98,7 @@ function Row({ queue, schedule, reload }: RowProps) {
       <td>
         {paused ? <Badge mood="warn">paused</Badge> : nextAt === null ? "–" : (
           <>
-            <RelativeTime at={nextAt} isAhead /> <small>{formatTime(nextAt)}</small>
+            <RelativeTime at={nextAt} isAhead /> <small class="wide">{formatTime(nextAt)}</small>
           </>
         )}
       </td>
@@ -163,7 +168,9 @@ function timingOf(when: string, timeZone: string): object {
   }
 }
 
-function NewSchedule({ queue, onAdded }: { queue: string; onAdded: () => Promise<void> }) {
+function NewSchedule(
+  { queue, isTopic, onAdded }: { queue: string; isTopic: boolean; onAdded: () => Promise<void> },
+) {
   const [isOpen, setOpen] = useState(false);
   const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const formData = new FormData(event.currentTarget as HTMLFormElement);
@@ -174,6 +181,7 @@ function NewSchedule({ queue, onAdded }: { queue: string; onAdded: () => Promise
         json: {
           ...timingOf(text("when"), text("zone")),
           ...(text("id") === "" ? {} : { id: text("id") }),
+          ...(text("routing-key") === "" ? {} : { routingKey: text("routing-key") }),
           body: String(formData.get("body") ?? ""),
         },
       },
@@ -203,6 +211,12 @@ function NewSchedule({ queue, onAdded }: { queue: string; onAdded: () => Promise
                 <input name="zone" value={zone} autocomplete="off" />
                 <small>Such as Europe/Berlin</small>
               </label>
+              {isTopic && (
+                <label class="full">
+                  Routing key
+                  <input name="routing-key" autocomplete="off" />
+                </label>
+              )}
               <label class="full">
                 Name
                 <input name="id" autocomplete="off" />

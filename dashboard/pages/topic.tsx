@@ -1,21 +1,26 @@
 /**
- * The topic page: counts, subscriptions and a routing test.
+ * The topic page: counts, rates, subscriptions, a routing test and schedules.
  *
  * @module
  */
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { Route, Topic } from "../../http/common/topic_shapes.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton } from "../components/buttons.tsx";
+import { Chart } from "../components/chart.tsx";
 import { Card, ErrorMessage, Facts, Figure } from "../components/common.tsx";
-import { compactCount, count, pluralize } from "../format/numbers.ts";
+import { compactCount, count, pluralize, rate } from "../format/numbers.ts";
+import { ratesOf, series } from "../format/series.ts";
 import { useResource } from "../state/resource.ts";
 import { goTo, link } from "../state/route.ts";
 import { hasTopicPermission } from "../state/session.ts";
 import { useRequest } from "../state/use_request.ts";
 import { headerLines, Publish } from "./publish.tsx";
+import { ScheduleList } from "./schedules.tsx";
 import { TargetLink, TopicSubscriptions } from "./subscriptions.tsx";
+import { AMQP_NOTE } from "./topic_list.tsx";
 
 /** The maximum number of queues that the routing test names. */
 const QUEUES_SHOWN_MAX = 100;
@@ -51,9 +56,11 @@ export function TopicPage({ name }: { name: string }) {
         <>
           <div class="columns even">
             <Counts topic={topic} />
-            {mayPublish && <RoutingTest topic={name} />}
+            <Rates topic={topic} key={name} />
           </div>
           <TopicSubscriptions topic={topic} onChanged={reload} />
+          {mayPublish && <RoutingTest topic={name} />}
+          <ScheduleList name={topicTarget(name)} isTopic />
         </>
       )}
     </>
@@ -80,11 +87,54 @@ function Counts({ topic }: { topic: Topic }) {
           ...Object.entries(tags).map(([name, value]) => [`Tag ${name}`, value || " "] as const),
         ]}
       />
+      <p class="hint">{AMQP_NOTE}</p>
       {topic.blocked?.map(({ queue, obstacle }) => (
         <p key={queue} class="error-text">
           Copies for <TargetLink target={queue} /> are blocked: {obstacle}
         </p>
       ))}
+    </Card>
+  );
+}
+
+const HOUR_MS = 3_600_000;
+const SAMPLES_MAX = 1_200;
+
+/** A response about the topic, and the publish rate since the one before. */
+interface RateSample {
+  readonly topic: Topic;
+  readonly atMs: number;
+  readonly published: number | null;
+}
+
+/** The nodes keep no history of a topic, so the chart starts when the page is opened. */
+function Rates({ topic }: { topic: Topic }) {
+  const samples = useRef<RateSample[]>([]).current;
+  const last = samples.at(-1);
+  if (last?.topic !== topic) {
+    const atMs = Date.now();
+    // The counter of a recreated topic restarts at 0.
+    const published = last === undefined
+      ? null
+      : Math.max(0, topic.published - last.topic.published) /
+        Math.max(1, (atMs - last.atMs) / 1_000);
+    if (samples.push({ topic, atMs, published }) > SAMPLES_MAX) samples.shift();
+  }
+  const { times, values } = series(["published"], [], ratesOf, samples);
+  const current = values.published.at(-1) ?? null;
+  const text = current === null ? "–" : rate(current);
+  return (
+    <Card title="Messages per second">
+      <dl class="figures">
+        <Figure name="Published" kind="in">{text}</Figure>
+      </dl>
+      <Chart
+        label={`Messages per second in ${topic.name} since this page was opened: ${text} published now`}
+        times={times}
+        spanMs={HOUR_MS}
+        format={rate}
+        lines={[{ name: "published", color: "--in", values: values.published, isFilled: true }]}
+      />
     </Card>
   );
 }

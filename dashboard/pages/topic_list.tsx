@@ -15,6 +15,8 @@ import { useResource } from "../state/resource.ts";
 import { goTo, topicLink } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
 
+export const AMQP_NOTE = "The counts omit AMQP messages, which nodes route directly to the queues.";
+
 const COLUMNS: readonly Column<Topic>[] = [
   { name: "Topic", cell: ({ name }) => <a class="name" href={topicLink(name)}>{name}</a> },
   { name: "Subscriptions", isNumber: true, width: 120, cell: (one) => count(one.subscriptions) },
@@ -67,6 +69,7 @@ export function Topics() {
             columns={COLUMNS}
           />
         )}
+        {topics.length > 0 && <p class="hint">{AMQP_NOTE}</p>}
         {value !== undefined && topics.length === 0 && (
           <p class="nothing">
             {wanted === ""
