@@ -164,6 +164,7 @@ export const PERMISSIONS: {
   findCustomJob: ["partition", "publish", "consume"],
   findMessage: ["partition", "consume"],
   messageHistory: ["partition", "consume"],
+  findDedupWindow: ["partition", "publish"],
   incoming: ["queue", "consume"],
 
   restoreQueue: ["cluster", "admin"],

@@ -217,6 +217,7 @@ function requestsOf(
     peek: { kind: "peek", partitionId, fromOffset: 0, count: 1 },
     findMessage: { kind: "findMessage", partitionId, offset: 0 },
     messageHistory: { kind: "messageHistory", partitionId, offset: 0 },
+    findDedupWindow: { kind: "findDedupWindow", partitionId, unique: "a" },
     incoming: { kind: "incoming", queue: name, fromId: 0, count: 1 },
     setUser: { kind: "setUser", name: "eve", create: true },
     setUserWithKey: { kind: "setUserWithKey", name: "eve", create: true, addToken: token },
@@ -325,6 +326,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     peek: "consume admin",
     findMessage: "consume admin",
     messageHistory: "consume admin",
+    findDedupWindow: "publish admin",
     incoming: "consume admin",
     setUser: "admin",
     setUserWithKey: "admin",
@@ -560,6 +562,7 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     peek: callerName,
     findMessage: callerName,
     messageHistory: callerName,
+    findDedupWindow: "admin",
     incoming: callerName,
   });
   const repliersWith = (proof: string) =>

@@ -47,6 +47,10 @@ async function responseOf(
       const found = messageHistory(shard, request.partitionId, request.offset, nowMs);
       return found && { kind: "messageHistoryReply", ...found };
     }
+    case "findDedupWindow": {
+      const isOpen = machine.partition(request.partitionId)?.hasDedupWindow(request.unique);
+      return isOpen === undefined ? undefined : { kind: "dedupWindowReply", isOpen };
+    }
     case "inspect": {
       const partitions = await inspectPartitions(shard, request.partitionIds, clock, caller);
       const index = machine.appliedIndex;

@@ -320,6 +320,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   peek: handleInspection,
   findMessage: handleInspection,
   messageHistory: handleInspection,
+  findDedupWindow: handleInspection,
 
   inspect(call, request) {
     const { length } = request.partitionIds;

@@ -1,53 +1,78 @@
 /**
- * Publishes with an `Idempotency-Key`. The key becomes the deduplication key. A fingerprint of the
+ * Publishes with an `Idempotency-Key`. The key becomes the deduplication key. A digest of the
  * request is stored with it, to detect a key that is reused for a different message.
+ *
+ * A key may have been stored in any of these forms, and a retry must match each of them:
+ *
+ * | stored by                      | quotes  | digest                          |
+ * | ------------------------------ | ------- | ------------------------------- |
+ * | feature level 3 and later      | removed | body and options                |
+ * | below level 3, except by 0.4.0 | kept    | body, with Base64 padding (`=`) |
+ * | below level 3, by 0.4.0        | kept    | body, without padding           |
  *
  * @module
  */
 
 import { createHash } from "node:crypto";
+import { coreOf } from "../../client/client.ts";
 import { hasCode } from "../../client/common/errors.ts";
-import { ErrorCode, type PublishMessageOptions, type Receipt } from "../../client/mod.ts";
+import {
+  type Client,
+  ErrorCode,
+  type PublishMessageOptions,
+  type Receipt,
+} from "../../client/mod.ts";
+import { hasDedupWindow } from "../../client/publish/find_dedup_window.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
 import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 
-/**
- * Publishes a message at most once per key within the deduplication window.
- *
- * @param options The options from the query string. HTTP headers are not in the fingerprint,
- *   because trace ids change with each retry.
- */
+/** A request with an `Idempotency-Key`. */
+export interface IdempotentRequest {
+  readonly host: HttpHost;
+  readonly client: Client;
+  /** A queue name, or `topic:NAME`. */
+  readonly target: string;
+  /** The value of the header. */
+  readonly header: string;
+  readonly body: Uint8Array;
+  /**
+   * The options from the query string. HTTP headers are not in the digest, because trace ids change
+   * with each retry.
+   */
+  readonly options: PublishMessageOptions;
+}
+
+/** Publishes a message at most once per key within the deduplication window. */
 export async function publishOnce(
-  host: HttpHost,
-  header: string,
-  body: Uint8Array,
-  options: PublishMessageOptions,
+  request: IdempotentRequest,
   publish: (options: PublishMessageOptions) => Promise<Receipt>,
 ): Promise<Receipt> {
+  const { host, header, body, options } = request;
   if (options.unique !== undefined) {
     throw new RequestError("Cannot use Idempotency-Key and unique together: remove one of them");
   }
   // A script with an unset variable sends `""`. As a key, it would deduplicate unrelated requests
   // that have equal bodies.
   if (header === '""') throw new RequestError("The Idempotency-Key is empty: send a unique value");
-  const attempt = (unique: string, uniqueDigest: string): Promise<Receipt> =>
-    publish({ uniqueForMs: httpLimits.keyMsDefault, ...options, unique, uniqueDigest });
   const bodyDigest = digestOf(body);
-  // Until all nodes are upgraded, a retry may reach a 0.3.0 node, so use its format: a digest of
-  // only the body, and the key with its quotes.
-  if (!hasClusterFeature(host, "idempotencyDigests")) return await attempt(header, bodyDigest);
-  const unique = unquoted(header);
   const { key, delayMs, at, ttlMs, priority = 0, headers = {} } = options;
   const sorted = Object.entries(headers).sort(([a], [b]) => a < b ? -1 : 1);
-  const fingerprint = JSON.stringify([bodyDigest, key, delayMs, at, ttlMs, priority, sorted]);
-  try {
-    return await attempt(unique, digestOf(fingerprint));
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.uniqueConflict)) throw error;
-    // The first request with this key may predate the upgrade, and so have a digest of only the
-    // body.
-    return await attempt(unique, bodyDigest);
+  const digest = digestOf(JSON.stringify([bodyDigest, key, delayMs, at, ttlMs, priority, sorted]));
+  // Until all nodes are upgraded, a retry may reach a 0.3.0 node, so store what that would store.
+  const isUpgraded = hasClusterFeature(host, "idempotencyDigests");
+  const unique = isUpgraded ? await storedKeyOf(request) : header;
+  const digests = isUpgraded
+    ? [digest, `${bodyDigest}=`, bodyDigest]
+    : [`${bodyDigest}=`, bodyDigest, digest];
+  const once = { uniqueForMs: httpLimits.keyMsDefault, ...options, unique };
+  for (;;) {
+    try {
+      return await publish({ ...once, uniqueDigest: digests.shift() });
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.uniqueConflict) || digests.length === 0) throw error;
+    }
   }
 }
 
@@ -55,7 +80,16 @@ function digestOf(data: Uint8Array | string): string {
   return createHash("sha256").update(data).digest("base64url");
 }
 
-/** The IETF draft writes the key as a quoted string, and most clients send it bare. */
-function unquoted(header: string): string {
-  return /^"((?:[^"\\]|\\["\\])+)"$/.exec(header)?.[1]?.replace(/\\(.)/g, "$1") ?? header;
+/**
+ * The IETF draft writes the key as a quoted string, and most clients send it bare. The quotes stay
+ * only if the key was stored with them before the upgrade, when there were no topics.
+ */
+async function storedKeyOf(
+  { client, target, header, options: { key, timeoutMs } }: IdempotentRequest,
+): Promise<string> {
+  const bare = /^"((?:[^"\\]|\\["\\])+)"$/.exec(header)?.[1]?.replace(/\\(.)/g, "$1");
+  if (bare === undefined) return header;
+  if (topicNameOf(target) !== undefined) return bare;
+  const isStored = await hasDedupWindow(coreOf(client), target, header, key, { timeoutMs });
+  return isStored ? header : bare;
 }

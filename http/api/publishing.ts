@@ -5,7 +5,7 @@
  */
 
 import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
-import { routingKeyProblem, topicNameOf } from "../../queue/format/topic.ts";
+import { routingKeyProblem, topicNameOf, topicTarget } from "../../queue/format/topic.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
 import { checkJoinable } from "../common/batch_ticket.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -157,7 +157,8 @@ export const publishMessage = operation({
   ...exchange,
   handle(call) {
     const { queue } = call.path;
-    const publish = () => publishBody(call, optionsOf(call.query), (client) => client.queue(queue));
+    const publish = () =>
+      publishBody(call, optionsOf(call.query), queue, (client) => client.queue(queue));
     if (topicNameOf(queue) === undefined) return publish();
     return warnOfMissingTopics(call, [queue]).then(publish);
   },
@@ -184,13 +185,17 @@ export const publishToTopic = operation({
     "line can have its own routingKey.",
   query: topicQuery,
   ...exchange,
-  handle: (call) =>
-    publishBody(call, optionsOf(call.query), (client) => client.topic(call.path.topic)),
+  handle(call) {
+    const { topic } = call.path;
+    const options = optionsOf(call.query);
+    return publishBody(call, options, topicTarget(topic), (client) => client.topic(topic));
+  },
 });
 
 async function publishBody(
   call: Call<"", { readonly lines?: boolean }, undefined>,
   options: PublishMessageOptions,
+  target: string,
   destination: Destination,
 ): Promise<JsonResponse<Receipt>> {
   const { request, host, client, query: { lines }, warn } = call;
@@ -229,7 +234,7 @@ async function publishBody(
     destination(client).publish(body, { ...all, headers });
   const receipt = key === null
     ? await publish(options)
-    : await publishOnce(host, key, body, options, publish);
+    : await publishOnce({ host, client, target, header: key, body, options }, publish);
   if (key === null || !receipt.duplicate) return json(receipt, 201);
   const first = json<Receipt>({ ...receipt, duplicate: false }, 201);
   first.headers.set("idempotent-replayed", "true");

@@ -144,6 +144,12 @@ export class PartitionView {
     return this.#tables.uniques.scopeOf(offset, text, this.identity.number, this.#nowMs);
   }
 
+  /** Whether a deduplication key has an open window. */
+  hasDedupWindow(text: string): boolean {
+    const { uniques } = this.#tables;
+    return uniques.hasWindows && uniques.windows.find(text, this.#nowMs) !== undefined;
+  }
+
   /** When a message expires, in log time; `Infinity` for never. */
   expiryOf(offset: number): number {
     return this.#tables.ranges.expiries.at(offset);

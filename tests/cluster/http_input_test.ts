@@ -2,7 +2,6 @@
 
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { createHash } from "node:crypto";
 import { silentLogger } from "../../broker/mod.ts";
 import { LineResults } from "../../http/api/line_results.ts";
 import { until, within } from "../waiting.ts";
@@ -168,11 +167,26 @@ Deno.test("an Idempotency-Key covers the options, may be quoted, and outlasts th
   for (const other of ["?delay=1s", "?priority=1", "?key=a", "?header=a:b"]) {
     assertEquals(await publish("k", other), "422", other);
   }
-  // A key stored by 0.3.0 has a digest of the body only, so different options still count as a
-  // replay.
-  const uniqueDigest = createHash("sha256").update("x").digest("base64url");
-  await client.queue("jobs").publish("x", { unique: "old", uniqueForMs: 60_000, uniqueDigest });
-  assertEquals(await publish("old", "?priority=1"), "replayed");
+  // Below feature level 3, 0.3.0 and 0.4.0 stored these digests of only the body, and kept quotes.
+  const digest = "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE";
+  for (const [version, uniqueDigest] of [["0.3.0", `${digest}=`], ["0.4.0", digest]]) {
+    for (const unique of [`bare ${version}`, `"quoted ${version}"`]) {
+      await client.queue("jobs").publish("x", { unique, uniqueForMs: 60_000, uniqueDigest });
+      assertEquals(await publish(unique, "?priority=1"), "replayed", unique);
+    }
+  }
+});
+
+Deno.test("below feature level 3, an Idempotency-Key is stored as 0.3.0 stores it", async () => {
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 2 });
+  await using client = await node.cluster.connect();
+  await until("the shard is at level 2", () => {
+    return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 2;
+  });
+  await send(node, `POST ${Q}/messages`, { body: "x", headers: { "idempotency-key": '"k"' } });
+  const uniqueDigest = "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE=";
+  const retry = { unique: '"k"', uniqueForMs: 60_000, uniqueDigest };
+  assertEquals((await client.queue("jobs").publish("x", retry)).duplicate, true);
 });
 
 Deno.test("missing queues and nodes are 404, and dead letters outlive their queue", async () => {

@@ -293,6 +293,7 @@ const requests: ClientRequest[] = [
   },
   { kind: "cancelJob", partitionId: 3, offset: 2 ** 40, token: 2 ** 48 },
   { kind: "messageHistory", partitionId: 3, offset: 2 ** 40 },
+  { kind: "findDedupWindow", partitionId: 3, unique: "order-17" },
   { kind: "replay", partitionId: 3, sinceMs: 2 ** 40, untilIndex: 2 ** 41 },
   { kind: "inspect", partitionIds: [4, 5] },
   { kind: "trend" },
@@ -548,6 +549,7 @@ const replies: ServerReply[] = [
     kind: "userReply",
     user: { ...user, tokens: [{ ...user.tokens[1], accessKeyId: "FMQABABABABABABABABA" }] },
   },
+  { kind: "dedupWindowReply", isOpen: true },
   {
     kind: "messageHistoryReply",
     nowMs: 5,

@@ -350,6 +350,8 @@ export const inspectRequests = {
   inspect: [52, { partitionIds: [uint] }, "inspectReply", "reads"],
   /** Returns the retained history events of a message. */
   messageHistory: [54, { partitionId: u32, offset: uint }, "messageHistoryReply", "reads"],
+  /** Reports whether a deduplication key has an open window. Since 0.5.0. */
+  findDedupWindow: [77, { partitionId: u32, unique: text }, "dedupWindowReply", "reads"],
 } as const;
 
 export const inspectReplies = {
@@ -381,6 +383,7 @@ export const inspectReplies = {
     /** Oldest first. */
     happenings: [historyEventReader],
   }],
+  dedupWindowReply: [195, { isOpen: boolean }],
 } as const;
 
 /** Any inspection request. */
