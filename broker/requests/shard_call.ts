@@ -14,7 +14,15 @@ import {
 } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
-import type { ClientRequest, ErrorName, Frame, ServerReply, WireLimits } from "../../wire/mod.ts";
+import {
+  type ClientRequest,
+  encodeError,
+  ErrorCode,
+  type ErrorName,
+  type Frame,
+  type ServerReply,
+  type WireLimits,
+} from "../../wire/mod.ts";
 import {
   type Applied,
   rejectNotLeader,
@@ -70,7 +78,14 @@ export function rejectUnsupported(
   const level = FEATURES[feature];
   const { hasBegunTerm, clusterFacts: agreements } = shard;
   const name = hasBegunTerm && !agreements.includes(level) ? "unknownRequest" : "overloaded";
-  rejectRequest(link, frame, name, featureLevelMessage(level, shard));
+  const isDeferred = name === "unknownRequest" && agreements.isUpgradeHeld;
+  const error = {
+    code: ErrorCode[name],
+    message: featureLevelMessage(level, shard),
+    maybeApplied: false,
+    ...(isDeferred && { isDeferred }),
+  };
+  link.send(encodeError(error, frame.shard, frame.correlationId));
 }
 
 /** A request that is awaiting its single response. */

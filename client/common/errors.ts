@@ -231,8 +231,17 @@ export function errorOfReply(reply: ErrorReply): FlowMQError {
     return new NotLeaderError(reply.message, reply.leader ?? 0);
   }
   if (reply.bytesMax !== undefined) return new QueueSizeLimitError(reply.message, reply.bytesMax);
-  return new FlowMQError(reply.message, { code: reply.code, maybeApplied: reply.maybeApplied });
+  // Nodes before 0.5.0 report a deferred upgrade only in the message.
+  const {
+    isDeferred = reply.code === ErrorCode.unknownRequest &&
+      reply.message.includes("(--hold-upgrade)"),
+  } = reply;
+  const type = isDeferred ? UpgradeDeferredError : FlowMQError;
+  return new type(reply.message, { code: reply.code, maybeApplied: reply.maybeApplied });
 }
+
+/** A request needs a feature level that a node defers. Its `name` is that of the base class. */
+export class UpgradeDeferredError extends FlowMQError {}
 
 /**
  * Returns a `FlowMQError` unchanged, and wraps any other thrown value in a `ConnectionLostError`.

@@ -5,11 +5,12 @@
  */
 
 import { ErrorCode } from "../../wire/mod.ts";
-import { FlowMQError } from "./errors.ts";
+import { FlowMQError, hasCode, UpgradeDeferredError } from "./errors.ts";
 
-/** Whether a deferred upgrade caused an error. The protocol reports that only in the message. */
-export function isUpgradeDeferred({ code, message }: FlowMQError): boolean {
-  return code === ErrorCode.unknownRequest && message.includes("(--hold-upgrade)");
+/** Whether a deferred upgrade caused an error. */
+export function isUpgradeDeferred(error: unknown): boolean {
+  return error instanceof UpgradeDeferredError ||
+    hasCode(error, ErrorCode.unknownRequest) && isUpgradeDeferred(error.cause);
 }
 
 /**

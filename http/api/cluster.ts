@@ -5,6 +5,10 @@
  */
 
 import type { Client, NodeInfo, WaitOptions } from "../../client/mod.ts";
+import { coreOf } from "../../client/client.ts";
+import { hasCode } from "../../client/common/errors.ts";
+import { memberList } from "../../client/manage/members.ts";
+import { ErrorCode } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { RequestError } from "../common/problem.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
@@ -120,8 +124,9 @@ export const clusterOperations = [
     json: jsonBody({ isDrained: boolean }),
     answers: { 200: jsonResponseSpec("The node, once the change is committed", shapes.node) },
     async handle({ client, path, body: { isDrained }, wait }) {
-      await client.drainNode(numberOf(path.node), { end: !isDrained, ...wait })
-        .catch(asMissingNode);
+      const node = numberOf(path.node);
+      await client.drainNode(node, { end: !isDrained, ...wait })
+        .catch((error) => rethrowForNode(client, node, error, wait));
       return json(await oneNode(client, path.node, wait));
     },
   }),
@@ -135,7 +140,10 @@ export const clusterOperations = [
       "Responds once the removal is committed. The node is listed until it has left all shards.",
     answers: { 204: { description: "The node is leaving, or has left" } },
     async handle({ client, path, wait }) {
-      await client.removeNode(numberOf(path.node), wait).catch(asMissingNode);
+      const node = numberOf(path.node);
+      await client.removeNode(node, wait).catch((error) =>
+        rethrowForNode(client, node, error, wait)
+      );
       return noContent();
     },
   }),
@@ -154,13 +162,19 @@ async function oneNode(client: Client, number: string, wait: WaitOptions): Promi
 }
 
 /**
- * Rethrows an error, with status 404 if it is about an unknown node. It matches the message,
- * because the protocol has no error code for this.
+ * Rethrows the rejection of a membership change, with status 404 if the node is not a member. The
+ * member list decides, because the released error code for that case is `invalidArgument`.
  */
-function asMissingNode(error: unknown): never {
-  const message = messageOf(error);
-  if (!/There is no node \d|has never had a node \d/.test(message)) throw error;
-  throw new RequestError(message, "invalidArgument", 404);
+async function rethrowForNode(
+  client: Client,
+  node: number,
+  error: unknown,
+  wait: WaitOptions,
+): Promise<never> {
+  if (!hasCode(error, ErrorCode.invalidArgument)) throw error;
+  const members = await memberList(coreOf(client), wait).catch(() => undefined);
+  if (members === undefined || members.nodes.some(({ id }) => id === node)) throw error;
+  throw new RequestError(error.message, "invalidArgument", 404);
 }
 
 function numberOf(node: string): number {

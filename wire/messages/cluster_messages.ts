@@ -311,6 +311,8 @@ const error = {
   "leader?": uint,
   /** With `messageTooLarge`: the size limit for key, headers and body. */
   "bytesMax?": uint,
+  /** With `unknownRequest`: a node defers the upgrade that the request needs. Since 0.5.0. */
+  "isDeferred?": boolean,
 } as const;
 
 /** A node's response to an accepted hello. */
