@@ -29,7 +29,11 @@ import { httpLimits } from "../http/common/limits.ts";
 import { FEEDS_MAX } from "../queue/format/feeds.ts";
 import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../queue/format/limits.ts";
 import { SETTING_DESCRIPTIONS } from "../queue/format/setting_descriptions.ts";
-import { QUEUE_SETTINGS, type QueueSettings } from "../queue/format/settings.ts";
+import {
+  PORT_SETTING_NAMES,
+  QUEUE_SETTINGS,
+  type QueueSettings,
+} from "../queue/format/settings.ts";
 import {
   CHARACTERS_MAX as TAG_CHARACTERS_MAX,
   NAME_MAX as TAG_NAME_MAX,
@@ -165,7 +169,8 @@ function queueSettingRow(name: keyof QueueSettings): Row {
   // The table that maps settings to flags is private, so find the flag whose help starts with the
   // setting's description.
   const entry = Object.entries(settingFlags).find(([, { help }]) => help.startsWith(description));
-  if (entry === undefined) throw new Error(`Queue setting ${name} has no flag`);
+  const isOfPort = PORT_SETTING_NAMES.some((one) => one === name);
+  if (entry === undefined && !isOfPort) throw new Error(`Queue setting ${name} has no flag`);
   const setting = QUEUE_SETTINGS[name];
   const show = name.endsWith("Ms") ? duration : formatCount;
   const range = "choices" in setting
@@ -176,7 +181,7 @@ function queueSettingRow(name: keyof QueueSettings): Row {
   const value = setting.default;
   return [
     code(name),
-    code(flagForm(...entry)),
+    entry === undefined ? "" : code(flagForm(...entry)),
     typeof value === "number" ? show(value) : code(JSON.stringify(value)),
     range,
     prose(description),

@@ -114,6 +114,11 @@ const constants = new Set([
   "topicNotFoundMessage",
   "topicSettings",
   "topicTarget",
+  "amqpField",
+  "asPortTags",
+  "isHiddenFromSqs",
+  "reservedNamesIn",
+  "sqsAttribute",
 ]);
 
 interface Import {

@@ -16,7 +16,7 @@ import type { ChannelContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { PROPERTIES_HEADER } from "../messages/mod.ts";
-import { isBuiltIn, isInternal, noExchange } from "../topology/exchange_declaration.ts";
+import { isBuiltIn, isDeleted, isInternal, noExchange } from "../topology/exchange_declaration.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** The targets of a message, or the error that closes its channel. */
@@ -125,8 +125,9 @@ export class Routing {
       if (isBuiltIn(exchange)) return group.map(() => []);
       throw noExchange(virtualHost, exchange);
     }
+    if (isDeleted(reply.topic)) throw noExchange(virtualHost, exchange);
     const described = virtualHost.describe("exchange", exchange);
-    if (isInternal(reply.topic.tags)) {
+    if (isInternal(reply.topic)) {
       throw new AmqpError("ACCESS_REFUSED", `cannot publish to internal ${described}`);
     }
     if (!reply.usesHeaders) this.#usingHeaders.delete(exchange);

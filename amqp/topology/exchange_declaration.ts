@@ -1,15 +1,16 @@
 /**
- * What a client declared for an exchange. It is stored in the tags of the exchange's topic.
+ * What a client declared for an exchange. It is stored in the `amqpDeclaration` of its topic.
  *
  * @module
  */
 
+import { amqpField, asPortTags, type Declared } from "../../queue/ports/reserved_tags.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 
-const TYPES = ["direct", "fanout", "topic", "headers"] as const;
+export const TYPES = ["direct", "fanout", "topic", "headers"] as const;
 
 export type ExchangeType = typeof TYPES[number];
 
@@ -24,8 +25,6 @@ export interface ExchangeDeclaration {
 
 const FIELDS = ["type", "durable", "auto_delete", "internal", "alternate-exchange"] as const;
 
-const TAG_PREFIX = "amqp.";
-
 const BUILT_IN: ReadonlyMap<string, ExchangeType> = new Map([
   ...TYPES.map((type) => [`amq.${type}`, type] as const),
   ["amq.match", "headers"],
@@ -38,7 +37,7 @@ export function isBuiltIn(exchange: string): boolean {
 
 export function builtInDeclaration(exchange: string): ExchangeDeclaration | undefined {
   const type = BUILT_IN.get(exchange);
-  return type && declarationIn({ [`${TAG_PREFIX}type`]: type, [`${TAG_PREFIX}durable`]: "true" });
+  return type && declarationIn({ tags: {}, amqpDeclaration: { type, durable: "true" } });
 }
 
 /** Validates an `exchange.declare`. */
@@ -74,26 +73,33 @@ export function declarationOf(
   };
 }
 
+/** The tags that store a declaration, in a request with `portTags`. */
 export function tagsOf(declaration: ExchangeDeclaration): Tags {
   const set = FIELDS.filter((field) => declaration[field]);
-  return Object.fromEntries(set.map((field) => [TAG_PREFIX + field, String(declaration[field])]));
+  const fields = Object.fromEntries(set.map((field) => [field, String(declaration[field])]));
+  return asPortTags("amqpDeclaration", fields);
 }
 
-/** The declaration in a topic's tags; `undefined` if the topic was created natively. */
-export function declarationIn(tags: Tags): ExchangeDeclaration | undefined {
-  const type = TYPES.find((one) => one === tags[`${TAG_PREFIX}type`]);
+/** The declaration of a topic; `undefined` if the topic was created natively. */
+export function declarationIn(topic: Declared): ExchangeDeclaration | undefined {
+  const type = TYPES.find((one) => one === amqpField(topic, "type"));
   return type && {
     type,
-    durable: tags[`${TAG_PREFIX}durable`] === "true",
-    auto_delete: tags[`${TAG_PREFIX}auto_delete`] === "true",
-    internal: isInternal(tags),
-    "alternate-exchange": tags[`${TAG_PREFIX}alternate-exchange`],
+    durable: amqpField(topic, "durable") === "true",
+    auto_delete: amqpField(topic, "auto_delete") === "true",
+    internal: isInternal(topic),
+    "alternate-exchange": amqpField(topic, "alternate-exchange"),
   };
 }
 
 /** Whether only other exchanges may route to the exchange. */
-export function isInternal(tags: Tags): boolean {
-  return tags[`${TAG_PREFIX}internal`] === "true";
+export function isInternal(topic: Declared): boolean {
+  return amqpField(topic, "internal") === "true";
+}
+
+/** Whether the exchange was deleted, and its topic remains only until its last copies arrive. */
+export function isDeleted(topic: Declared): boolean {
+  return amqpField(topic, "deleted") !== undefined;
 }
 
 /** @param described The exchange, from `VirtualHost.describe()`. */

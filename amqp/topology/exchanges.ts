@@ -7,7 +7,8 @@
 import { hasCode } from "../../client/common/errors.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../client/mod.ts";
 import { sleep } from "../../runtime/waiting.ts";
-import { subscriptionKey, topicTarget } from "../../queue/format/topic.ts";
+import { amqpField } from "../../queue/ports/reserved_tags.ts";
+import { type SubscriptionFilter, subscriptionKey, topicTarget } from "../../queue/format/topic.ts";
 import { type FieldTable, type MethodOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
@@ -20,20 +21,22 @@ import {
   type ExchangeDeclaration,
   type ExchangeType,
   isBuiltIn,
+  isDeleted,
   noExchange,
   tagsOf,
+  TYPES,
 } from "./exchange_declaration.ts";
 import { findQueue, queueNameOf } from "./queue_lookup.ts";
 import { coreOf } from "../../client/client.ts";
-import { putTopic } from "../../client/topics/topic_requests.ts";
+import { topicRequest } from "../../client/topics/topic_requests.ts";
 
-/** How long `exchange.delete` waits for copies that are still on their way to queues. */
+/** How long `exchange.delete` waits for pending copies below feature level 4. */
 const DELETE_RETRIES = 20;
 const DELETE_RETRY_MS = 100;
 
 const NATIVE_TYPES_MAX = 1_024;
 
-/** A native topic has no type, so a connection's bindings follow the type that it declared. */
+/** A native topic accepts any declaration, so a connection's bindings follow the type that it declared. */
 class NativeTypes {
   readonly #types = new Map<string, ExchangeType>();
 
@@ -43,8 +46,8 @@ class NativeTypes {
     this.#types.set(topic, type);
   }
 
-  get(topic: string, table: FieldTable): ExchangeType {
-    return this.#types.get(topic) ?? (table.has("x-match") ? "headers" : "topic");
+  get(topic: string): ExchangeType | undefined {
+    return this.#types.get(topic);
   }
 }
 
@@ -75,8 +78,13 @@ async function declare(
     const text = `exchange name '${exchange}' contains reserved prefix 'amq.*'`;
     throw new AmqpError("ACCESS_REFUSED", text);
   }
-  topic ??= await createTopic(channel, exchange, declaration);
-  const current = declarationIn(topic.tags);
+  // A native topic stores its first declared type, for connections that bind without declaring.
+  if (
+    topic === undefined || declarationIn(topic) === undefined && bindingTypeOf(topic) === undefined
+  ) {
+    topic = await createTopic(channel, exchange, declaration);
+  }
+  const current = declarationIn(topic);
   if (current !== undefined) checkEquivalent(described, declaration, current);
   else channel.connection.part(NativeTypes).set(topic.name, declaration.type);
 }
@@ -99,11 +107,22 @@ export async function deleteExchange(
     }
     try {
       // Never forced: the copies that wait in a topic are confirmed messages.
-      await client.deleteTopic(topic.name, { ifUnused });
+      const request = {
+        kind: "deleteTopic",
+        topic: topic.name,
+        ifUnused,
+        whenDrained: true,
+      } as const;
+      await topicRequest(coreOf(client), "delete", request, {});
       break;
     } catch (error) {
       if (error instanceof TopicNotFoundError) break;
-      if (!hasCode(error, ErrorCode.topicInUse) || retries === DELETE_RETRIES) throw error;
+      if (!hasCode(error, ErrorCode.topicInUse)) throw error;
+    }
+    if (retries === DELETE_RETRIES) {
+      const text =
+        `${described} has messages that wait for a full queue: consume or purge that queue`;
+      throw new AmqpError("PRECONDITION_FAILED", text);
     }
     await sleep(port.clock, DELETE_RETRY_MS);
   }
@@ -174,10 +193,10 @@ async function isBound(
   const topic = await findTopic(channel, method.exchange);
   if (topic === undefined) return false;
   const target = channel.virtualHost.toNative(queueNameOf(channel, method.queue));
-  const filter = filterOf(channel, topic, withDefaultKey(channel, method));
-  const key = subscriptionKey({ topic: topic.name, target, ...filter });
+  const keys = possibleFilters(channel, topic, withDefaultKey(channel, method))
+    .map((filter) => subscriptionKey({ topic: topic.name, target, ...filter }));
   const subscriptions = await channel.client.queue(target).subscriptions();
-  return subscriptions.some((one) => subscriptionKey(one) === key);
+  return subscriptions.some((one) => keys.includes(subscriptionKey(one)));
 }
 
 interface Binding {
@@ -197,7 +216,9 @@ async function subscribe(
   target: string,
   binding: Binding,
 ): Promise<void> {
-  await channel.client.topic(topic.name).subscribe(target, filterOf(channel, topic, binding));
+  const type = typeFor(channel, topic, binding);
+  const filter = bindingFilter(type, binding.routingKey, binding.arguments);
+  await channel.client.topic(topic.name).subscribe(target, filter);
 }
 
 async function unsubscribe(
@@ -208,18 +229,47 @@ async function unsubscribe(
 ): Promise<void> {
   const topic = await findTopic(channel, exchange);
   if (topic === undefined) return;
-  await channel.client.topic(topic.name).unsubscribe(target, filterOf(channel, topic, binding));
+  for (const filter of possibleFilters(channel, topic, binding)) {
+    await channel.client.topic(topic.name).unsubscribe(target, filter);
+  }
 }
 
-function filterOf(
-  { connection, virtualHost }: ChannelContext,
+function typeFor(channel: ChannelContext, topic: TopicInfo, binding: Binding): ExchangeType {
+  return exchangeTypeOf(channel, topic) ?? channel.connection.part(NativeTypes).get(topic.name) ??
+    bindingTypeOf(topic) ?? guessedType(binding);
+}
+
+/** The filters that a binding may have. On a native topic, it may predate the first declaration. */
+function possibleFilters(
+  channel: ChannelContext,
   topic: TopicInfo,
-  { routingKey, arguments: table }: Binding,
-): ReturnType<typeof bindingFilter> {
-  const declared = declarationIn(topic.tags) ??
-    builtInDeclaration(virtualHost.fromNative(topic.name));
-  const type = declared?.type ?? connection.part(NativeTypes).get(topic.name, table);
-  return bindingFilter(type, routingKey, table);
+  binding: Binding,
+): SubscriptionFilter[] {
+  const types = new Set([typeFor(channel, topic, binding)]);
+  if (exchangeTypeOf(channel, topic) === undefined) {
+    const guessed = guessedType(binding);
+    types.add(guessed);
+    // Version 0.4.0 guessed `topic` for an empty key too.
+    if (guessed === "fanout") types.add("topic");
+  }
+  return [...types].map((type) => bindingFilter(type, binding.routingKey, binding.arguments));
+}
+
+/** `undefined` for a native topic. */
+function exchangeTypeOf(
+  { virtualHost }: ChannelContext,
+  topic: TopicInfo,
+): ExchangeType | undefined {
+  return (declarationIn(topic) ?? builtInDeclaration(virtualHost.fromNative(topic.name)))?.type;
+}
+
+function bindingTypeOf(topic: TopicInfo): ExchangeType | undefined {
+  return TYPES.find((type) => type === amqpField(topic, "binding_type"));
+}
+
+/** Before any declaration: clients bind with an empty key to get everything from a fanout exchange. */
+function guessedType({ routingKey, arguments: table }: Binding): ExchangeType {
+  return table.has("x-match") ? "headers" : routingKey === "" ? "fanout" : "topic";
 }
 
 function checkNotDefault(exchange: string): void {
@@ -233,7 +283,8 @@ async function findTopic(
 ): Promise<TopicInfo | undefined> {
   const name = virtualHost.toNative(exchange);
   try {
-    return await client.topic(name).info();
+    const topic = await client.topic(name).info();
+    return isDeleted(topic) ? undefined : topic;
   } catch (error) {
     if (error instanceof TopicNotFoundError) return undefined;
     throw error;
@@ -250,17 +301,24 @@ async function topicToBind(channel: ChannelContext, exchange: string): Promise<T
 }
 
 /** If another client has just created the topic, returns that one. */
-function createTopic(
+async function createTopic(
   { client, virtualHost }: ChannelContext,
   exchange: string,
   declaration: ExchangeDeclaration,
 ): Promise<TopicInfo> {
   const alternate = declaration["alternate-exchange"];
-  // `Client.createTopic()` would reject an exchange whose name starts with "topic:".
-  return putTopic(coreOf(client), "create", virtualHost.toNative(exchange), {
+  const options = {
     ...(alternate === undefined ? {} : { fallback: topicTarget(virtualHost.toNative(alternate)) }),
     autoDelete: declaration.auto_delete,
     tags: tagsOf(declaration),
-    acceptExisting: true,
-  });
+  };
+  const topic = virtualHost.toNative(exchange);
+  const request = {
+    kind: "createTopic",
+    topic,
+    options,
+    ifExists: "accept",
+    portTags: true,
+  } as const;
+  return (await topicRequest(coreOf(client), "create", request, {})).topic;
 }

@@ -1,14 +1,14 @@
 /**
  * The flags and arguments with which a queue was declared.
  *
- * They are stored in the queue's tags, and a later declaration is compared with those. An operator
- * can therefore edit the settings without making the application's declarations fail.
+ * They are stored in the queue's `amqpDeclaration`, and a later declaration is compared with that. An
+ * operator can therefore edit the other settings without making the application's declarations fail.
  *
  * @module
  */
 
+import { amqpField, asPortTags, type Declared } from "../../queue/ports/reserved_tags.ts";
 import type { Tags } from "../../queue/format/tags.ts";
-import type { QueueSettings } from "../../queue/format/settings.ts";
 import type { FieldValue, MethodOf } from "../codec/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 
@@ -62,44 +62,40 @@ export type DeclaredName = "durable" | "auto_delete" | "x-queue-type" | keyof ty
 
 const COMPARED = ["durable", "auto_delete", ...Object.keys(ARGUMENTS)] as DeclaredName[];
 
-const TAG_PREFIX = "amqp.";
-
-/** Queue settings, or a declaration. */
-type Tagged = Pick<QueueSettings, "tags">;
-
-export function isDeclaredByAmqp(settings: Tagged): boolean {
+export function isDeclaredByAmqp(settings: Declared): boolean {
   return declaredArgument(settings, "durable") !== undefined;
 }
 
 /** A declared flag or argument as a string; `undefined` if it was omitted. */
-export function declaredArgument({ tags }: Tagged, name: DeclaredName): string | undefined {
-  return tags[TAG_PREFIX + name];
+export function declaredArgument(settings: Declared, name: DeclaredName): string | undefined {
+  return amqpField(settings, name);
 }
 
 /**
- * Validates a declaration, and returns the tags that record it. Unknown arguments are ignored.
+ * Validates a declaration, and returns the tags that store it in a request with `portTags`. Unknown
+ * arguments are ignored.
  *
  * @param what The queue, as errors describe it.
  */
 export function declarationOf(method: MethodOf<"queue.declare">, what: string): Tags {
   const invalid = (name: string, reason: string) =>
     new AmqpError("PRECONDITION_FAILED", `invalid arg '${name}' for ${what}: ${reason}`);
-  const tags: Record<string, string> = {
-    [`${TAG_PREFIX}durable`]: String(method.durable),
-    [`${TAG_PREFIX}auto_delete`]: String(method.autoDelete),
+  const fields: Record<string, string> = {
+    durable: String(method.durable),
+    auto_delete: String(method.autoDelete),
   };
   for (const [name, check] of Object.entries<Check>({ ...HINTS, ...ARGUMENTS })) {
     const value = method.arguments.get(name);
     if (value === undefined) continue;
     const reason = check(value);
     if (reason !== undefined) throw invalid(name, reason);
-    if (name in ARGUMENTS || name === "x-queue-type") tags[TAG_PREFIX + name] = String(value);
+    if (name in ARGUMENTS || name === "x-queue-type") fields[name] = String(value);
   }
   const key = "x-dead-letter-routing-key";
   if (method.arguments.has(key) && !method.arguments.has("x-dead-letter-exchange")) {
     throw invalid(key, "routing_key_but_no_dlx_defined");
   }
-  return tags;
+  return asPortTags("amqpDeclaration", fields);
 }
 
 /**
@@ -107,7 +103,7 @@ export function declarationOf(method: MethodOf<"queue.declare">, what: string): 
  * that was created through another interface. As in RabbitMQ, an exclusive queue ignores `durable`.
  */
 export function checkEquivalence(
-  current: Tagged,
+  current: Declared,
   tags: Tags,
   isExclusive: boolean,
   what: string,

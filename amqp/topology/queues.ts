@@ -150,8 +150,8 @@ async function create(
   const native = virtualHost.toNative(name);
   const settings = settingsOf(tags, virtualHost);
   try {
-    if (isExclusive) await createTemporaryQueue(core, native, settings);
-    else await core.queues.create(native, settings, false);
+    if (isExclusive) await createTemporaryQueue(core, native, settings, { portTags: true });
+    else await core.queues.create(native, settings, false, { portTags: true });
     return EMPTY;
   } catch (error) {
     const { queueExists, queueLocked, queueNotFound } = ErrorCode;

@@ -92,6 +92,7 @@ import {
 import { awaitMessages, endWait, receive } from "./receive_requests.ts";
 import type { Shard } from "../shard/shard.ts";
 import { serveTrend } from "./trend.ts";
+import { protectReservedTags, warnOfReservedTags } from "../clients/tag_edits.ts";
 import {
   featureLevelMessage,
   rejectUnsupported,
@@ -188,6 +189,7 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
       !call.canManage(name);
     if (isFirstUse && !autoCreate) return findQueue(call, name);
     if (rejectInvalidSettings(call, request.settings)) return;
+    warnOfReservedTags(call, { kind: "queue", name, portTags: request.portTags }, request.settings);
     const settings = queueSettings(request.settings);
     const shardCount = call.host.shardCount();
     call.propose({ ...request, settings, shardCount }, ({ reply }) => {
@@ -196,12 +198,19 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     });
   },
 
-  createTemporaryQueue(call, { name, settings: given, sessionId: owner }) {
+  createTemporaryQueue(call, { name, settings: given, sessionId: owner, portTags }) {
     if (!hasFeature(call.shard.machine.level, "queueLifetimes")) {
       return rejectUnsupported(call.link, call.frame, call.shard, "queueLifetimes");
     }
     if (rejectInvalidSettings(call, given)) return;
-    const queue = { name, settings: queueSettings(given), owner, acceptExisting: false };
+    warnOfReservedTags(call, { kind: "queue", name, portTags }, given);
+    const queue = {
+      name,
+      settings: queueSettings(given),
+      owner,
+      acceptExisting: false,
+      ...(portTags && { portTags }),
+    };
     const shardCount = call.host.shardCount();
     call.propose({ kind: "createQueue", ...queue, shardCount }, ({ reply }) => {
       const created = reply.kind === "queue" && reply.created;
@@ -212,11 +221,13 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   /** Responds when all partitions have the new settings. */
   editQueue(call, request) {
     if (rejectInvalidSettings(call, request.settings)) return;
-    const { name } = request;
-    call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
-      call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
-        if (isUpToDate) respondWithQueue(call, name, false);
-        else rejectCatalogMoved(call.link, call.frame);
+    const { name, portTags } = request;
+    protectReservedTags(call, { kind: "queue", name, portTags }, request.settings, (settings) => {
+      call.propose({ ...request, settings, shardCount: call.host.shardCount() }, () => {
+        call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
+          if (isUpToDate) respondWithQueue(call, name, false);
+          else rejectCatalogMoved(call.link, call.frame);
+        });
       });
     });
   },

@@ -7,6 +7,7 @@
 import { TOPIC_PREFIX, topicOptionsProblem, topicTarget } from "../../queue/format/topic.ts";
 import { hasFeature, indexByName, type QueueInfo, type TopicInfo } from "../../queue/mod.ts";
 import {
+  isDeletedExchange,
   restoreRejection,
   topicConflict,
   topicDifferences,
@@ -15,6 +16,7 @@ import {
 import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
+import { protectReservedTags, warnOfReservedTags } from "../clients/tag_edits.ts";
 import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
 
@@ -28,6 +30,22 @@ const BLOCKED_QUEUES_MAX = 10;
 
 export function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   if (rejectWithoutTopics(call)) return;
+  const { topic, options, portTags } = request;
+  const target = { kind: "topic", name: topicTarget(topic), portTags } as const;
+  if (request.ifExists === "update") {
+    protectReservedTags(
+      call,
+      target,
+      options,
+      (options) => putTopic(call, { ...request, options }),
+    );
+  } else {
+    warnOfReservedTags(call, target, options);
+    putTopic(call, request);
+  }
+}
+
+function putTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const before = call.shard.machine.catalog!.topics.find(request.topic);
   call.propose(request, ({ reply }) => {
     if (reply.kind !== "queue") return call.rejectWithReply(reply);
@@ -58,8 +76,10 @@ export function serveUnchangedTopic(
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
   call.read(() => {
     const info = call.shard.machine.catalog!.topics.find(request.topic);
-    if (info === undefined) return call.reject(denial.name, denial.message);
-    const differences = topicDifferences(info, request);
+    if (info === undefined || request.portTags && isDeletedExchange(info)) {
+      return call.reject(denial.name, denial.message);
+    }
+    const differences = topicDifferences(info, request, call.shard.machine.level);
     const rejection = restoreRejection(info);
     if (rejection !== undefined) call.rejectWithReply(rejection);
     else if (differences.length === 0) respondWithTopic(call, info, false);

@@ -28,7 +28,7 @@ interface KnownQueue {
 
 export function routeMessages(
   call: ShardCall,
-  { name, id, revision, settings: { tags } }: QueueInfo,
+  { name, id, revision, settings: { tags, amqpDeclaration } }: QueueInfo,
   messages: RequestOf<"route">["messages"],
 ): void {
   const { link, shard: { machine, authorizer }, host: { clock } } = call;
@@ -75,5 +75,7 @@ export function routeMessages(
     );
     if (steps >= STEPS_MAX || clock.monotonic() >= endMs) break;
   }
-  call.respond({ kind: "routeReply", topic: { id, revision, tags }, usesHeaders, queues, routes });
+  const declared = Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration };
+  const topic = { id, revision, tags, ...declared };
+  call.respond({ kind: "routeReply", topic, usesHeaders, queues, routes });
 }

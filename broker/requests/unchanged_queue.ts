@@ -8,6 +8,7 @@
  * @module
  */
 
+import { requestedSettings } from "../../queue/ports/reserved_tags.ts";
 import { queueSettings, queueSettingsProblem, settingsConflict } from "../../queue/mod.ts";
 import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
@@ -55,12 +56,14 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
   call.read(() => {
     reconciler.whenUpToDate(name, (isUpToDate) => {
       if (!isUpToDate) return rejectCatalogMoved(call.link, call.frame);
-      const queue = call.shard.machine.catalog!.find(name);
+      const { catalog, level } = call.shard.machine;
+      const queue = catalog!.find(name);
       if (queue === undefined) {
         if (isCreation) return deny();
         return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
       }
-      const wanted = isCreation ? queueSettings(settings) : { ...queue.settings, ...settings };
+      const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
+      const wanted = isCreation ? queueSettings(given) : { ...queue.settings, ...given };
       const difference = isCreation && request.acceptExisting
         ? undefined
         : settingsConflict(queue, wanted);

@@ -5,7 +5,12 @@
  */
 
 import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
-import { isSameSetting, QUEUE_SETTINGS, queueSettings } from "../../queue/format/settings.ts";
+import {
+  isSameSetting,
+  type PortSettingName,
+  QUEUE_SETTINGS,
+  queueSettings,
+} from "../../queue/format/settings.ts";
 import type { QueueSettings } from "../../mod.ts";
 import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
 import { writeRate } from "../../text/rates.ts";
@@ -27,7 +32,8 @@ import {
 import { formatBytes, formatMany, formatMs, oneLine } from "../terminal/format.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 
-type Name = keyof QueueSettings;
+/** The ports maintain their settings, so those have no flags. */
+type Name = Exclude<keyof QueueSettings, PortSettingName>;
 
 /**
  * The command-line form of a setting. Its bounds and default come from {@linkcode QUEUE_SETTINGS}.

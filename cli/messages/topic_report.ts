@@ -10,8 +10,11 @@ import { writeTags } from "../../text/tags.ts";
 import { formatCount, formatTable, oneLine } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
-export function describeOptions({ fallback, autoDelete, tags }: TopicInfo): string {
+export function describeOptions(
+  { fallback, autoDelete, tags, amqpDeclaration }: TopicInfo,
+): string {
   return [
+    ...amqpDeclaration === undefined ? [] : [`AMQP ${oneLine(writeTags(amqpDeclaration), 80)}`],
     fallback === undefined ? "drops unmatched messages" : `fallback ${fallback}`,
     ...autoDelete ? ["deleted with its last subscription"] : [],
     ...Object.keys(tags).length === 0 ? [] : [`tags ${oneLine(writeTags(tags), 80)}`],

@@ -29,6 +29,7 @@ import type { Tags } from "../../queue/format/tags.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { Verb } from "../../queue/tables/access.ts";
 import { isReplyQueue } from "../../wire/commands/request_headers.ts";
+import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Shards } from "./shards.ts";
 
@@ -41,6 +42,12 @@ export interface ListQueuesOptions extends WaitOptions {
 type ListScope = Pick<TypedRequest<"listQueues">, "withTopics">;
 
 const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNames];
+
+/** Options of a request that sets settings. */
+export interface SettingsOptions extends WaitOptions {
+  /** Set by the SQS and AMQP ports: the reserved tags are their settings. */
+  readonly portTags?: boolean;
+}
 
 /** A request about one queue, whose response contains the queue's info. */
 type QueueRequest = TypedRequest<
@@ -139,10 +146,15 @@ export class QueueCache {
   }
 
   /** Sends a catalog request. `verb` is for the error: "Cannot {verb} queue …". */
-  async request(verb: string, request: QueueRequest, options: WaitOptions): Promise<QueueInfo> {
+  async request(verb: string, request: QueueRequest, options: SettingsOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
     try {
-      const { queue, created } = await this.#shards.request(what, request, options);
+      const { portTags, ...wait } = options;
+      const sent = portTags ? { ...request, portTags } : request;
+      const { queue, created } = await this.#shards.request(what, sent, wait);
+      if (!portTags && "settings" in request) {
+        warnOfReservedTags("queue", request.settings, queue.settings.tags);
+      }
       if (created && topicNameOf(queue.name) !== undefined) warnOfTopicName(queue.name);
       return queue;
     } catch (error) {
@@ -206,7 +218,7 @@ export class QueueCache {
     name: string,
     settings: GivenSettings,
     acceptExisting: boolean,
-    options: WaitOptions = {},
+    options: SettingsOptions = {},
   ): Promise<QueueInfo> {
     const request = { kind: "createQueue", name, settings, acceptExisting } as const;
     try {
@@ -223,7 +235,7 @@ export class QueueCache {
     name: string,
     settings: GivenSettings,
     sessionId: number,
-    options: WaitOptions,
+    options: SettingsOptions,
   ): Promise<QueueInfo> {
     const request = { kind: "createTemporaryQueue", name, settings, sessionId } as const;
     return this.#store(await this.request("create", request, options));
@@ -233,7 +245,7 @@ export class QueueCache {
   async edit(
     name: string,
     change: { readonly settings?: GivenSettings; readonly paused?: boolean },
-    options: WaitOptions = {},
+    options: SettingsOptions = {},
   ): Promise<QueueInfo> {
     const request = { kind: "editQueue", name, settings: {}, ...change } as const;
     return this.#store(await this.request("change", request, options));

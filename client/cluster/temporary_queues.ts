@@ -10,8 +10,9 @@ import { untilAborted } from "../../runtime/waiting.ts";
 import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
 import { Deadline } from "../common/deadline.ts";
 import { type FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
-import { positiveMs, type WaitOptions } from "../common/options.ts";
+import { positiveMs } from "../common/options.ts";
 import type { ClientCore } from "./core.ts";
+import type { SettingsOptions } from "./queue_cache.ts";
 import type { Session, SessionMember } from "./session.ts";
 
 /** How long to wait for the session to notice that it has expired. */
@@ -72,7 +73,7 @@ export async function createTemporaryQueue(
   core: ClientCore,
   name: string,
   settings: GivenSettings,
-  options: WaitOptions = {},
+  options: SettingsOptions = {},
 ): Promise<QueueInfo> {
   const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? core.settings.requestTimeoutMs);
   const what = `create queue ${JSON.stringify(name)}`;
@@ -87,7 +88,11 @@ export async function createTemporaryQueue(
       owners.set(core, owner);
       const sessionId = await core.keepAlive.during(() => owner.id(signal));
       try {
-        return await core.queues.createTemporary(name, settings, sessionId, { signal, timeoutMs });
+        return await core.queues.createTemporary(name, settings, sessionId, {
+          ...options,
+          signal,
+          timeoutMs,
+        });
       } catch (error) {
         if (!hasCode(error, ErrorCode.sessionNotFound)) throw error;
       }

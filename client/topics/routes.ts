@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Tags } from "../../queue/format/tags.ts";
+import type { TopicInfo } from "../../queue/format/topic.ts";
 import { argumentTypeError, type MessageHeaders, requestLimits } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";
@@ -30,8 +30,8 @@ export interface Route {
 
 /** The result of `Topic.route()`. */
 export interface Routing {
-  /** The topic's id, revision and tags. */
-  readonly topic: { readonly id: number; readonly revision: number; readonly tags: Tags };
+  /** The topic's id, revision, tags and AMQP declaration. */
+  readonly topic: Pick<TopicInfo, "id" | "revision" | "tags" | "amqpDeclaration">;
   /** Whether a topic on any of the routes filters by headers. If not, headers had no effect. */
   readonly usesHeaders: boolean;
   /** One route per message, in order. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { warnOfReservedTags } from "../common/reserved_tags.ts";
 import type { TagChanges, Tags } from "../../queue/format/tags.ts";
 import {
   type Subscription,
@@ -163,7 +164,9 @@ export async function putTopic(
     ifExists: action !== "create" ? "update" : given.acceptExisting ? "accept" : "reject",
     ...(action === "edit" && { mustExist: true }),
   } as const;
-  return (await topicRequest(core, action === "edit" ? "change" : "create", request, given)).topic;
+  const reply = await topicRequest(core, action === "edit" ? "change" : "create", request, given);
+  warnOfReservedTags("topic", request.options, reply.topic.tags);
+  return reply.topic;
 }
 
 export async function deleteTopic(

@@ -5,7 +5,11 @@
  */
 
 import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
-import { QUEUE_SETTINGS, type QueueSettings } from "../../queue/format/settings.ts";
+import {
+  type PortSettingName,
+  QUEUE_SETTINGS,
+  type QueueSettings,
+} from "../../queue/format/settings.ts";
 import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
 import { parseRate, writeRate } from "../../text/rates.ts";
 import { parseTags, writeTags } from "../../text/tags.ts";
@@ -14,7 +18,8 @@ import { pluralize } from "./numbers.ts";
 
 export { hasSizeLimit } from "../../queue/format/settings.ts";
 
-export type SettingName = keyof QueueSettings;
+/** The ports maintain their settings, so those cannot be edited here. */
+export type SettingName = Exclude<keyof QueueSettings, PortSettingName>;
 
 /** The sections of the page, in order. */
 export const GROUPS = {

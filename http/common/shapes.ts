@@ -264,7 +264,7 @@ function settingShape(name: keyof QueueSettings): Shape {
     return annotate(setting.isRate ? amount : uint, { minimum: setting.min, maximum: setting.max });
   }
   if (name === "feeds") return [feed];
-  if (name === "tags") return mapOf(text);
+  if (typeof setting.default === "object") return mapOf(text);
   return typeof setting.default === "string" ? text : boolean;
 }
 

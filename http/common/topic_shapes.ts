@@ -27,6 +27,7 @@ export const topic = named(
   "Topic",
   fieldsOf(topicInfo, {
     ...OPTION_NOTES,
+    amqpDeclaration: "For an AMQP exchange: its type, flags and arguments.",
     unmatched: "Messages that were dropped because they reached no queue.",
     blocked: "Up to 10 queues that reject copies, and why. Only GET of one topic reports them.",
     pendingCopies: "Copies that have yet to arrive, for example because their queues are full.",

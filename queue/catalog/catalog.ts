@@ -44,6 +44,8 @@ import type { PartitionTask } from "./partition_task.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 import { QueueLinks, replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./queue_links.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { migratedSettings, requestedSettings } from "../ports/reserved_tags.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import { isStaged, type OpenRestore, RestoreIndex } from "./restore_index.ts";
 import {
@@ -98,6 +100,9 @@ export class Catalog {
     this.#links = new QueueLinks((name) => this.find(name), shard);
     this.#limits = limits;
     this.topics = new Topics(limits, {
+      get level() {
+        return shard.level;
+      },
       find: (name) => this.find(name),
       add: (name, settings, topic) => this.#addTopic(name, settings, topic),
       change: (name, change) => this.#change(this.#queues.get(name)!, change),
@@ -161,7 +166,8 @@ export class Catalog {
 
   /** Creates a queue. Succeeds if it exists with the same settings. */
   create(command: CommandOf<"createQueue">): Reply {
-    const { name, settings, shardCount } = command;
+    const { name, shardCount } = command;
+    const settings = requestedSettings(this.#shard.level, command);
     const nameProblem = queueNameProblem(name);
     if (nameProblem !== undefined) return refused("queueNameInvalid", nameProblem);
     const existing = this.#queues.get(name)?.info;
@@ -228,10 +234,12 @@ export class Catalog {
   }
 
   /** Updates a queue. Idempotent. */
-  edit({ name, settings, paused, shardCount = 0 }: CommandOf<"editQueue">): Reply {
+  edit(command: CommandOf<"editQueue">): Reply {
+    const { name, paused, shardCount = 0 } = command;
     const queue = this.#editableQueue(name);
     if ("kind" in queue) return queue;
     const { info } = queue;
+    const settings = requestedSettings(this.#shard.level, command, info.settings);
     // Include the partitions that are still being created, so that a retried edit is seen as no
     // change.
     const current = { ...info.settings, partitions: totalPartitionCount(queue) };
@@ -251,6 +259,15 @@ export class Catalog {
     if (!isSame) this.#revise(queue, { settings: known, paused: isPaused });
     this.#ensureDeadLetterQueue(known.deadLetterQueue, shardCount);
     return found(queue.info);
+  }
+
+  /** Moves all reserved tags into settings. Partitions store neither, so no revision changes. */
+  migrateReservedTags(): void {
+    for (const queue of this.#all()) {
+      const { settings, topic } = queue.info;
+      const migrated = migratedSettings(topic === undefined ? "queue" : "topic", settings);
+      if (migrated !== settings) this.#change(queue, { settings: sharedSettings(migrated) });
+    }
   }
 
   /**
@@ -273,8 +290,11 @@ export class Catalog {
   }
 
   #stage(command: CommandOf<"restoreQueue" | "stageQueue">): Reply {
-    const { name, settings, paused, growingFrom, restoration } = command;
+    const { name, paused, growingFrom, restoration } = command;
     const topic = command.kind === "stageQueue" ? command.topic : undefined;
+    const settings = hasFeature(this.#shard.level, "portSettings")
+      ? migratedSettings(topic === undefined ? "queue" : "topic", command.settings)
+      : command.settings;
     const shardCount = topic === undefined ? command.shardCount : 1;
     const existing = this.#queues.get(name)?.info;
     const shadow = this.#restorations.shadows.get(name)?.info;

@@ -573,6 +573,8 @@ export const COMMANDS = {
       acceptExisting: "boolean",
       /** The session that owns a temporary queue. Requires feature level 3. */
       owner: "uint?",
+      /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
+      portTags: "boolean?",
     },
   },
   /** Update a queue. Absent fields are unchanged. */
@@ -585,6 +587,8 @@ export const COMMANDS = {
       paused: "boolean?",
       /** The cluster's shard count, for placing new partitions. */
       shardCount: "uint?",
+      /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
+      portTags: "boolean?",
     },
   },
   /** Delete a queue. The catalog reconciler then deletes its partitions. */
@@ -751,6 +755,8 @@ export const COMMANDS = {
       ifExists: "ifExists",
       /** Fail instead of creating the topic. */
       mustExist: "boolean?",
+      /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
+      portTags: "boolean?",
     },
   },
   /** Delete a topic, its partition, and the subscriptions from and to it. */
@@ -764,6 +770,8 @@ export const COMMANDS = {
       ifUnused: "boolean?",
       /** Discard pending copies instead of failing. */
       force: "boolean?",
+      /** Let pending copies arrive first, instead of failing. Ignored below level 4. */
+      whenDrained: "boolean?",
     },
   },
   /** Add a subscription. Idempotent. */

@@ -158,6 +158,10 @@ export const FEATURES = {
   uniqueIds: 4,
   /** Jobs are found by the ids that their publishers chose (`custom_ids.ts`). */
   customJobIds: 4,
+  /** SQS attributes and AMQP declarations are settings, not tags (`reserved_tags.ts`). */
+  portSettings: 4,
+  /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */
+  drainedTopicDeletion: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

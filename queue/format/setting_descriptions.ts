@@ -83,4 +83,8 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   deadLetterOverflow: "Dead-letter the messages that dropOldest removes instead of dropping them.",
   maxPriority:
     "New messages with a higher priority are ordered as if they had this one, so 0 ignores priorities. Their dead letters and copies keep the original.",
+  sqsAttributes:
+    "The SQS attributes that no other setting stores, such as DeduplicationScope. The SQS API maintains them.",
+  amqpDeclaration:
+    "The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains them.",
 };

@@ -6,7 +6,7 @@
 
 import { type Feed, feedsProblem } from "./feeds.ts";
 import { queueNameProblem } from "./queue_name.ts";
-import { sortedTags, type Tags, tagsProblem } from "./tags.ts";
+import { CHARACTERS_MAX, sortedTags, type Tags, tagsProblem } from "./tags.ts";
 import { FEATURES } from "./feature_level.ts";
 import { routingKeyProblem, topicNameOf, topicNameProblem } from "./topic.ts";
 
@@ -119,6 +119,18 @@ export function feedList(): Setting<readonly Feed[]> {
 
 export function tagMap(): Setting<Tags> {
   return { default: {}, problem: tagsProblem, normal: sortedTags };
+}
+
+/** Strings by name, with the limits of tags. */
+export function textMap(): Setting<Tags> {
+  return {
+    ...tagMap(),
+    problem(value, name) {
+      if (tagsProblem(value) === undefined) return undefined;
+      return `Setting ${name} must be an object with string values, and its names and values ` +
+        `must total at most ${CHARACTERS_MAX} characters`;
+    },
+  };
 }
 
 /** Off by default. */

@@ -25,6 +25,7 @@ import {
   queueName,
   type Setting,
   tagMap,
+  textMap,
 } from "./setting_kinds.ts";
 import { changedTags, type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
 import { type Feature, FEATURES } from "./feature_level.ts";
@@ -184,7 +185,22 @@ export interface QueueSettings {
    * letters and copies keep the original. @default {15}
    */
   readonly maxPriority: number;
+  /**
+   * The SQS attributes that no other setting stores, such as DeduplicationScope. The SQS API maintains them.
+   * @default {{}}
+   */
+  readonly sqsAttributes: Tags;
+  /**
+   * The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains them.
+   * @default {{}}
+   */
+  readonly amqpDeclaration: Tags;
 }
+
+/** The settings that the SQS and AMQP ports maintain. */
+export const PORT_SETTING_NAMES = ["sqsAttributes", "amqpDeclaration"] as const;
+
+export type PortSettingName = typeof PORT_SETTING_NAMES[number];
 
 /** The settings given when creating or updating a queue. All are optional. */
 export interface GivenSettings extends Partial<QueueSettings> {
@@ -261,6 +277,8 @@ export const QUEUE_SETTINGS = {
       max: COMMAND_BOUNDS.priorityMax,
     }),
   ),
+  sqsAttributes: since("portSettings", textMap()),
+  amqpDeclaration: since("portSettings", textMap()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */
@@ -313,11 +331,10 @@ export function isSameSetting<N extends keyof QueueSettings>(
 
 /** The feature level that a queue with these settings needs. */
 export function levelOfSettings(given: GivenSettings): number {
-  if (given.changeTags !== undefined) return FEATURES.tags;
   const levels = NAMES.filter((name) =>
     given[name] !== undefined && !isSameSetting(given[name], DEFAULTS[name])
   ).map((name) => (QUEUE_SETTINGS[name] as Setting<unknown>).levelOf?.(given[name]) ?? 0);
-  return Math.max(0, ...levels);
+  return Math.max(given.changeTags === undefined ? 0 : FEATURES.tags, ...levels);
 }
 
 /** A cache of recently used settings objects. */
@@ -339,10 +356,16 @@ export function sharedSettings(requested: GivenSettings): QueueSettings {
   return settings;
 }
 
-/** The settings that partitions store. Tags can be large, so only the catalog has them. */
+/** The settings that only the catalog stores, because they can be large. */
+const CATALOG_SETTING_NAMES = ["tags", ...PORT_SETTING_NAMES] as const;
+
+/** The settings that partitions store. */
 export function partitionSettings(settings: QueueSettings): QueueSettings {
-  const { tags } = DEFAULTS;
-  return isSameSetting(settings.tags, tags) ? settings : sharedSettings({ ...settings, tags });
+  const isBare = CATALOG_SETTING_NAMES.every((name) =>
+    isSameSetting(settings[name], DEFAULTS[name])
+  );
+  const { tags, sqsAttributes, amqpDeclaration } = DEFAULTS;
+  return isBare ? settings : sharedSettings({ ...settings, tags, sqsAttributes, amqpDeclaration });
 }
 
 /**
@@ -393,9 +416,11 @@ export function queueSettingsProblem(given: GivenSettings): string | undefined {
 
 /** Validates an update of a queue. Returns an error message, or `undefined` if it is allowed. */
 export function editProblem(current: QueueSettings, wanted: QueueSettings): string | undefined {
-  // Validate the tags again, because after merging they may exceed the size limit.
+  // Validate the maps again, because after merging they may exceed the size limit.
   if (wanted.partitions >= current.partitions) {
-    return tagsProblem(wanted.tags) ?? partitionsProblem(wanted);
+    return tagsProblem(wanted.tags) ??
+      QUEUE_SETTINGS.sqsAttributes.problem(wanted.sqsAttributes, "sqsAttributes") ??
+      partitionsProblem(wanted);
   }
   return `Cannot reduce the number of partitions from ${current.partitions} to ${wanted.partitions}: ` +
     "it can only be increased";
@@ -443,14 +468,18 @@ const SHOWN_MAX = 300;
 
 /**
  * Returns an error message if an existing queue differs from the requested one. Tolerates
- * `forDeadLetters`, which the settings of other queues may have turned on.
+ * `forDeadLetters`, which the settings of other queues may have turned on, and port settings that
+ * the request leaves empty.
  */
 export function settingsConflict(
   { name, settings }: { readonly name: string; readonly settings: QueueSettings },
   wanted: GivenSettings,
 ): string | undefined {
   const forDeadLetters = settings.forDeadLetters || wanted.forDeadLetters === true;
-  const differences = settingsDifferences(settings, queueSettings({ ...wanted, forDeadLetters }));
+  const ofPorts = PORT_SETTING_NAMES.filter((name) => Object.keys(wanted[name] ?? {}).length === 0)
+    .map((name) => [name, settings[name]]);
+  const tolerated = queueSettings({ ...wanted, forDeadLetters, ...Object.fromEntries(ofPorts) });
+  const differences = settingsDifferences(settings, tolerated);
   if (differences.length === 0) return undefined;
   return `Queue "${name}" already exists with different settings: ${differences.join("; ")}`;
 }

@@ -92,6 +92,8 @@ export interface TopicInfo {
   readonly autoDelete: boolean;
   /** The topic's tags. */
   readonly tags: Tags;
+  /** For an AMQP exchange: its type, flags and arguments. The AMQP port maintains them. */
+  readonly amqpDeclaration?: Tags;
   /** The number of subscriptions. */
   readonly subscriptions: number;
   /** The number of messages published since the topic was created. */

@@ -50,6 +50,9 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
   }
   const becomesStrict = !hasFeature(tables.level, "strictRates") &&
     hasFeature(level, "strictRates");
+  if (!hasFeature(tables.level, "portSettings") && hasFeature(level, "portSettings")) {
+    tables.catalog?.migrateReservedTags();
+  }
   tables.level = level;
   if (becomesStrict) {
     for (const partition of tables.partitions.busy) {

@@ -57,7 +57,7 @@ function createTopic(
 function deleteTopic(
   tables: ShardTables,
   catalog: Catalog,
-  { topic, ifUnused, force }: CommandOf<"deleteTopic">,
+  { topic, ifUnused, force, whenDrained }: CommandOf<"deleteTopic">,
 ): Reply {
   const info = catalog.topics.find(topic);
   if (info === undefined) return topicNotFound(topic);
@@ -69,6 +69,10 @@ function deleteTopic(
   }
   const pending = waitingCopies(tables, info);
   if (pending > 0 && !force) {
+    if (whenDrained && hasFeature(tables.level, "drainedTopicDeletion")) {
+      catalog.topics.deleteWhenDrained(info);
+      return OK;
+    }
     return refused(
       "topicInUse",
       `Cannot delete topic "${topic}" while copies of confirmed messages wait for their queues: ` +
@@ -105,7 +109,7 @@ function waitingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
 
 /** Describes a topic, given its catalog entry. */
 export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
-  const { id, revision, settings: { tags } } = info;
+  const { id, revision, settings: { tags, amqpDeclaration } } = info;
   const { fallback, autoDelete = false } = info.topic!;
   const name = topicNameOf(info.name)!;
   const stats = tables.partitions.stats(info.partitions[0]!.id);
@@ -116,6 +120,7 @@ export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
     ...(fallback !== undefined && { fallback }),
     autoDelete,
     tags,
+    ...(Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration }),
     subscriptions: tables.catalog!.topics.subscriptions.ofTopic(name).size,
     published: stats?.published ?? 0,
     unmatched: stats?.dropped ?? 0,

@@ -37,6 +37,7 @@ export function restoredKindProblem(
   if (topicNameProblem(topicNameOf(name)) !== undefined) {
     return `Cannot restore a topic as "${name}": the name must have the form topic:NAME`;
   }
-  const setting = Object.keys(nonDefaultSettings(settings)).find((one) => one !== "tags");
+  const setting = Object.keys(nonDefaultSettings(settings))
+    .find((one) => one !== "tags" && one !== "amqpDeclaration");
   return setting === undefined ? topicOptionsProblem(topic) : `A topic has no setting ${setting}`;
 }

@@ -17,6 +17,8 @@ import type { SubscriptionsPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity, QueueInfo } from "../format/queue_info.ts";
 import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
 import { isSameSetting, type QueueSettings, sharedSettings } from "../format/settings.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { withoutReservedTags } from "../ports/reserved_tags.ts";
 import { tagsProblem } from "../format/tags.ts";
 import {
   normalSubscription,
@@ -26,7 +28,6 @@ import {
   topicNameOf,
   topicNameProblem,
   topicNotFoundMessage,
-  type TopicOptions,
   topicOptionsProblem,
   type TopicSettings,
   topicSettings,
@@ -41,6 +42,8 @@ import { type KeyedSubscriptions, SubscriptionTable } from "./subscription_table
 
 /** The operations of the catalog that topics need. All names are catalog names. */
 export interface TopicHost {
+  /** The feature level of the shard. */
+  readonly level: number;
   find(name: string): QueueInfo | undefined;
   /** Adds the entry of a topic, with a task to create its partition. */
   add(name: string, settings: QueueSettings, topic: TopicSettings): Reply;
@@ -115,7 +118,7 @@ export class Topics implements TopicGraph {
     const existing = this.#host.find(name);
     if (command.mustExist && !this.#nodes.has(name)) return topicNotFound(topic);
     if (existing === undefined) {
-      const { settings, topic } = withOptions(undefined, options);
+      const { settings, topic } = withOptions(undefined, command, this.#host.level);
       const problem = tagsProblem(settings.tags);
       if (problem !== undefined) return refused("settingsInvalid", problem);
       return this.#host.add(name, settings, topic);
@@ -135,15 +138,42 @@ export class Topics implements TopicGraph {
 
   #update(existing: QueueInfo, command: CreateTopic): Reply {
     const { name, revision } = existing;
-    const differences = topicDifferences(existing, command);
-    if (differences.length > 0) {
+    const { level } = this.#host;
+    const isRedeclared = command.portTags && isDeletedExchange(existing);
+    const differences = topicDifferences(existing, command, level);
+    if (command.portTags && !isRedeclared) this.#recordBindingType(existing, command);
+    if (differences.length > 0 || isRedeclared) {
       if (command.ifExists === "reject") return topicConflict(command.topic, differences);
-      const wanted = withOptions(existing, command.options);
+      const wanted = withOptions(isRedeclared ? undefined : existing, command, level);
       const problem = tagsProblem(wanted.settings.tags);
       if (problem !== undefined) return refused("settingsInvalid", problem);
       this.#host.change(name, { ...wanted, revision: revision + 1 });
     }
     return { kind: "queue", queue: this.#host.find(name)!, created: false };
+  }
+
+  /** A topic that is no AMQP exchange keeps the first type that it is declared with, for its bindings. */
+  #recordBindingType({ name, settings, revision }: QueueInfo, command: CreateTopic): void {
+    const { level } = this.#host;
+    const { type } = withOptions(undefined, command, level).settings.amqpDeclaration;
+    if (type === undefined || Object.keys(settings.amqpDeclaration).length > 0) return;
+    this.#host.change(name, {
+      settings: sharedSettings({ ...settings, amqpDeclaration: { binding_type: type } }),
+      revision: revision + 1,
+    });
+  }
+
+  /**
+   * Deletes a topic as an AMQP exchange, while copies still wait in it: it routes nothing more, and
+   * is removed once they have arrived. Declaring or subscribing to it before that keeps it.
+   */
+  deleteWhenDrained(info: QueueInfo): void {
+    this.entryDeleted(info);
+    this.#host.change(info.name, {
+      settings: sharedSettings({ amqpDeclaration: { deleted: "true" } }),
+      topic: { autoDelete: true, isUnused: true },
+      revision: info.revision + 1,
+    });
   }
 
   /** Adds a subscription. Idempotent. */
@@ -338,7 +368,9 @@ export class Topics implements TopicGraph {
 
   #add(subscription: Subscription, key: string): void {
     this.#index(subscription, key);
-    const { name, topic } = this.find(subscription.topic)!;
+    const info = this.find(subscription.topic)!;
+    const { name, topic, settings: { tags } } = info;
+    if (isDeletedExchange(info)) this.#host.change(name, { settings: sharedSettings({ tags }) });
     if (topic!.isUnused) this.#host.change(name, { topic: topicSettings(topic!) });
   }
 
@@ -398,27 +430,50 @@ export function topicConflict(topic: string, differences: readonly string[]): Re
 /** The options in which an existing topic differs from what a `createTopic` asks for. */
 export function topicDifferences(
   existing: QueueInfo,
-  { options, ifExists }: Pick<CreateTopic, "options" | "ifExists">,
+  request: Pick<CreateTopic, "options" | "ifExists" | "portTags">,
+  level: number,
 ): string[] {
+  const { ifExists, portTags } = request;
   if (ifExists === "accept") return [];
-  const { topic, settings } = withOptions(ifExists === "update" ? existing : undefined, options);
+  const { topic, settings } = withOptions(
+    ifExists === "update" ? existing : undefined,
+    request,
+    level,
+  );
+  const isDeclaredAlike = isSameSetting(
+    settings.amqpDeclaration,
+    existing.settings.amqpDeclaration,
+  );
   return [
     ...topic.fallback === existing.topic!.fallback ? [] : ["fallback"],
     ...topic.autoDelete === existing.topic!.autoDelete ? [] : ["autoDelete"],
     ...isSameSetting(settings.tags, existing.settings.tags) ? [] : ["tags"],
+    ...isDeclaredAlike || !portTags ? [] : ["amqpDeclaration"],
   ];
 }
 
 /** Applies options to a topic's entry, or to the defaults. */
 function withOptions(
   current: QueueInfo | undefined,
-  { tags = current?.settings.tags ?? {}, changeTags, ...options }: TopicOptions,
+  request: Pick<CreateTopic, "options" | "portTags">,
+  level: number,
 ): { readonly settings: QueueSettings; readonly topic: TopicSettings } {
+  const { tags = current?.settings.tags ?? {}, changeTags, ...options } = request.options;
+  const given = { ...current?.settings, tags, ...(changeTags && { changeTags }) };
   const topic = topicSettings({ ...current?.topic, ...options });
   return {
-    settings: sharedSettings({ tags, ...(changeTags && { changeTags }) }),
+    settings: sharedSettings(
+      hasFeature(level, "portSettings")
+        ? withoutReservedTags("topic", given, request.portTags)
+        : given,
+    ),
     topic: topic.autoDelete && current?.topic?.isUnused ? { ...topic, isUnused: true } : topic,
   };
+}
+
+/** Whether `deleteWhenDrained` has deleted a topic. */
+export function isDeletedExchange({ settings }: QueueInfo): boolean {
+  return settings.amqpDeclaration["deleted"] !== undefined;
 }
 
 /** The retryable rejection for an entry that a restore has not finished. */

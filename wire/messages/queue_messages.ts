@@ -169,18 +169,21 @@ export const partitionStorage: Reader<PartitionStorage> = record({
   historyBytes: uintOr0,
 });
 
+/** Set by the SQS and AMQP ports: the reserved tags are their settings (`reserved_tags.ts`). */
+const portTags = { "portTags?": boolean } as const;
+
 export const queueRequests = {
   /** Settings that are missing get their defaults. */
   createQueue: [
     30,
-    { name: text, settings: requestedSettings, acceptExisting: boolean },
+    { name: text, settings: requestedSettings, acceptExisting: boolean, ...portTags },
     "queueReply",
   ],
   deleteQueue: [31, { name: text }, "done"],
   /** Creates a queue that is deleted with a session of shard 0. */
   createTemporaryQueue: [
     13,
-    { name: text, settings: requestedSettings, sessionId: uint },
+    { name: text, settings: requestedSettings, sessionId: uint, ...portTags },
     "queueReply",
     { needs: "queueLifetimes" },
   ],
@@ -225,7 +228,11 @@ export const queueRequests = {
   ],
   queueStorage: [35, { partitionIds: [uint] }, "queueStorageReply", "reads"],
   /** Settings that are missing stay as they are. */
-  editQueue: [36, { name: text, settings: requestedSettings, "paused?": boolean }, "queueReply"],
+  editQueue: [
+    36,
+    { name: text, settings: requestedSettings, "paused?": boolean, ...portTags },
+    "queueReply",
+  ],
   /**
    * Moves a queue's partitions to `shards` or, by default, to the shards with the fewest
    * partitions.

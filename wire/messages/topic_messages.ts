@@ -44,6 +44,7 @@ export const topicInfo: Reader<TopicInfo> = record({
   "fallback?": text,
   autoDelete: boolean,
   tags: mapOf(text),
+  "amqpDeclaration?": mapOf(text),
   subscriptions: uint,
   published: uint,
   unmatched: uint,
@@ -68,6 +69,8 @@ export const topicRequests = {
       ifExists,
       /** Fail instead of creating the topic. */
       "mustExist?": boolean,
+      /** Set by the AMQP port: the reserved tags are its settings. */
+      "portTags?": boolean,
     },
     "topicReply",
     needs,
@@ -81,6 +84,8 @@ export const topicRequests = {
       "ifUnused?": boolean,
       /** Discard the copies that wait in the topic, instead of failing. */
       "force?": boolean,
+      /** Set by the AMQP port: let those copies arrive, and then delete the topic. */
+      "whenDrained?": boolean,
     },
     "done",
     needs,
@@ -118,7 +123,7 @@ export const topicReplies = {
   /** If there are more subscriptions, `next` is the `after` of the next page. */
   subscriptionList: [144, { subscriptions: [subscription], "next?": text }],
   routeReply: [145, {
-    topic: { id: uint, revision: uint, tags: texts },
+    topic: { id: uint, revision: uint, tags: texts, "amqpDeclaration?": texts },
     /** Whether a topic on any of the routes has a subscription with a header filter. */
     usesHeaders: boolean,
     /** The queues of all routes, each once. */

@@ -7,9 +7,10 @@
 import { httpLimits } from "../../common/limits.ts";
 import { withPermission } from "../../../client/common/errors.ts";
 import type { QueueInfo } from "../../../client/mod.ts";
+import { sqsAttribute } from "../../../queue/ports/reserved_tags.ts";
 import type { HttpHost } from "../../common/host.ts";
 import type { Call } from "../protocol/call.ts";
-import { messageBytesMaxOf, tagOf } from "../queues/attributes.ts";
+import { messageBytesMaxOf } from "../queues/attributes.ts";
 import { deduplicationWarning, isDeduplicatedByGroup, isFifo, queueInfo } from "../queues/fifo.ts";
 
 export { MESSAGE_BYTES_MAX as BYTES_MAX } from "../queues/attributes.ts";
@@ -32,12 +33,11 @@ export async function queueRules(
   const queue = await queueInfo(client, name, { timeoutMs: httpLimits.timeoutMsDefault })
     // Sends and receives share the lookup, so its own denial cannot name their permission.
     .catch((error) => Promise.reject(withPermission(error, "use", need, name)));
-  const { tags } = queue.settings;
   warnOfDeduplication(host, queue);
   return {
     isFifo: isFifo(queue),
     bytesMax: messageBytesMaxOf(queue.settings),
-    isContentBased: tags[tagOf("ContentBasedDeduplication")] === "true",
+    isContentBased: sqsAttribute(queue.settings, "ContentBasedDeduplication") === "true",
     isDeduplicatedByGroup: isDeduplicatedByGroup(queue.settings),
   };
 }

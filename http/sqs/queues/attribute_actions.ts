@@ -39,8 +39,8 @@ export const attributeActions = {
     const attributes = differences(queue, checkAttributes(others, isFifo(queue)));
     if (Object.keys(attributes).length === 0) return;
     await checkDeadLetterQueue(call, attributes, isFifo(queue));
-    const { settings, tags } = changeOf(attributes, Date.now());
+    const { settings, stored } = changeOf(attributes, Date.now());
     const retroactive = isCreatedBySqs(queue) && retroactiveSettings(call, isFifo(queue));
-    await changeQueue(call, { settings: { ...retroactive, ...settings }, tags });
+    await changeQueue(call, { settings: { ...retroactive, ...settings }, stored });
   },
 } satisfies Partial<Operations>;

@@ -1,10 +1,15 @@
 /**
- * SQS queue attributes. Most map to queue settings. SQS-only attributes are stored in tags.
+ * SQS queue attributes. Most map to queue settings. The others are stored in `sqsAttributes`.
  *
  * @module
  */
 
 import type { QueueInfo, QueueReport, QueueSettings } from "../../../client/mod.ts";
+import {
+  asPortTags,
+  sqsAttribute,
+  type SqsAttributeName,
+} from "../../../queue/ports/reserved_tags.ts";
 import { SqsError } from "../protocol/errors.ts";
 import {
   badAttribute,
@@ -46,28 +51,19 @@ interface Attribute {
   check?(text: string, name: string): string;
   /** Whether two checked values mean the same, although their text differs. */
   isEquivalent?(one: string, other: string): boolean;
-  /** The settings for a validated value. Absent if the value is stored only in a tag. */
+  /** The settings for a validated value. Absent if only `sqsAttributes` stores it. */
   settings?(value: string): Partial<QueueSettings>;
-  /** Whether the value is stored in a tag in addition to the settings. */
-  readonly isStoredInTag?: true;
+  /** Whether the value is stored in `sqsAttributes` in addition to its settings. */
+  readonly isAlsoStored?: true;
 }
 
-/** The prefix of the tags that store SQS-only attributes. */
-const TAG_PREFIX = "sqs:";
-
-/** The tag that stores an attribute. */
-export function tagOf(attribute: string): string {
-  return TAG_PREFIX + attribute;
-}
-
-/** Whether a tag stores an attribute rather than user data. */
-export function isTagOfAttribute(tag: string): boolean {
-  return tag.startsWith(TAG_PREFIX);
+function showStored({ settings }: QueueView, name: string): string | undefined {
+  return sqsAttribute(settings, name as SqsAttributeName);
 }
 
 /** An attribute that is only stored and returned. */
 function storedAttribute(check: NonNullable<Attribute["check"]>, defaultValue?: string): Attribute {
-  return { show: ({ settings }, name) => settings.tags[tagOf(name)] ?? defaultValue, check };
+  return { show: (queue, name) => showStored(queue, name) ?? defaultValue, check };
 }
 
 /** Like `storedAttribute`, for FIFO queues only. */
@@ -106,12 +102,13 @@ const UNCOUNTED_BYTES = 1_024;
  * The message size limit by SQS rules, which count the body and the names, types and values of the
  * attributes.
  */
-export function messageBytesMaxOf({ messageBytesMax, tags }: QueueSettings): number {
+export function messageBytesMaxOf(settings: QueueSettings): number {
+  const { messageBytesMax } = settings;
   if (messageBytesMax === 0) return MESSAGE_BYTES_MAX;
-  const tagged = Number(tags[tagOf("MaximumMessageSize")]);
-  // Use the tag only while it matches the setting, which may since have been changed outside the
+  const given = Number(sqsAttribute(settings, "MaximumMessageSize"));
+  // Use the attribute only while it matches the setting, which may since have been changed outside the
   // SQS API.
-  return messageBytesMax === tagged + UNCOUNTED_BYTES ? tagged : messageBytesMax;
+  return messageBytesMax === given + UNCOUNTED_BYTES ? given : messageBytesMax;
 }
 
 const POLICY: Attribute = { ...storedAttribute(checkObject), isEquivalent: isSameObject };
@@ -121,7 +118,7 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   ApproximateNumberOfMessagesDelayed: countAttribute("delayed"),
   ApproximateNumberOfMessagesNotVisible: countAttribute("leased"),
   ContentBasedDeduplication: { isFifoOnly: true, ...storedAttribute(checkBoolean, "false") },
-  CreatedTimestamp: { show: ({ settings }, name) => settings.tags[tagOf(name)] },
+  CreatedTimestamp: { show: showStored },
   DeduplicationScope: storedFifoAttribute("queue", "messageGroup"),
   DelaySeconds: inSeconds("delayMs", 0, 900),
   FifoQueue: {
@@ -136,13 +133,14 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   FifoThroughputLimit: storedFifoAttribute("perQueue", "perMessageGroupId"),
   KmsDataKeyReusePeriodSeconds: {
     check: checkNumber(60, 86_400),
-    show: ({ settings: { tags } }, name) =>
-      tags[tagOf(name)] ?? (tags[tagOf("KmsMasterKeyId")] === undefined ? undefined : "300"),
+    show: (queue, name) =>
+      showStored(queue, name) ??
+        (showStored(queue, "KmsMasterKeyId") === undefined ? undefined : "300"),
   },
   KmsMasterKeyId: storedAttribute((text) => text),
-  LastModifiedTimestamp: { show: ({ settings }, name) => settings.tags[tagOf(name)] },
+  LastModifiedTimestamp: { show: showStored },
   MaximumMessageSize: {
-    isStoredInTag: true,
+    isAlsoStored: true,
     show: ({ settings }) => String(messageBytesMaxOf(settings)),
     check: checkNumber(1_024, MESSAGE_BYTES_MAX),
     settings(value) {
@@ -156,9 +154,8 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   ReceiveMessageWaitTimeSeconds: inSeconds("receiveWaitMs", 0, 20),
   RedriveAllowPolicy: POLICY,
   RedrivePolicy: {
-    isStoredInTag: true,
-    show: (queue, name) =>
-      showRedrivePolicy(queue, queue.settings.tags[tagOf(name)] ?? "", queue.arnOf),
+    isAlsoStored: true,
+    show: (queue, name) => showRedrivePolicy(queue, showStored(queue, name) ?? "", queue.arnOf),
     check: checkRedrivePolicy,
     isEquivalent: isSameRedrivePolicy,
     settings(value) {
@@ -170,8 +167,10 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   SqsManagedSseEnabled: {
     check: checkBoolean,
     // The two kinds of encryption are mutually exclusive.
-    show: ({ settings: { tags } }, name) =>
-      tags[tagOf("KmsMasterKeyId")] === undefined ? tags[tagOf(name)] ?? "true" : "false",
+    show: (queue, name) =>
+      showStored(queue, "KmsMasterKeyId") === undefined
+        ? showStored(queue, name) ?? "true"
+        : "false",
   },
   VisibilityTimeout: inSeconds("leaseMs", 0, 43_200, 100),
 };
@@ -236,31 +235,29 @@ export function conflictOf(queue: QueueView, attributes: Attributes): string | u
 
 /** Whether a queue was created by `CreateQueue`. */
 export function isCreatedBySqs({ settings }: Pick<QueueInfo, "settings">): boolean {
-  return settings.tags[tagOf("CreatedTimestamp")] !== undefined;
+  return sqsAttribute(settings, "CreatedTimestamp") !== undefined;
 }
 
 /** The changes that setting attributes makes to a queue. */
 export interface QueueChange {
   readonly settings: Partial<QueueSettings>;
-  /** Tags to set; `null` removes a tag. */
-  readonly tags: Readonly<Record<string, string | null>>;
+  /** The changes to `sqsAttributes`; `null` removes an attribute. */
+  readonly stored: Readonly<Record<string, string | null>>;
 }
 
 /** Converts validated attributes to a queue change. */
 export function changeOf(attributes: Attributes, nowMs: number): QueueChange {
   const settings: Record<string, unknown> = {};
-  const tags: Record<string, string | null> = {
-    [tagOf("LastModifiedTimestamp")]: timestamp(nowMs),
-  };
+  const stored: Record<string, string | null> = { LastModifiedTimestamp: timestamp(nowMs) };
   for (const [name, value] of Object.entries(attributes)) {
-    const { settings: settingsFor, isStoredInTag: isKept = settingsFor === undefined } = find(name);
+    const { settings: settingsFor, isAlsoStored: isKept = settingsFor === undefined } = find(name);
     Object.assign(settings, settingsFor?.(value));
-    if (isKept) tags[tagOf(name)] = value === "" ? null : value;
+    if (isKept) stored[name] = value === "" ? null : value;
   }
   // Enabling one kind of encryption implicitly disables the other.
   const isManaged = attributes["SqsManagedSseEnabled"] === "true";
-  if (isManaged && !attributes["KmsMasterKeyId"]) tags[tagOf("KmsMasterKeyId")] = null;
-  return { settings, tags };
+  if (isManaged && !attributes["KmsMasterKeyId"]) stored["KmsMasterKeyId"] = null;
+  return { settings, stored };
 }
 
 /** The default settings of a queue created through SQS. */
@@ -273,15 +270,16 @@ const STANDARD: Partial<QueueSettings> = {
 
 const FIFO: Partial<QueueSettings> = { ...STANDARD, fairKeys: false, order: "key" };
 
-/** The settings of a new queue, from its validated tags and attributes. */
+/** The settings of a new queue, from its validated tags and attributes. Send them with `portTags`. */
 export function settingsOfNew(
   isFifo: boolean,
   attributes: Attributes,
   userTags: Readonly<Record<string, string>>,
   nowMs: number,
 ): Partial<QueueSettings> {
-  const { settings, tags } = changeOf(attributes, nowMs);
-  const all = { ...userTags, ...tags, [tagOf("CreatedTimestamp")]: timestamp(nowMs) };
+  const { settings, stored } = changeOf(attributes, nowMs);
+  const created = { ...stored, CreatedTimestamp: timestamp(nowMs) };
+  const all = { ...userTags, ...asPortTags("sqsAttributes", created) };
   const texts = Object.entries(all).filter((one): one is [string, string] => one[1] !== null);
   return { ...(isFifo ? FIFO : STANDARD), ...settings, tags: Object.fromEntries(texts) };
 }

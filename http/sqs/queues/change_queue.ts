@@ -4,8 +4,9 @@
  * @module
  */
 
-import { invalidateQueue } from "../../../client/client.ts";
-import type { QueueInfo, QueueSettings } from "../../../client/mod.ts";
+import { coreOf, invalidateQueue } from "../../../client/client.ts";
+import type { QueueInfo, QueueSettings, TagChanges } from "../../../client/mod.ts";
+import { asPortTags } from "../../../queue/ports/reserved_tags.ts";
 import { hasClusterFeature } from "../../common/host.ts";
 import type { Verb } from "../../../queue/mod.ts";
 import type { Call } from "../protocol/call.ts";
@@ -25,9 +26,14 @@ export async function queueOf(call: Call, ...needs: Verb[]): Promise<QueueInfo> 
 /** Updates the request's queue. Concurrent updates are all applied. */
 export async function changeQueue(
   call: Call,
-  { settings, tags: changeTags }: Partial<QueueChange>,
+  change: Partial<QueueChange> & { readonly tags?: TagChanges },
 ): Promise<void> {
-  await call.client.editQueue(call.queueName, { ...settings, changeTags, ...call.wait });
+  const changeTags = { ...change.tags, ...asPortTags("sqsAttributes", change.stored ?? {}) };
+  const settings = { ...change.settings, changeTags };
+  await coreOf(call.client).queues.edit(call.queueName, { settings }, {
+    ...call.wait,
+    portTags: true,
+  });
   invalidateCaches(call);
 }
 

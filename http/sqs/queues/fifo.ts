@@ -12,6 +12,7 @@
 import { coreOf } from "../../../client/client.ts";
 import type { Client, QueueInfo, QueueSettings, WaitOptions } from "../../../client/mod.ts";
 import { QueueNotFoundError } from "../../../client/mod.ts";
+import { sqsAttribute } from "../../../queue/ports/reserved_tags.ts";
 import { withTimeout } from "../../../runtime/waiting.ts";
 
 /** The age at which an entry is refreshed, in milliseconds. */
@@ -46,8 +47,8 @@ export function isFifo(
 }
 
 /** Whether the `DeduplicationScope` of a queue is `messageGroup`. */
-export function isDeduplicatedByGroup({ tags }: QueueSettings): boolean {
-  return tags["sqs:DeduplicationScope"] === "messageGroup";
+export function isDeduplicatedByGroup(settings: QueueSettings): boolean {
+  return sqsAttribute(settings, "DeduplicationScope") === "messageGroup";
 }
 
 /**

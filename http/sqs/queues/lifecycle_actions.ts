@@ -4,6 +4,7 @@
  * @module
  */
 
+import { coreOf } from "../../../client/client.ts";
 import { ErrorCode, FlowMQError, type QueueInfo } from "../../../client/mod.ts";
 import { nonDefaultSettings } from "../../../queue/format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
@@ -52,9 +53,10 @@ export const lifecycleActions = {
           ...settingsOfNew(isForFifo, attributes, tags, Date.now()),
           ...retroactiveSettings(call, isForFifo),
         };
-        if (existing === undefined) {
-          await call.client.createQueue(name, { ...settings, ...call.wait });
-        } else await call.client.editQueue(name, { ...settings, ...call.wait });
+        const { queues } = coreOf(call.client);
+        const options = { ...call.wait, portTags: true };
+        if (existing === undefined) await queues.create(name, settings, false, options);
+        else await queues.edit(name, { settings }, options);
         invalidateCaches(call, name);
         return { QueueUrl: call.urlOf(name) };
       } catch (error) {

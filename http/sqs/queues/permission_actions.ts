@@ -6,10 +6,11 @@
  */
 
 import type { QueueInfo } from "../../../client/mod.ts";
+import { sqsAttribute } from "../../../queue/ports/reserved_tags.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, missing, type SqsError } from "../protocol/errors.ts";
 import { readObject } from "./attribute_values.ts";
-import { changeOf, tagOf } from "./attributes.ts";
+import { changeOf } from "./attributes.ts";
 import { changeQueue, queueOf } from "./change_queue.ts";
 
 /** An unvalidated policy. */
@@ -49,8 +50,8 @@ export const permissionActions = {
   },
 } satisfies Partial<Operations>;
 
-function policyOf({ settings: { tags } }: QueueInfo): Policy | undefined {
-  return readObject(tags[tagOf("Policy")] ?? "");
+function policyOf({ settings }: QueueInfo): Policy | undefined {
+  return readObject(sqsAttribute(settings, "Policy") ?? "");
 }
 
 /** A single statement need not be wrapped in a list. */

@@ -66,8 +66,7 @@ export function showRedrivePolicy(
 ): string | undefined {
   const settings = redriveSettingsOf(queue);
   if (settings === undefined) return undefined;
-  // `given` comes from a tag, which can be edited outside the SQS API, so it may be invalid or
-  // outdated.
+  // `given` can be edited outside the SQS API, so it may be invalid or outdated.
   const arn = readObject(given)?.["deadLetterTargetArn"];
   const isCurrent = typeof arn === "string" && arn.endsWith(`:${settings.deadLetterQueue}`);
   return writeRedrivePolicy({

@@ -4,9 +4,9 @@
  * @module
  */
 
+import { isHiddenFromSqs } from "../../../queue/ports/reserved_tags.ts";
 import type { Operations } from "../protocol/call.ts";
 import { badValue, missing } from "../protocol/errors.ts";
-import { isTagOfAttribute } from "./attributes.ts";
 import { changeQueue, queueOf } from "./change_queue.ts";
 
 const TAGS_MAX = 50;
@@ -26,7 +26,7 @@ export const tagActions = {
   async UntagQueue(call) {
     const { TagKeys: keys } = call.input;
     if (keys.length === 0) throw missing("TagKeys");
-    const own = keys.filter((key) => !isTagOfAttribute(key));
+    const own = keys.filter((key) => !isHiddenFromSqs(key));
     const tags = Object.fromEntries(own.map((key) => [key, null]));
     await changeQueue(call, { tags });
   },
@@ -37,9 +37,8 @@ export const tagActions = {
   },
 } satisfies Partial<Operations>;
 
-/** Omits the tags that store attributes. */
 function userTags(tags: Tags): Tags {
-  return Object.fromEntries(Object.entries(tags).filter(([key]) => !isTagOfAttribute(key)));
+  return Object.fromEntries(Object.entries(tags).filter(([key]) => !isHiddenFromSqs(key)));
 }
 
 /**
@@ -59,7 +58,9 @@ export function checkTags(tags: Tags, present: Tags = {}): void {
   if (Object.values(tags).some(({ length }) => length > VALUE_MAX)) {
     throw badValue(`Tag values must be between 0 and ${VALUE_MAX} characters in length.`);
   }
-  const reserved = keys.find((key) => /^aws:/i.test(key) || isTagOfAttribute(key));
+  const reserved = keys.find((key) => /^aws:/i.test(key) || isHiddenFromSqs(key));
   if (reserved === undefined) return;
-  throw badValue(`Tag key ${reserved} is reserved: keys must not begin with aws: or sqs:.`);
+  throw badValue(
+    `Tag key ${reserved} is reserved: keys must not begin with aws: or sqs:, or name an AMQP argument.`,
+  );
 }
