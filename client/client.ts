@@ -66,6 +66,7 @@ import type { MessageBody } from "./typed/message_body.ts";
 import { MessageSchema } from "./typed/message_schema.ts";
 import type { StandardSchema } from "./typed/standard_schema.ts";
 import { Users } from "./manage/users.ts";
+import { type BatchMember, batchMembers, type BatchMembersOptions } from "./jobs/batch_members.ts";
 import { JobBatch } from "./job_batch.ts";
 import {
   type BatchStatus,
@@ -876,6 +877,31 @@ export class Client implements AsyncDisposable {
    */
   async batch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
     return await findBatch(this.#core, id, options);
+  }
+
+  /**
+   * Pages through the members of a job batch, with their states, results and errors. Their queues
+   * need a `resultTtlMs`. Members that were deduplicated on arrival are not listed.
+   *
+   * @param id The batch id, or its ticket, whose secret is then checked.
+   * @param options A queue, a starting point, a limit, and the timeout and abort signal.
+   * @returns The members, ordered by queue, partition and offset.
+   * @throws {FlowMQError} with code `batchNotFound`. On reaching a queue: with code `noJobRecords`
+   *   if it keeps none, `jobRecordExpired` if it no longer has those of the batch, or
+   *   `permissionDenied` if the user may not read its jobs.
+   *
+   * @example Usage
+   * ```ts ignore
+   * for await (const { id, state, result, error } of client.batchMembers(job.batchId!)) {
+   *   console.log(id, state === "completed" ? result : error);
+   * }
+   * ```
+   */
+  batchMembers(
+    id: string,
+    options: BatchMembersOptions = {},
+  ): AsyncGenerator<BatchMember, void, undefined> {
+    return batchMembers(this.#core, id, options);
   }
 
   /**

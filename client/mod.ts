@@ -155,6 +155,7 @@ export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 export type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
 export type { PurgeOptions } from "./manage/purge_queue.ts";
+export type { BatchMember, BatchMembersOptions } from "./jobs/batch_members.ts";
 export { JobBatch, type SealOptions } from "./job_batch.ts";
 export type {
   BatchCompletion,

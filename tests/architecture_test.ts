@@ -105,6 +105,7 @@ const constants = new Set([
   "renameTicket",
   "batchIdOfTicket",
   "markToken",
+  "cancelsMembers",
   "isFinished",
   "TOPIC_PREFIX",
   "routingKeyProblem",

@@ -158,6 +158,8 @@ export const PERMISSIONS: {
   cancelBatch: ["partition", "cancel", "publish", "manage"],
   findBatch: ["partition", ...VERBS],
   listBatches: ["partition", ...VERBS],
+  listMemberPlaces: ["partition", "publish", "consume"],
+  listBatchMembers: ["partition", "publish", "consume"],
 
   peek: ["partition", "consume"],
   findJob: ["partition", "publish", "consume"],

@@ -1,5 +1,5 @@
 /**
- * Serves job batch requests on the leader of the completion job's shard.
+ * Serves job batch requests on the leader of the completion job's shard, or of the members' shard.
  *
  * @module
  */
@@ -7,7 +7,12 @@
 import type { JobBatch } from "../../queue/batches/job_batch.ts";
 import { parseTicket } from "../../queue/format/job_batch.ts";
 import { batchNotFound } from "../../queue/machine/job_batch_commands.ts";
-import { hasFeature, type PartitionIdentity } from "../../queue/mod.ts";
+import {
+  type Feature,
+  type FoundJob,
+  hasFeature,
+  type PartitionIdentity,
+} from "../../queue/mod.ts";
 import {
   COMMAND_BOUNDS,
   encodeCreateBatch,
@@ -15,8 +20,11 @@ import {
   encodeUtf8,
   measureMessage,
   type RequestOf,
+  utf8Length,
 } from "../../wire/mod.ts";
 import { type Applied, rejectDiskFull, rejectOutcome } from "../clients/responses.ts";
+import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "./incoming.ts";
+import { withDates } from "./job_requests.ts";
 import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
 
 /** The most batches in one page of a list. */
@@ -80,13 +88,14 @@ export function findBatch(call: ShardCall, request: RequestOf<"findBatch">): voi
 
 function readBatch(
   call: ShardCall,
-  { partitionId, offset, token }: RequestOf<"findBatch" | "cancelBatch">,
-  serve: (batch: JobBatch) => void,
+  { partitionId, offset, token }: RequestOf<"findBatch" | "cancelBatch" | "listMemberPlaces">,
+  serve: (batch: JobBatch, identity: PartitionIdentity) => void,
 ): void {
   readPartition(call, partitionId, (identity) => {
     const batch = call.shard.machine.jobBatches.batchesOf(partitionId).get(offset);
-    if (batch !== undefined && (token === undefined || token === batch.token)) serve(batch);
-    else call.rejectWithReply(batchNotFound(identity, offset));
+    if (batch !== undefined && (token === undefined || token === batch.token)) {
+      serve(batch, identity);
+    } else call.rejectWithReply(batchNotFound(identity, offset));
   });
 }
 
@@ -102,6 +111,57 @@ export function listBatches(call: ShardCall, request: RequestOf<"listBatches">):
       batches: found.slice(0, PAGE_BATCHES_MAX).map((batch) => batch.info()),
       ...(next === undefined ? {} : { nextOffset: next.offset }),
     });
+  });
+}
+
+export function listMemberPlaces(call: ShardCall, request: RequestOf<"listMemberPlaces">): void {
+  if (rejectBeforeUpgrade(call, "memberLists")) return;
+  readBatch(call, request, ({ offset }, { id, queueName, number }) => {
+    const places = call.shard.machine.jobBatches.placesOf(id, offset);
+    if (places !== undefined) return call.respond({ kind: "memberPlaces", places });
+    call.reject(
+      "jobRecordExpired",
+      `The members of batch ${queueName}/${number}/${offset} are not recorded: it was created ` +
+        "before the upgrade to 0.5.0, or its shard evicted the list to free memory",
+    );
+  });
+}
+
+export function listBatchMembers(call: ShardCall, request: RequestOf<"listBatchMembers">): void {
+  if (rejectBeforeUpgrade(call, "memberLists")) return;
+  const { partitionId, batch, source, fromOffset, limit } = request;
+  readPartition(call, partitionId, ({ queueName, settings: { resultTtlMs } }) => {
+    const { machine } = call.shard;
+    const what = `Cannot list the members of batch ${batch} in queue "${queueName}"`;
+    if (resultTtlMs === 0) {
+      return call.reject(
+        "noJobRecords",
+        `${what}: it keeps no job records. Enable them before adding members, with the queue ` +
+          "setting resultTtlMs (flowmq queue edit --result-ttl)",
+      );
+    }
+    const offsets = machine.jobBatches.membersOf(partitionId, batch, source, fromOffset);
+    if (offsets === undefined) {
+      return call.reject(
+        "jobRecordExpired",
+        `${what}: their records expired after its resultTtlMs of ${resultTtlMs} ms, or were ` +
+          "never kept, evicted, or lost when the queue was recreated or restored",
+      );
+    }
+    const view = machine.partition(partitionId)!;
+    const countMax = Math.max(1, Math.min(limit, PAGE_COUNT_MAX));
+    const members: FoundJob[] = [];
+    let bytes = 0;
+    for (const offset of offsets) {
+      if (members.length >= countMax || bytes >= PAGE_BYTES_SOFT) {
+        return call.respond({ kind: "memberList", members, nextOffset: offset });
+      }
+      const member = withDates(call, view.messageStatus(offset));
+      const { result, error = "", progress = "" } = member;
+      bytes += (result?.length ?? 0) + utf8Length(error) + utf8Length(progress);
+      members.push(member);
+    }
+    call.respond({ kind: "memberList", members });
   });
 }
 
@@ -123,9 +183,12 @@ function readPartition(
   });
 }
 
-function rejectBeforeUpgrade({ link, frame, shard }: ShardCall): boolean {
-  if (hasFeature(shard.machine.level, "jobBatches")) return false;
-  rejectUnsupported(link, frame, shard, "jobBatches");
+function rejectBeforeUpgrade(
+  { link, frame, shard }: ShardCall,
+  feature: Feature = "jobBatches",
+): boolean {
+  if (hasFeature(shard.machine.level, feature)) return false;
+  rejectUnsupported(link, frame, shard, feature);
   return true;
 }
 

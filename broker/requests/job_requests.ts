@@ -46,13 +46,17 @@ function respond(call: ShardCall, partitionId: number, job: FoundJob | undefined
       ? call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`)
       : call.reject("overloaded", `Partition ${partitionId} is moving to another shard`);
   }
+  call.respond({ kind: "jobFound", ...withDates(call, job) });
+}
+
+/** Converts the log times of a job to dates. */
+export function withDates({ shard }: ShardCall, job: FoundJob): FoundJob {
   const { dueAtMs, finishedAtMs } = job;
-  call.respond({
-    kind: "jobFound",
+  return {
     ...job,
     ...(dueAtMs === undefined ? {} : { dueAtMs: shard.dateOf(dueAtMs) }),
     ...(finishedAtMs === undefined ? {} : { finishedAtMs: shard.dateOf(finishedAtMs) }),
-  });
+  };
 }
 
 export function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): void {

@@ -101,7 +101,14 @@ import {
 } from "./shard_call.ts";
 import { cancelJob } from "./cancel_requests.ts";
 import { findJob, reportProgress } from "./job_requests.ts";
-import { changeBatch, createBatch, findBatch, listBatches } from "./job_batch_requests.ts";
+import {
+  changeBatch,
+  createBatch,
+  findBatch,
+  listBatches,
+  listBatchMembers,
+  listMemberPlaces,
+} from "./job_batch_requests.ts";
 import {
   changeSubscription,
   createTopic,
@@ -149,6 +156,8 @@ const BULKY_KINDS: ReadonlySet<CallKind> = new Set([
   "queueStorage",
   "listSchedules",
   "listBatches",
+  "listMemberPlaces",
+  "listBatchMembers",
   "peek",
   "findMessage",
   "messageHistory",
@@ -380,6 +389,8 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   cancelBatch: changeBatch,
   findBatch,
   listBatches,
+  listMemberPlaces,
+  listBatchMembers,
 
   // Marks in the log at which replicas are compared.
 

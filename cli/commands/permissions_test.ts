@@ -95,7 +95,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
  * for seconds, do not authenticate, or need messages, a batch, a backup or a worker.
  */
 const OTHERS =
-  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|batch (seal|get|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
+  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|batch (seal|get|members|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
 
 /** Runs a test with an admin client, and a function that runs commands as a user, given by name or token. */
 function withUsers(

@@ -108,7 +108,9 @@ Deno.test("every command escapes user-controlled text", async () => {
       const { ticket } = await client.createBatch({ completion: { queue: jobs, body } });
       await tellBoth("batch seal", ticket, "--count", "1");
       await tellBoth("batch ls", jobs);
-      for (const name of ["get", "cancel", "wait"]) await tellBoth(`batch ${name}`, ticket);
+      for (const name of ["get", "cancel", "wait", "members"]) {
+        await tellBoth(`batch ${name}`, ticket);
+      }
 
       const topic = `events ${queue}`;
       const filter = ["--routing-key", nasty, "--header", `${nasty}: ${nasty}`];

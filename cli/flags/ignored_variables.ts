@@ -22,6 +22,8 @@ const unrelated = keysByCommand({
   "topic route": "header",
   "job wait": "raw",
   "batch create": "header priority",
+  "batch members": "queue after limit",
+  "batch wait": "maxWait",
   "cluster upgrade finish": "lost",
 });
 
@@ -45,7 +47,7 @@ export const nonDestructiveCommands: ReadonlySet<string> = new Set(
   queue add, queue ls, queue info, queue peek, queue pause, queue resume, queue dlq ls,
   queue dlq redrives, queue schedule ls, queue schedule pause, queue schedule resume, topic add,
   topic ls, topic info, topic subscribe, topic route, msg get, msg history, job get, job wait,
-  batch create, batch seal, batch get, batch ls, batch wait, top, explain, ping, verify,
+  batch create, batch seal, batch get, batch ls, batch members, batch wait, top, explain, ping, verify,
   cluster status, cluster upgrade check, user add, user ls, token add, token ls, secure init,
   secure join-token, log inspect, log verify, log dump, bench, bench-role, simulate, completion,
   version`.split(/,\s+/),

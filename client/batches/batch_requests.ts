@@ -7,10 +7,12 @@
 import {
   BATCH_TOKEN_LENGTH,
   type BatchFailureRule,
+  cancelsMembers,
   formatTicket,
   isFinished,
   type JobBatchInfo,
   markToken,
+  type MemberPlace,
   parseTicket,
 } from "../../queue/format/job_batch.ts";
 import { showValue } from "../../runtime/realms.ts";
@@ -24,13 +26,13 @@ import {
   type MessageHeaders,
   type PartitionInfo,
   withoutDeathHistory,
-  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";
 import { hasCode, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
+import { withJobId } from "../common/job_id.ts";
 import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positiveMs, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
@@ -154,7 +156,7 @@ async function create(core: ClientCore, options: CreateBatchOptions): Promise<Cr
     throw new MessageTooLargeError(body.length, batchCompletionBytesMax);
   }
   // As in a publish, headers that were copied from another job must not identify this one.
-  const own = withoutRequestHeaders(withoutDeathHistory(withoutJobId(checkHeaders(headers))));
+  const own = withoutRequestHeaders(withoutDeathHistory(withJobId(checkHeaders(headers))!));
   const message = { body, headers: own, priority };
   const isUnique = unique !== undefined;
   const token = markToken(randomHex(core.runtime, BATCH_TOKEN_LENGTH / 2), isUnique);
@@ -271,6 +273,24 @@ export async function listBatches(
   return all.sort((a, b) => a.createdAtMs - b.createdAtMs).slice(0, limit);
 }
 
+/** The id of a batch, and the partitions that have had its members. */
+export function findMemberPlaces(
+  core: ClientCore,
+  id: string,
+  options: WaitOptions,
+): Promise<{ readonly batch: string; readonly places: readonly MemberPlace[] }> {
+  const { place, ...secret } = targetOf(id);
+  const { queue, partition, offset } = place;
+  const batch = formatMessageId(place);
+  return withFreshQueue(core, queue, async () => {
+    const info = await core.queues.find(queue, options, "publish", "consume");
+    const { id, shard } = partitionOf(info, partition, "find");
+    const request = { kind: "listMemberPlaces", partitionId: id, offset, ...secret } as const;
+    const what = `list the members of batch ${batch}`;
+    return { batch, places: (await core.shards.request(what, request, options, shard)).places };
+  });
+}
+
 /** Parses a batch id or a ticket. */
 function targetOf(id: string): { readonly place: MessagePlace; readonly token?: string } {
   const ticket = typeof id === "string" ? parseTicket(id) : undefined;
@@ -303,7 +323,7 @@ function requestForBatch(
 }
 
 /** Runs a request, and once more if the cached partitions of its queue were outdated. */
-async function withFreshQueue<T>(
+export async function withFreshQueue<T>(
   core: ClientCore,
   queue: string,
   request: () => Promise<T>,
@@ -322,5 +342,9 @@ function statusOf(
   partition: number,
   { offset, ...info }: JobBatchInfo,
 ): BatchStatus {
-  return { id: formatMessageId({ queue, partition, offset }), ...info };
+  const status = { id: formatMessageId({ queue, partition, offset }), ...info };
+  // The stored counts are those of the moment before the verdict.
+  return cancelsMembers(info)
+    ? { ...status, pending: 0, canceled: info.canceled + info.pending }
+    : status;
 }

@@ -179,7 +179,7 @@ export async function finishedJob<Result>(
   }
 }
 
-async function statusOf<Result>(
+export async function statusOf<Result>(
   target: JobTarget,
   { found, partition }: LocatedJob,
   schema: ResultReader<Result> = JSON.parse,

@@ -4,6 +4,10 @@
  * @module
  */
 
+import { coreOf } from "../../client/client.ts";
+import { batchMembers } from "../../client/jobs/batch_members.ts";
+import { parseLossless } from "../../text/lossless_json.ts";
+import { batchMemberShape, jobJson } from "../common/job_json.ts";
 import { type BatchStatus, RequestTimeoutError } from "../../client/mod.ts";
 import { COMMAND_BOUNDS, priorityMax } from "../../wire/format/limits.ts";
 import { jobBatchInfo } from "../../wire/messages/job_batch_messages.ts";
@@ -23,8 +27,13 @@ import {
 import { RequestError } from "../common/problem.ts";
 import * as shapes from "../common/shapes.ts";
 import { idOf } from "./messages.ts";
-import { json, jsonBody, jsonResponseSpec, operation } from "./operation.ts";
-import { booleanParameter, duration, integerParameter } from "./parameters.ts";
+import { json, jsonBody, jsonResponseSpec, operation, problemResponseSpec } from "./operation.ts";
+import {
+  booleanParameter,
+  duration,
+  integerParameter,
+  text as textParameter,
+} from "./parameters.ts";
 import { withDecodedBody } from "./schedules.ts";
 
 const tag = "Batches";
@@ -32,6 +41,9 @@ const path = "/v1/queues/{queue}/batches/{partition}/{offset}";
 
 /** The longest wait for a batch to finish. */
 const WAIT_MS_MAX = 60_000;
+
+/** A page of members ends at this many, or with the member that reaches this many characters. */
+const PAGE_MAX = { count: 1_000, characters: 1 << 20 };
 
 const id = annotate(text, {
   description: "The id of the batch, and of its completion job.",
@@ -41,7 +53,8 @@ const id = annotate(text, {
 const { offset: _offset, ...fields } = fieldsOf(jobBatchInfo, {
   total: "The members known so far, including those that members have added.",
   failed: "Members that were dead-lettered, expired, or dropped by a full queue.",
-  canceled: "Members that were canceled, removed or purged.",
+  canceled:
+    "Members that were canceled, removed or purged, or were unfinished when the batch canceled them.",
   skipped: "Members that were deduplicated, or replaced by a debounced message.",
 });
 
@@ -128,6 +141,47 @@ export const batchOperations = [
         if (!(error instanceof RequestTimeoutError)) throw error;
       }
       return json(withTimestamps(status ?? await client.batch(idOf(path), wait)));
+    },
+  }),
+  operation({
+    id: "listBatchMembers",
+    method: "GET",
+    path: `${path}/members`,
+    tag,
+    summary: "List a page of the members of a job batch, with their results and errors",
+    description:
+      "The queues of the members need the setting resultTtlMs. A page also ends at 1 MiB.",
+    query: {
+      "member-queue": textParameter("Lists only the members in this queue."),
+      after: textParameter(
+        "Continues after the member with this id: the next of the previous page.",
+      ),
+      limit: integerParameter("The maximum number of members. Default: 1000.", {
+        minimum: 1,
+        maximum: PAGE_MAX.count,
+      }),
+    },
+    answers: {
+      200: jsonResponseSpec("The members, by queue, partition and offset", {
+        members: [batchMemberShape],
+        "next?": annotate(text, "Set if more members may follow: the after of the next page."),
+      }),
+      409: problemResponseSpec("A queue of the members keeps no job records"),
+      410: problemResponseSpec("The job records in a queue of the members have expired"),
+    },
+    async handle(
+      { client, path, query: { "member-queue": queue, after, limit = PAGE_MAX.count }, wait },
+    ) {
+      const options = { queue, after, limit, ...wait };
+      const members = [];
+      let characters = 0;
+      for await (const one of batchMembers(coreOf(client), idOf(path), options, parseLossless)) {
+        const member = jobJson(one);
+        characters += JSON.stringify(member).length;
+        const isFull = members.push(member) === limit || characters >= PAGE_MAX.characters;
+        if (isFull) return json({ members, next: one.id });
+      }
+      return json({ members });
     },
   }),
   operation({

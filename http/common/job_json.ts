@@ -24,8 +24,7 @@ import {
 /** Any JSON value. */
 export const anyJson: Reader<unknown> = typed({}, (value) => value);
 
-export type Job = TypeOf<typeof jobShape>;
-export const jobShape = named("Job", {
+const jobFields = {
   id: text,
   state: word(...JOB_STATES),
   messageId: annotate(text, "The id of its newest message. It differs from id after a redrive."),
@@ -39,9 +38,22 @@ export const jobShape = named("Job", {
   "resultBase64?": annotate(text, "A binary result."),
   "dueAt?": timestamp,
   "finishedAt?": timestamp,
+};
+
+export type Job = TypeOf<typeof jobShape>;
+export const jobShape = named("Job", jobFields);
+
+export const batchMemberShape = named("BatchMember", {
+  ...jobFields,
+  state: annotate(
+    word(...JOB_STATES, "unrecorded"),
+    "unrecorded: it has finished, and its record has expired.",
+  ),
 });
 
-export function jobJson({ result, dueAtMs, finishedAtMs, ...job }: JobStatus): Serializable<Job> {
+export function jobJson<State>(
+  { result, dueAtMs, finishedAtMs, ...job }: Omit<JobStatus, "state"> & { readonly state: State },
+): Serializable<Omit<Job, "state">> & { readonly state: State } {
   return {
     ...job,
     ...(result instanceof Uint8Array ? { resultBase64: result.toBase64() } : { result }),

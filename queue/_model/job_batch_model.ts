@@ -35,6 +35,8 @@ export interface SourceModel {
   readonly ticket: string;
   readonly source: string;
   readonly members: { readonly message: ModelMessage; readonly generation: number }[];
+  /** The members that were stored, if the source lists them. */
+  readonly listed: number[] | undefined;
   /** The generation of each member that an ack has added. */
   readonly added: number[];
   canceledAtMs?: number;
@@ -46,6 +48,8 @@ export interface BatchModel {
   readonly createdAtMs: number;
   readonly expiresAtMs: number;
   readonly reports: CommandOf<"reportBatch">[];
+  /** The sources that have reported, also after it finished. */
+  readonly places: Set<string> | undefined;
   state: JobBatchState;
   sealedCount?: number;
   finishedAtMs?: number;
@@ -55,6 +59,7 @@ export interface BatchModel {
 interface Owner {
   readonly id: number;
   readonly messages: readonly ModelMessage[];
+  readonly settings: { readonly resultTtlMs: number };
   cancel(offset: number): unknown;
 }
 
@@ -67,6 +72,8 @@ export class JobBatchesModel {
   batches: BatchModel[] = [];
   /** In order of creation or cancellation. */
   sources: SourceModel[] = [];
+  /** The listed sources of finished batches, in order of their verdicts. */
+  finishedLists: (SourceModel & { readonly finishedAtMs: number })[] = [];
   readonly #owner: Owner;
   readonly #shard: ModelShard;
   readonly #requeue: (message: ModelMessage) => void;
@@ -80,6 +87,7 @@ export class JobBatchesModel {
   get firstDeadlineMs(): number {
     return Math.min(
       ...this.batches.map(({ dropAtMs = Infinity }) => dropAtMs),
+      ...this.finishedLists.map((list) => this.#expiryOf(list)),
       ...this.sources.map(({ canceledAtMs = Infinity, members }) =>
         canceledAtMs + (members.some(({ message }) => isLive(message)) ? 0 : CANCELED_SOURCE_MS)
       ),
@@ -120,6 +128,9 @@ export class JobBatchesModel {
       ...this.batches.filter(({ dropAtMs = Infinity }) => dropAtMs <= nowMs)
         .sort((a, b) => a.dropAtMs! - b.dropAtMs!)
         .map((batch) => () => this.batches = this.batches.filter((one) => one !== batch)),
+      ...this.finishedLists.filter((list) => this.#expiryOf(list) <= nowMs).map(() => () =>
+        this.finishedLists.shift()
+      ),
     ].slice(0, Math.max(0, countMax));
     for (const step of steps) step();
     return steps.length;
@@ -140,8 +151,13 @@ export class JobBatchesModel {
       let source = this.sources.find((one) => one.ticket === ticket);
       if (source === undefined) {
         const name = `${this.#owner.id}.${this.#shard.nowMs}`;
-        this.sources.push(source = { ticket, source: name, members: [], added: [] });
+        // A list with this name may have been finished in the same millisecond.
+        const isListed = this.#shard.level >= 4 && this.#owner.settings.resultTtlMs > 0 &&
+          !this.finishedLists.some((one) => one.ticket === ticket && one.source === name);
+        const listed = isListed ? [] : undefined;
+        this.sources.push(source = { ticket, source: name, members: [], added: [], listed });
       }
+      if (source.canceledAtMs === undefined && isLive(message)) source.listed?.push(message.offset);
       if (source.canceledAtMs === undefined) source.members.push({ message, generation });
       else this.#owner.cancel(message.offset);
     }
@@ -190,7 +206,16 @@ export class JobBatchesModel {
 
   open(message: ModelMessage, command: CommandOf<"createBatch">, expiresAtMs: number): ModelReply {
     const createdAtMs = this.#dateMs;
-    this.batches.push({ message, command, createdAtMs, expiresAtMs, reports: [], state: "open" });
+    const places = this.#shard.level >= 4 ? new Set<string>() : undefined;
+    this.batches.push({
+      message,
+      command,
+      createdAtMs,
+      expiresAtMs,
+      reports: [],
+      places,
+      state: "open",
+    });
     return this.replyWith(this.batches.at(-1)!);
   }
 
@@ -204,6 +229,7 @@ export class JobBatchesModel {
       const source = this.sources.find(({ ticket }) => ticket === command.ticket);
       if (source === undefined || source.canceledAtMs !== undefined) return { kind: "ok" };
       this.sources = this.sources.filter((one) => one !== source);
+      if (source.listed) this.finishedLists.push({ ...source, finishedAtMs: this.#shard.nowMs });
       if (command.cancels) this.sources.push({ ...source, canceledAtMs: this.#shard.nowMs });
       return { kind: "ok" };
     }
@@ -213,6 +239,7 @@ export class JobBatchesModel {
     );
     const isRunning = batch !== undefined && !isFinished(batch.state);
     if (command.kind === "reportBatch") {
+      batch?.places?.add(command.source);
       if (isRunning) {
         batch.reports.push(command);
         this.#finishIfDone(batch);
@@ -256,6 +283,10 @@ export class JobBatchesModel {
       ...{ total, pending: total - ended, succeeded, failed, canceled, skipped },
       ...{ createdAtMs, expiresAtMs, ...(finishedAtMs === undefined ? {} : { finishedAtMs }) },
     };
+  }
+
+  #expiryOf({ finishedAtMs }: { readonly finishedAtMs: number }): number {
+    return Math.ceil((finishedAtMs + this.#owner.settings.resultTtlMs) / 1_000) * 1_000;
   }
 
   get #dateMs(): number {

@@ -19,6 +19,7 @@ import type { Duplicate } from "../format/replies.ts";
 import type { Messages } from "../messages/messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";
+import { type ListsOwner, MemberLists } from "./member_lists.ts";
 
 /** How long the source of a canceled batch stays, to cancel late members before they are delivered. */
 export const CANCELED_SOURCE_MS = 60_000;
@@ -37,6 +38,8 @@ export interface ArrivingMembers {
   readonly sourcesMax: number;
   /** Later messages are no members: their publisher gets an error, and does not count them. */
   readonly countMax: number;
+  /** Whether new sources list their members. */
+  readonly areListed: boolean;
 }
 
 export interface MemberSource {
@@ -60,7 +63,7 @@ interface MemberRange {
 
 /** The partition. */
 export interface MembersOwner {
-  readonly identity: { readonly id: number };
+  readonly identity: ListsOwner["identity"] & { readonly id: number };
   cancel(offset: number): unknown;
 }
 
@@ -70,6 +73,7 @@ export class BatchMembers {
    * all sources.
    */
   readonly changed = new Set<MemberSource>();
+  readonly lists: MemberLists;
   readonly #partition: MembersOwner;
   readonly #messages: Messages;
   /** By ticket, in order of creation or cancellation. */
@@ -83,6 +87,7 @@ export class BatchMembers {
   #unusedRanges = 0;
 
   constructor(partition: MembersOwner, messages: Messages) {
+    this.lists = new MemberLists(partition);
     this.#partition = partition;
     this.#messages = messages;
   }
@@ -101,7 +106,7 @@ export class BatchMembers {
   /** Registers the members among the messages just published, from `firstOffset` on. */
   join(
     firstOffset: number,
-    { labels, isTransfer, sourcesMax, countMax }: ArrivingMembers,
+    { labels, isTransfer, sourcesMax, countMax, areListed }: ArrivingMembers,
     repeats: readonly Duplicate[] | undefined,
     nowMs: number,
   ): void {
@@ -118,8 +123,11 @@ export class BatchMembers {
       const { ticket, generation } = membership;
       if (isTransfer === (generation === 0)) continue;
       let source = this.#sources.get(ticket);
-      if (source === undefined && this.#sources.size >= sizeMax) continue;
-      source ??= this.#create(ticket, `${this.#partition.identity.id}.${nowMs}`);
+      if (source === undefined) {
+        if (this.#sources.size >= sizeMax) continue;
+        source = this.#create(ticket, `${this.#partition.identity.id}.${nowMs}`);
+        if (areListed) this.lists.open(source);
+      }
       if (source.canceledAtMs !== undefined) {
         this.#partition.cancel(offset);
         continue;
@@ -174,6 +182,7 @@ export class BatchMembers {
     if (source === undefined || source.canceledAtMs !== undefined) return;
     this.changed.delete(source);
     this.#sources.delete(ticket);
+    this.lists.finish(ticket, nowMs);
     if (!cancels) {
       for (const range of source.ranges) this.#retire(range);
       return;
@@ -277,6 +286,7 @@ export class BatchMembers {
   }
 
   #append(offset: number, source: MemberSource, generation: number): void {
+    this.lists.add(source.ticket, offset);
     const last = this.#ranges.at(-1);
     const continues = last?.end === offset && last.live > 0 && last.source === source &&
       last.generation === generation;

@@ -6,6 +6,7 @@
 
 import {
   type BatchFailureRule,
+  cancelsMembers,
   isFinished,
   type JobBatchInfo,
   type JobBatchSnapshot,
@@ -58,12 +59,9 @@ export class JobBatch {
     return isFinished(this.state);
   }
 
-  /** Only a request or the failure rule cancels members. An expiry or a limit never discards work. */
   get verdict(): MemberVerdict {
     if (!this.isFinished) return "count";
-    const cancels = this.state === "canceled" || this.state === "replaced" ||
-      (this.state === "failed" && this.reason === undefined);
-    return cancels ? "cancel" : "release";
+    return cancelsMembers(this) ? "cancel" : "release";
   }
 
   /** The final state that its counts call for, if any. */

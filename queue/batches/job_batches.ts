@@ -15,6 +15,7 @@ import { invariant } from "../structures/invariant.ts";
 import { BatchMembers, type MembersOwner, PART_COUNTS_MAX } from "./batch_members.ts";
 import { JobBatch } from "./job_batch.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";
+import { MemberPlaces } from "./member_places.ts";
 
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 
@@ -36,6 +37,7 @@ interface Clock {
 
 export class JobBatches {
   readonly members: BatchMembers;
+  readonly places = new MemberPlaces();
   /** The finished batches whose sources do not have their verdict yet. */
   readonly unannounced = new Set<JobBatch>();
   readonly #partition: MembersOwner;
@@ -60,7 +62,8 @@ export class JobBatches {
   }
 
   get isEmpty(): boolean {
-    return this.#batches.size === 0 && this.members.sources.size === 0;
+    return this.#batches.size === 0 && this.members.sources.size === 0 &&
+      this.members.lists.bytes === 0;
   }
 
   /** The batches by offset, ascending. */
@@ -84,7 +87,11 @@ export class JobBatches {
   }
 
   get firstDeadlineMs(): number {
-    return Math.min(this.#retained.firstDeadlineMs ?? Infinity, this.members.firstDeadlineMs);
+    return Math.min(
+      this.#retained.firstDeadlineMs ?? Infinity,
+      this.members.firstDeadlineMs,
+      this.members.lists.firstDeadlineMs,
+    );
   }
 
   withToken(token: string): JobBatch | undefined {
@@ -165,7 +172,7 @@ export class JobBatches {
     for (; count < countMax && (this.#retained.firstDeadlineMs ?? Infinity) <= nowMs; count++) {
       this.dropOldest();
     }
-    return count;
+    return count + this.members.lists.dropExpired(nowMs, countMax - count);
   }
 
   /** Drops the batch whose completion job ended first. There must be one. */
@@ -174,6 +181,7 @@ export class JobBatches {
     this.forgetSources(batch);
     this.#retained.delete(batch.offset);
     this.#batches.delete(batch.offset);
+    this.places.delete(batch.offset);
     this.#byToken.delete(batch.token);
     this.#freeKey(batch);
   }
@@ -193,7 +201,12 @@ export class JobBatches {
     for (let at = 0; at < reports.length; at += PART_COUNTS_MAX) {
       parts.push({ kind: "batchReports", reports: reports.slice(at, at + PART_COUNTS_MAX) });
     }
-    return parts.concat(this.members.capture());
+    return [
+      ...parts,
+      ...this.members.capture(),
+      ...this.places.capture(),
+      ...this.members.lists.capture(),
+    ];
   }
 
   restore(part: JobBatchPart): void {
@@ -207,7 +220,14 @@ export class JobBatches {
         this.#reportCount++;
         if (batch.isFinished) this.unannounced.add(batch);
       }
-    } else this.members.restore(part);
+    } else if (part.kind === "memberPlaces") {
+      for (const { offset, places } of part.batches) {
+        const batch = this.#batches.get(offset);
+        invariant(batch !== undefined, "A snapshot lists batches before their places");
+        this.places.restore(offset, places, batch.isFinished);
+      }
+    } else if (part.kind === "memberLists") this.members.lists.restore(part.lists);
+    else this.members.restore(part);
   }
 
   checkInvariants(): void {
@@ -258,6 +278,7 @@ export class JobBatches {
     batch.state = state;
     batch.finishedAtMs = this.#dateMs;
     batch.counts.collapse();
+    this.places.finish(batch.offset);
     if (batch.sources.size > 0) this.unannounced.add(batch);
   }
 

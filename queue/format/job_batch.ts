@@ -68,7 +68,7 @@ export interface JobBatchInfo {
   readonly succeeded: number;
   /** Members that were dead-lettered, expired, or dropped by a full queue. */
   readonly failed: number;
-  /** Members that were canceled, removed or purged. */
+  /** Members that were canceled, removed or purged, or were unfinished when the batch canceled them. */
   readonly canceled: number;
   /** Members that were deduplicated, or replaced by a debounced message. */
   readonly skipped: number;
@@ -84,6 +84,14 @@ export interface JobBatchInfo {
 
 export function isFinished(state: JobBatchState): boolean {
   return state !== "open" && state !== "sealed";
+}
+
+/** Only a request or the failure rule cancels members. An expiry or a limit never discards work. */
+export function cancelsMembers(
+  { state, reason }: { readonly state: JobBatchState; readonly reason?: string | undefined },
+): boolean {
+  return state === "canceled" || state === "replaced" ||
+    (state === "failed" && reason === undefined);
 }
 
 /** The parts of a ticket: `TOKEN:QUEUE/PARTITION/OFFSET`. Its holder can add members to the batch. */
@@ -176,14 +184,28 @@ export interface JobBatchSnapshot {
   readonly dropAtMs?: number;
 }
 
-/** The last counts that a batch has from one source: a partition that has some of its members. */
-export interface SourceReport {
+/** A source of a batch: a partition that has some of its members. */
+export interface MemberPlace {
   /** Identifies the source. Unlike a partition id, it survives a restore. */
   readonly source: string;
   /** Where to send the batch's verdict; empty if that queue was not restored with the batch. */
   readonly queue: string;
   readonly partition: number;
+}
+
+/** The last counts that a batch has from one source. */
+export interface SourceReport extends MemberPlace {
   readonly counts: readonly number[];
+}
+
+/** The offsets of a source's members, in a snapshot. A long list continues in the next item. */
+export interface MemberListSnapshot {
+  readonly ticket: string;
+  readonly source: string;
+  /** When the batch's verdict arrived, in log time. */
+  readonly finishedAtMs?: number;
+  /** The start and end of each run of consecutive members, ascending. */
+  readonly bounds: readonly number[];
 }
 
 /** A partition's counts for one batch, in a snapshot. */
@@ -212,4 +234,14 @@ export type JobBatchPart =
     readonly tickets: readonly string[];
     /** Five numbers per range: start, end, live members, generation, and index in `tickets`. */
     readonly ranges: Float64Array;
-  };
+  }
+  /** Sorted by the `offset` of their batch. */
+  | {
+    readonly kind: "memberPlaces";
+    readonly batches: readonly {
+      readonly offset: number;
+      readonly places: readonly MemberPlace[];
+    }[];
+  }
+  /** Those of finished batches in order of their verdicts, then the others in order of creation. */
+  | { readonly kind: "memberLists"; readonly lists: readonly MemberListSnapshot[] };

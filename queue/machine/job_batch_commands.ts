@@ -93,7 +93,29 @@ export function arrivingMembers(
 ): ArrivingMembers {
   const sourcesMax = 2 * tables.limits.batchSources - tables.jobBatches.usage.sources;
   const countMax = hasFeature(tables.level, "rejectedMembers") ? admitted : Infinity;
-  return { labels, isTransfer, sourcesMax, countMax };
+  const areListed = hasFeature(tables.level, "memberLists");
+  if (areListed) evictListings(tables);
+  return { labels, isTransfer, sourcesMax, countMax, areListed };
+}
+
+/**
+ * Enforces the limits of what is kept only to list members, at the cost of the partition that uses
+ * the most. Call it before adding to that: no job or batch is ever rejected for these limits.
+ */
+function evictListings(tables: ShardTables): void {
+  const { jobBatches: index, limits } = tables;
+  const excessBytes = index.usage.listBytes - limits.jobRecordBytes / 8;
+  if (excessBytes > 0) {
+    const largest = index.largest("listBytes")!;
+    largest.jobBatches!.members.lists.evict(excessBytes);
+    tables.touch(largest);
+  }
+  const excessPlaces = index.usage.places - 2 * limits.batchSources;
+  if (excessPlaces > 0) {
+    const largest = index.largest("places")!;
+    largest.jobBatches!.places.evict(excessPlaces);
+    tables.touch(largest);
+  }
 }
 
 export function notUpgraded({ shard }: ShardTables): Reply {
@@ -141,7 +163,7 @@ function create(
     return limitReached("batches with a pending completion job in a shard", limits.batches);
   }
   if (index.usage.retained >= limits.batchRecords) {
-    const largest = index.mostRetained!;
+    const largest = index.largest("retained")!;
     // A deadline may have dropped its batches earlier in this command.
     if (largest.jobBatches!.retainedCount > 0) largest.jobBatches!.dropOldest();
     tables.touch(largest);
@@ -156,7 +178,9 @@ function create(
     onFailure,
     expiresAtMs,
   };
-  return replyWith(partition.ensureJobBatches().open(fields));
+  const state = partition.ensureJobBatches();
+  if (hasFeature(tables.level, "memberLists")) state.places.open(offset);
+  return replyWith(state.open(fields));
 }
 
 function seal(partition: Partition, batch: JobBatch, count: number): Reply {
@@ -190,13 +214,18 @@ function seal(partition: Partition, batch: JobBatch, count: number): Reply {
 }
 
 function report(
-  { jobBatches: index, limits }: ShardTables,
+  tables: ShardTables,
   partition: Partition,
   batch: JobBatch | undefined,
   command: CommandOf<"reportBatch">,
 ): Reply {
   if (!MemberCounts.isValid(command.counts)) {
     return refused("invalidArgument", "A batch report has a number out of range");
+  }
+  const { jobBatches: index, limits } = tables;
+  if (batch !== undefined && !batch.sources.has(command.source)) {
+    evictListings(tables);
+    partition.jobBatches!.places.add(batch.offset, command, batch.isFinished);
   }
   if (batch?.isFinished === false) {
     const { batchSourcesMax } = COMMAND_BOUNDS;

@@ -7,6 +7,7 @@
 
 import type { MemberSource } from "../batches/batch_members.ts";
 import type { JobBatch } from "../batches/job_batch.ts";
+import type { MemberPlace } from "../format/job_batch.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 
@@ -20,6 +21,10 @@ interface Usage {
   sources: number;
   /** Counts that the batches have received. */
   reports: number;
+  /** The places of the members of finished batches. */
+  places: number;
+  /** The memory of the member lists. */
+  listBytes: number;
 }
 
 /** Counts to report to a batch, or the verdict of a finished batch to send to its sources. */
@@ -27,7 +32,7 @@ export type JobBatchTask =
   & { readonly identity: PartitionIdentity }
   & ({ readonly source: MemberSource } | { readonly batch: JobBatch });
 
-const UNUSED: Usage = { live: 0, retained: 0, sources: 0, reports: 0 };
+const UNUSED: Usage = { live: 0, retained: 0, sources: 0, reports: 0, places: 0, listBytes: 0 };
 
 export class JobBatchIndex {
   readonly usage: Usage = { ...UNUSED };
@@ -44,14 +49,14 @@ export class JobBatchIndex {
     return this.#partitions.size === 0;
   }
 
-  /** The partition with the most retained batches. */
-  get mostRetained(): Partition | undefined {
+  /** The partition that uses the most of a table. */
+  largest(table: keyof Usage): Partition | undefined {
     let most: Partition | undefined;
     let mostCount = 0;
-    for (const [partition, { retained }] of this.#partitions) {
+    for (const [partition, { [table]: count }] of this.#partitions) {
       const isLower = most !== undefined && partition.identity.id < most.identity.id;
-      if (retained > mostCount || (retained === mostCount && isLower)) {
-        [most, mostCount] = [partition, retained];
+      if (count > mostCount || (count === mostCount && isLower)) {
+        [most, mostCount] = [partition, count];
       }
     }
     return most;
@@ -67,6 +72,21 @@ export class JobBatchIndex {
     return [...this.#find(partitionId)?.jobBatches?.members.sources.values() ?? []];
   }
 
+  /** The partitions that have had members of a batch, if they are known. */
+  placesOf(partitionId: number, offset: number): readonly MemberPlace[] | undefined {
+    return this.#find(partitionId)?.jobBatches?.places.of(offset);
+  }
+
+  /** The offsets of a source's members from `fromOffset` on, if it has a list. */
+  membersOf(
+    partitionId: number,
+    batchId: string,
+    source: string,
+    fromOffset: number,
+  ): Generator<number> | undefined {
+    return this.#find(partitionId)?.jobBatches?.members.lists.offsets(batchId, source, fromOffset);
+  }
+
   /** Call after a command has changed a partition that has job batch state. */
   update(partition: Partition): void {
     const state = partition.jobBatches!;
@@ -79,6 +99,8 @@ export class JobBatchIndex {
       retained: state.retainedCount,
       sources: state.members.sources.size,
       reports: state.reportCount,
+      places: state.places.finishedCount,
+      listBytes: state.members.lists.bytes,
     };
     this.#replace(partition, usage);
     this.#partitions.set(partition, usage);
@@ -126,5 +148,7 @@ export class JobBatchIndex {
     this.usage.retained += after.retained - before.retained;
     this.usage.sources += after.sources - before.sources;
     this.usage.reports += after.reports - before.reports;
+    this.usage.places += after.places - before.places;
+    this.usage.listBytes += after.listBytes - before.listBytes;
   }
 }

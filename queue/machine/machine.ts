@@ -408,7 +408,7 @@ export class ShardMachine {
   }
 
   /** The job batches of the local partitions, and the work for their reconciler. */
-  get jobBatches(): Omit<JobBatchIndex, "update" | "remove" | "mostRetained"> {
+  get jobBatches(): Omit<JobBatchIndex, "update" | "remove" | "largest"> {
     return this.#tables.jobBatches;
   }
 

@@ -8,6 +8,7 @@
  * the seed that reproduces it.
  */
 
+import { batchIdOfTicket } from "../format/job_batch.ts";
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import type { Command, CommandMeta } from "../format/commands.ts";
@@ -170,6 +171,19 @@ class Pair {
       model.sources.map((one) => [one.ticket, one.canceledAtMs ?? model.countsOf(one)]),
       "the counts of batch members",
     );
+    for (const { message: { offset }, places } of model.batches) {
+      const found = index.placesOf(id, offset)?.map(({ source }) => source);
+      assertSame(found, places && [...places], "the places of batch members");
+    }
+    const sources = [
+      ...model.sources.filter((one) => one.canceledAtMs === undefined),
+      ...model.finishedLists,
+    ];
+    for (const { ticket, source, listed } of sources.filter((one) => one.listed !== undefined)) {
+      const from = this.#index % 5;
+      const found = index.membersOf(id, batchIdOfTicket(ticket), source, from)?.toArray();
+      assertSame(found, listed!.filter((offset) => offset >= from), "the list of batch members");
+    }
   }
 
   /** Compares a page from some offset, or a full paged scan: in each state, or for a key. */

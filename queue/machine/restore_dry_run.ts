@@ -49,6 +49,12 @@ export class RestoreDryRun {
       if (hasBatches && !hasFeature(this.#shard.level, "jobBatches")) {
         return { problem: "Job batches need feature level 3. Finish the upgrade first" };
       }
+      const hasLists = command.parts.some(({ kind }) =>
+        kind === "memberPlaces" || kind === "memberLists"
+      );
+      if (hasLists && !hasFeature(this.#shard.level, "memberLists")) {
+        return { problem: "These job batches need feature level 4. Finish the upgrade first" };
+      }
       if (command.after === 0) this.#stage = undefined;
       const result = this.#apply(command, this.#stage ??= this.#setUp());
       if (result !== "behind") return result;

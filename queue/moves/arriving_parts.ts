@@ -118,6 +118,8 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "batchReports":
     case "batchSources":
     case "batchMembers":
+    case "memberPlaces":
+    case "memberLists":
       return shiftedJobBatchPart(part, shiftMs);
     case "history":
       return {

@@ -79,6 +79,8 @@ export function* restoredParts(
       case "batchReports":
       case "batchSources":
       case "batchMembers":
+      case "memberPlaces":
+      case "memberLists":
         yield restoredJobBatchPart(part, place.nameOf);
         break;
       case "copies": {

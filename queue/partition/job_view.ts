@@ -38,9 +38,10 @@ export function findJob(
   jobs: JobTable | undefined,
   firstOffset: number,
   home: number = identity.number,
+  followsRedrives = true,
 ): FoundJob {
   const { number, settings: { resultTtlMs } } = identity;
-  const linked = jobs?.linkOf(jobOrigin(home, firstOffset));
+  const linked = followsRedrives ? jobs?.linkOf(jobOrigin(home, firstOffset)) : undefined;
   const offset = linked ?? firstOffset;
   const head = { offset, resultTtlMs, attempts: 0 };
   if (linked === undefined && (home !== number || !messages.wasPublished(offset))) {

@@ -90,6 +90,8 @@ export class PartitionRestorer {
       case "batchReports":
       case "batchSources":
       case "batchMembers":
+      case "memberPlaces":
+      case "memberLists":
         return this.#partition.ensureJobBatches().restore(part);
       case "copies":
         return this.#tables.retention.ensureCopies().restore(part);

@@ -118,6 +118,18 @@ export class PartitionView {
     return findCustomJob(this.identity, this.#tables.messages, this.#partition.jobs, customId);
   }
 
+  /** The status of exactly this message, even if its job was redriven. */
+  messageStatus(offset: number): FoundJob {
+    return findJob(
+      this.identity,
+      this.#tables.messages,
+      this.#partition.jobs,
+      offset,
+      undefined,
+      false,
+    );
+  }
+
   /** The number of a live message's deliveries that were released without a failure. */
   releasesOf(offset: number): number {
     return this.#tables.outcomes.releasesOf(offset);

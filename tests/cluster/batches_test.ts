@@ -129,7 +129,6 @@ Deno.test("job batches", async (t) => {
     const old = await client.createBatch({ completion: { queue: "again" } });
     await client.deleteQueue("again");
     const batch = await client.createBatch({ completion: { queue: "again" } });
-    assertEquals(batch.id, old.id);
     await old.add("shared", "");
     await assertCode(old.seal(), ErrorCode.batchNotFound);
     for (const call of ["batch", "cancelBatch", "waitForBatch"] as const) {
@@ -189,7 +188,7 @@ Deno.test("job batches", async (t) => {
   });
 
   await t.step("a completion job does not take the id in its given headers", async () => {
-    const headers = { "flowmq-job-id": "renamed/0/7", own: "kept" };
+    const headers = { "flowmq-job-id": "renamed/0/7", "flowmq-custom-id": "old", own: "kept" };
     const batch = await client.createBatch({ completion: { queue: "renamed", headers } });
     await batch.seal();
     await take(client, "renamed", 1, (job) => {

@@ -90,6 +90,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   createBatch: ["POST /v1/queues/albums/batches", 201, { body: { body: "album 7" } }],
   sealBatch: ["POST /v1/queues/albums/batches/0/0:seal", 200, { body: seal }],
   getBatch: ["GET /v1/queues/albums/batches/0/0", 200],
+  listBatchMembers: ["GET /v1/queues/albums/batches/0/0/members", 200],
   cancelBatch: ["POST /v1/queues/albums/batches/0/0:cancel", 200],
   listBatches: ["GET /v1/queues/albums/batches", 200],
   addSchedule: ["POST /v1/queues/orders/schedules", 201, {

@@ -67,8 +67,8 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     breaks: "canceling a batch cancels its members",
     edits: [{
       file: "queue/batches/job_batch.ts",
-      find: 'const cancels = this.state === "canceled" || this.state === "replaced"',
-      replace: 'const cancels = this.state === "replaced"',
+      find: "return cancelsMembers(this) ?",
+      replace: 'return cancelsMembers(this) && this.state !== "canceled" ?',
     }],
     foundBy: "cluster",
     needs: ["batches"],

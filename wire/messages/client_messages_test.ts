@@ -133,6 +133,15 @@ const requests: ClientRequest[] = [
   { kind: "route", topic: "t", messages: [{}, { routingKey: "k", headers: { x: "1" } }] },
   { kind: "cancelBatch", partitionId: 9, offset: 7 },
   { kind: "findBatch", partitionId: 9, offset: 7 },
+  { kind: "listMemberPlaces", partitionId: 9, offset: 7 },
+  {
+    kind: "listBatchMembers",
+    partitionId: 9,
+    batch: "a/0/7",
+    source: "1.2",
+    fromOffset: 7,
+    limit: 5,
+  },
   { kind: "listBatches", partitionId: 9, fromOffset: 7, unfinished: true },
   { kind: "startRedrive", partitionId: 9, id: "a1" },
   {
@@ -627,6 +636,12 @@ const replies: ServerReply[] = [
     usesHeaders: true,
     queues: [{ name: "q", id: 3 }],
     routes: [{ queues: [0], unlisted: 1, canPublish: false }],
+  },
+  { kind: "memberPlaces", places: [{ source: "1.2", queue: "a", partition: 3 }] },
+  {
+    kind: "memberList",
+    members: [{ state: "waiting", offset: 7, attempts: 0, resultTtlMs: 5 }],
+    nextOffset: 8,
   },
   { kind: "batchList", batches: [batch], nextOffset: 8 },
   { kind: "redriveReply", redrive },

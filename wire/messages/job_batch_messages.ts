@@ -8,6 +8,7 @@ import {
   type BatchFailureRule,
   JOB_BATCH_STATES,
   type JobBatchInfo,
+  type MemberPlace,
 } from "../../queue/format/job_batch.ts";
 import {
   boolean,
@@ -20,6 +21,7 @@ import {
   uint,
   word,
 } from "../format/readers.ts";
+import { foundJob } from "./job_messages.ts";
 
 const failureRule: Reader<BatchFailureRule> = word("continue", "cancel");
 const headers: Reader<Record<string, string>> = mapOf(text);
@@ -39,6 +41,8 @@ export const jobBatchInfo: Reader<JobBatchInfo> = record({
   "finishedAtMs?": uint,
   "reason?": text,
 });
+
+const memberPlace: Reader<MemberPlace> = record({ source: text, queue: text, partition: uint });
 
 const name = { partitionId: u32, offset: uint };
 /** With a `token`, a batch that has another one is not found. */
@@ -76,9 +80,30 @@ export const jobBatchRequests = {
     "reads",
     needs,
   ],
+  /** Lists the partitions that have had members of a batch, in order of their first report. */
+  listMemberPlaces: [117, nameOrTicket, "memberPlaces", "reads", { needs: "memberLists" }],
+  /** Lists a page of a batch's members in one of those partitions, by ascending offset. */
+  listBatchMembers: [
+    118,
+    {
+      partitionId: u32,
+      /** The batch id. */
+      batch: text,
+      /** From `memberPlaces`. */
+      source: text,
+      fromOffset: uint,
+      limit: uint,
+    },
+    "memberList",
+    "reads",
+    { needs: "memberLists" },
+  ],
 } as const;
 
 export const jobBatchReplies = {
   batchReply: [175, { batch: jobBatchInfo, "duplicate?": boolean }],
   batchList: [176, { batches: [jobBatchInfo], "nextOffset?": uint }],
+  /** `queue` is empty if that queue was not restored with the batch. */
+  memberPlaces: [177, { places: [memberPlace] }],
+  memberList: [173, { members: [foundJob], "nextOffset?": uint }],
 } as const;

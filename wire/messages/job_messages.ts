@@ -16,7 +16,7 @@ export const jobSettings: Reader<JobSettings> = record({
 
 const partitionNumber: Reader<number> = uintTo(QUEUE_SETTINGS.partitions.max - 1);
 
-const foundJob: Reader<FoundJob> = record({
+export const foundJob: Reader<FoundJob> = record({
   state: word(...JOB_STATES, "unknown", "unrecorded"),
   offset: uint,
   attempts: uint,

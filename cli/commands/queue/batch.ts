@@ -1,14 +1,24 @@
 /**
- * `flowmq batch create`, `seal`, `get`, `ls`, `wait` and `cancel`.
+ * `flowmq batch create`, `seal`, `get`, `ls`, `members`, `wait` and `cancel`.
  *
  * @module
  */
 
+import { coreOf } from "../../../client/client.ts";
+import { type BatchMember, batchMembers } from "../../../client/jobs/batch_members.ts";
+import { jobJson } from "../../../http/common/job_json.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
-import { type BatchStatus, parseMessageId } from "../../../mod.ts";
-import { parseTicket } from "../../../queue/format/job_batch.ts";
+import {
+  type BatchStatus,
+  type Client,
+  FlowMQError,
+  parseMessageId,
+  RequestTimeoutError,
+} from "../../../mod.ts";
+import { cancelsMembers, isFinished, parseTicket } from "../../../queue/format/job_batch.ts";
+import { parseLossless } from "../../../text/lossless_json.ts";
 import { COMMAND_BOUNDS } from "../../../wire/format/limits.ts";
-import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
+import { checkMessageId, collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
 import {
   choiceFlag,
   durationFlag,
@@ -21,10 +31,13 @@ import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
-import { UsageError } from "../../terminal/failures.ts";
-import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { CommandError, UsageError } from "../../terminal/failures.ts";
+import { formatBytes, formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
 
 const COUNTS = ["total", "pending", "succeeded", "failed", "canceled", "skipped"] as const;
+
+/** The timeout of a read that only adds to the output of a command. */
+const EXTRA_READ_MS = 3_000;
 
 const batchArgument = { name: "BATCH", help: "The batch id, such as albums/0/17, or its ticket." };
 
@@ -58,13 +71,34 @@ function outputOf(batch: BatchStatus): CommandOutput {
 
 /** The output of a seal or cancel that came after the batch had ended in another way. */
 function tooLate(verb: string, batch: BatchStatus): CommandOutput {
-  const { id, state, reason } = batch;
-  // A batch that fails with a reason has hit a limit, which cancels nothing.
-  const keepsMembers = state === "expired" || state === "removed" ||
-    (state === "failed" && reason !== undefined);
+  const { id, state } = batch;
+  const keepsMembers = state !== "completed" && !cancelsMembers(batch);
   const members = keepsMembers ? "; any unfinished members keep running" : "";
   const note = `could not ${verb} batch ${id}: it has already ended (${state})${members}`;
   return { ...outputOf(batch), notes: [note], exitCode: ExitCode.refused };
+}
+
+/** The batch whose completion job has this id; `undefined` if there is none, or the lookup fails. */
+export async function batchOfJob(client: Client, id: string): Promise<BatchStatus | undefined> {
+  if (parseMessageId(id) === undefined) return undefined;
+  try {
+    return await client.batch(id, { timeoutMs: EXTRA_READ_MS });
+  } catch (error) {
+    if (error instanceof FlowMQError) return undefined;
+    throw error;
+  }
+}
+
+/** A note for the completion job of a running batch, and none for any other id. */
+export async function heldJobLines(client: Client, id: string): Promise<string[]> {
+  const batch = await batchOfJob(client, id);
+  if (batch === undefined || isFinished(batch.state)) return [];
+  const { state, pending, total } = batch;
+  return [
+    `this is the completion job of batch ${id}, which is ${state}, with ${formatCount(pending)} ` +
+    `of ${formatCount(total)} members pending. It runs when the batch finishes, and is due only ` +
+    "at its expiry. To stop the batch, use flowmq batch cancel",
+  ];
 }
 
 const batchCreate = clusterCommand({
@@ -194,6 +228,52 @@ const batchLs = clusterCommand({
   },
 });
 
+const batchMembersCommand = clusterCommand({
+  name: "batch members",
+  summary: "List the members of a batch, with their results and errors",
+  synonyms: ["batch jobs", "batch results"],
+  description: [
+    "Prints one line per member: its id, its state, and its result or last error, separated by " +
+    "tabs. With --json, each line is an object, as in flowmq job get. The state is unrecorded if " +
+    "the record of a finished member has expired.",
+    "The queues of the members must have a --result-ttl from before the members are added.",
+  ],
+  positionals: [batchArgument],
+  flags: {
+    queue: textFlag({ help: "List only the members in this queue." }),
+    after: textFlag({ help: "Continue after the member with this id." }),
+    limit: integerFlag({ help: "List at most this many members.", minimum: 1 }),
+  },
+  examples: { "flowmq batch members albums/0/17 --json": "Print the status of each member." },
+
+  async answer(
+    { flags: { json, queue, after, limit }, positionals: [batch] },
+    withCluster,
+    terminal,
+  ) {
+    const { stdout, interrupted: signal } = terminal;
+    const id = checkBatch(batch!);
+    const options = { queue, after: after && checkMessageId(after), limit, signal };
+    const encoder = new TextEncoder();
+    await withCluster(async (client) => {
+      for await (const member of batchMembers(coreOf(client), id, options, parseLossless)) {
+        const line = json ? JSON.stringify(jobJson(member)) : memberLine(member);
+        // Unlike `line()`, this waits for a slow reader.
+        await stdout.write(encoder.encode(`${line}\n`));
+      }
+    });
+    return ExitCode.ok;
+  },
+});
+
+function memberLine({ id, state, result, error }: BatchMember): string {
+  const detail = state === "completed" ? result : error;
+  const shown = detail instanceof Uint8Array
+    ? `${formatBytes(detail.length)} of binary data`
+    : JSON.stringify(detail) ?? "";
+  return [oneLine(id, 300), state, oneLine(shown, Infinity)].join("\t").trimEnd();
+}
+
 const batchWait = clusterCommand({
   name: "batch wait",
   summary: "Wait until a batch has finished",
@@ -202,11 +282,31 @@ const batchWait = clusterCommand({
     "1. It waits through outages, and does not wait for the completion job.",
   ],
   positionals: [batchArgument],
+  flags: {
+    maxWait: durationFlag({
+      help: "Give up after this long, with exit code 8. The batch is not canceled.",
+      minimumMs: 1,
+      maximumMs: 86_400_000,
+    }),
+  },
   examples: { "flowmq batch wait albums/0/17": "Wait, and print the final counts." },
 
-  async answer({ positionals: [batch] }, withCluster, { interrupted: signal }) {
+  async answer({ flags: { maxWait }, positionals: [batch] }, withCluster, { interrupted: signal }) {
     const id = checkBatch(batch!);
-    const status = await withCluster((client) => client.waitForBatch(id, { signal }));
+    const status = await withCluster(async (client) => {
+      try {
+        return await client.waitForBatch(id, { signal, timeoutMs: maxWait });
+      } catch (error) {
+        if (!(error instanceof RequestTimeoutError)) throw error;
+        // In an outage this fails too, which has another exit code.
+        const last = await client.batch(id, { signal, timeoutMs: EXTRA_READ_MS });
+        if (isFinished(last.state)) return last;
+        const message = `Batch ${last.id} is still ${last.state}, with ${
+          formatCount(last.pending)
+        } pending`;
+        throw new CommandError(message, ExitCode.nothingCame);
+      }
+    });
     const isSuccess = status.state === "completed" && status.failed + status.canceled === 0;
     return { ...outputOf(status), exitCode: isSuccess ? ExitCode.ok : ExitCode.failed };
   },
@@ -229,4 +329,12 @@ const batchCancel = clusterCommand({
   },
 });
 
-export const batchCommands = [batchCreate, batchSeal, batchGet, batchLs, batchWait, batchCancel];
+export const batchCommands = [
+  batchCreate,
+  batchSeal,
+  batchGet,
+  batchLs,
+  batchMembersCommand,
+  batchWait,
+  batchCancel,
+];

@@ -95,3 +95,46 @@ Deno.test("seal and cancel fail if the batch has ended in another way, and can b
     );
   });
 });
+
+Deno.test("flowmq batch members lists results, also from a restored copy", async () => {
+  await withDirectory((directory) =>
+    withNode(async (call) => {
+      await call("queue add photos --result-ttl 1h");
+      const ticket = (await call("batch create albums")).stdout.trim();
+      for (const body of ["one", "two"]) await call(`pub photos ${body} --join ${ticket}`);
+      await call(`batch seal ${ticket} --count 2`);
+      await call("sub photos --count 1");
+      await call("job cancel photos/0/1");
+      await call(`batch wait ${ticket}`);
+      const expected = "photos/0/0\tcompleted\nphotos/0/1\tcanceled\n";
+      assertEquals((await call("batch members albums/0/0")).stdout, expected);
+      const page = await call("batch members albums/0/0 --after photos/0/0 --json");
+      assertEquals(JSON.parse(page.stdout).state, "canceled");
+
+      await call(["backup", `${directory}/backup`]);
+      await call(["restore", `${directory}/backup`, "--queue", "albums", "--as", "copy"]);
+      const alone = await call("batch members copy/0/0");
+      assertEquals([alone.code, alone.stdout], [ExitCode.notFound, ""]);
+      assertMatch(alone.stderr.join(), /not restored with it/);
+      await call("queue rm photos --force");
+      await call("queue rm albums --force");
+      await call(["restore", `${directory}/backup`, "--queue", "albums", "--queue", "photos"]);
+      assertEquals((await call("batch members albums/0/0")).stdout, expected);
+    })
+  );
+});
+
+Deno.test("job commands name the batch of a held completion job", async () => {
+  await withNode(async (call) => {
+    await call("batch create albums");
+    await call("pub albums ordinary --delay 1h");
+    for (const command of ["job get", "explain"]) {
+      const notes = async (id: string) => (await call(`${command} ${id}`)).stderr.join();
+      assertMatch(await notes("albums/0/0"), /completion job of batch albums\/0\/0, which is open/);
+      assertEquals(await notes("albums/0/1"), "");
+    }
+    assertEquals((await call("batch wait albums/0/0 --max-wait 1ms")).code, ExitCode.nothingCame);
+    const { stdout } = await call("job cancel albums/0/0 albums/0/1");
+    assertMatch(stdout, /members keep running.*\ncanceled albums\/0\/1, which was waiting\n$/);
+  });
+});

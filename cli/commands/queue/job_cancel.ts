@@ -8,6 +8,7 @@ import { hasCode } from "../../../client/common/errors.ts";
 import { type Cancellation, type Client, ErrorCode } from "../../../mod.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
+import { batchOfJob } from "./batch.ts";
 import { forEachMessageId, type ResultDetails } from "./msg_change.ts";
 
 const cancellationMessages: Readonly<Record<Cancellation, (id: string) => string>> = {
@@ -38,6 +39,14 @@ async function replacementOf(
   }
 }
 
+/** Reports that the members of a batch outlive its completion job. */
+async function removedBatchOf(client: Client, id: string): Promise<ResultDetails | undefined> {
+  if ((await batchOfJob(client, id))?.state !== "removed") return undefined;
+  const sentence = `canceled ${id}, the completion job of a batch. Its members keep running: ` +
+    "to cancel them too, use flowmq batch cancel instead of this command";
+  return { sentence, fields: { batchState: "removed" } };
+}
+
 export const jobCancel = clusterCommand({
   name: "job cancel",
   summary: "Cancel waiting or running jobs by id",
@@ -48,6 +57,7 @@ export const jobCancel = clusterCommand({
     "an error. With --json, cancellation is canceledWaiting, canceledRunning, alreadyCanceled, " +
     "finished, or unknown if a response was lost.",
     "If the queue keeps job records, the output names the replacement of a debounced job (replacedBy).",
+    "Canceling the completion job of a running batch leaves its members running: see flowmq batch cancel.",
     "Several ids are processed independently, and the exit code is that of the first error.",
   ],
   positionals: [{ ...jobIdArgument, repeats: true }],
@@ -58,7 +68,10 @@ export const jobCancel = clusterCommand({
     "cancellation",
     cancellationMessages,
     (client, id) => client.cancelJob(id),
-    replacementOf,
+    (client, id, cancellation) =>
+      cancellation === "canceledWaiting"
+        ? removedBatchOf(client, id)
+        : replacementOf(client, id, cancellation),
     checkJobId,
   ),
 });

@@ -12,6 +12,7 @@ import { parseLossless } from "../../../text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
+import { heldJobLines } from "./batch.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatCount, formatTable } from "../../terminal/format.ts";
@@ -32,11 +33,14 @@ export const jobGet = clusterCommand({
   positionals: [jobIdArgument],
   examples: { "flowmq job get videos/0/17": "Show the status of a job." },
 
-  async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout }) {
+  async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout, stderr }) {
     const id = checkJobId(text!);
-    const job = await withCluster((client) =>
-      jobStatus(coreOf(client), jobTarget(id), {}, parseLossless)
-    );
+    const job = await withCluster(async (client) => {
+      const job = await jobStatus(coreOf(client), jobTarget(id), {}, parseLossless);
+      const notes = job.state === "delayed" ? await heldJobLines(client, id) : [];
+      for (const note of notes) stderr.line(note);
+      return job;
+    });
     if (json) stdout.line(JSON.stringify(jobJson(job)));
     else {stdout.text(
         formatTable(["job", id], detailRows(job), stdout.paint.bold).join("\n") + "\n",

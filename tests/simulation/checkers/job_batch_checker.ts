@@ -8,7 +8,7 @@
  */
 
 import type { BatchStatus } from "../../../client/mod.ts";
-import { isFinished } from "../../../queue/format/job_batch.ts";
+import { cancelsMembers, isFinished } from "../../../queue/format/job_batch.ts";
 import type { JobBatchModel, ModelBatch } from "../model/job_batch_model.ts";
 import { isAlive, type MessageState, type ModelMessage } from "../model/message_model.ts";
 import type { World } from "../world/world.ts";
@@ -103,7 +103,10 @@ export class JobBatchChecker {
     };
     check(
       "a batch counts each member at most once",
-      COUNTS.every((name) => status[name] <= counts[name]) &&
+      // Members that were unfinished at a cancellation count as canceled, however they end.
+      COUNTS.every((name) =>
+        status[name] <= counts[name] || name === "canceled" && cancelsMembers(status)
+      ) &&
         total === COUNTS.reduce((sum, name) => sum + status[name], pending),
     );
     if (!isFinished(state)) return check("a batch's status is current", !finished.has(batch));

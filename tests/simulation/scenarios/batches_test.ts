@@ -14,7 +14,7 @@ async function start(seed: number) {
   const options = { name: "app", requestTimeoutMs: 60_000 };
   const { client, machine } = await stage.connect(stage.cluster.nodes, options);
   for (const queue of ["parents", "children", "done"]) {
-    await stage.wait(client.createQueue(queue, { partitions: 2 }));
+    await stage.wait(client.createQueue(queue, { partitions: 2, resultTtlMs: 3_600_000 }));
   }
   const batch = await stage.wait(
     client.createBatch({ completion: { queue: "done", body: "end" } }),
@@ -62,6 +62,14 @@ Deno.test("a batch with children completes exactly once through failovers and a 
   await stage.wait(Promise.all([rest, ...work]));
   assertEquals(seen, [["completed", 80, 80]]);
   assertEquals((await stage.wait(client.queue("done").info())).published, 1);
+
+  // A listing continues across failovers.
+  const members = client.batchMembers(batch.id);
+  const { value: head } = await stage.wait(members.next());
+  await failOver(stage);
+  const listed = [head!, ...await stage.wait(Array.fromAsync(members))];
+  assertEquals(new Set(listed.map(({ id }) => id)).size, 80);
+  assertEquals(listed.map(({ state }) => state), Array(80).fill("completed"));
   await stage.end();
 });
 

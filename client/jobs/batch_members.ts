@@ -1,0 +1,124 @@
+/**
+ * Pages through the members of a job batch, with their results and errors.
+ *
+ * @module
+ */
+
+import type { MemberPlace } from "../../queue/format/job_batch.ts";
+import type { JobState } from "../../queue/format/job_status.ts";
+import { showValue } from "../../runtime/realms.ts";
+import { argumentRangeError, argumentTypeError, ErrorCode } from "../../wire/mod.ts";
+import { findMemberPlaces, withFreshQueue } from "../batches/batch_requests.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { partitionOf } from "../cluster/partitions.ts";
+import { FlowMQError } from "../common/errors.ts";
+import { formatMessageId, parseMessageId } from "../common/message_id.ts";
+import { checkOptionNames } from "../common/option_names.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { type JobStatus, statusOf } from "./job_status.ts";
+
+/** A member of a job batch. A redrive does not change it, because that ends the membership. */
+export interface BatchMember extends Omit<JobStatus, "state"> {
+  /** The state of the job, or `unrecorded` if it has finished and its record has expired. */
+  readonly state: JobState | "unrecorded";
+}
+
+/** Options for `batchMembers()`. The timeout applies to each page. */
+export interface BatchMembersOptions extends WaitOptions {
+  /** Only the members in this queue. @default {all queues} */
+  readonly queue?: string | undefined;
+  /** Continues after the member with this id. @default {from the first member} */
+  readonly after?: string | undefined;
+  /** The maximum number of members. @default {Infinity} */
+  readonly limit?: number | undefined;
+}
+
+const PAGE_COUNT = 1_000;
+
+/**
+ * See `Client.batchMembers()`.
+ *
+ * @param parse Parses the JSON of results and progress.
+ */
+export async function* batchMembers(
+  core: ClientCore,
+  id: string,
+  options: BatchMembersOptions,
+  parse?: (json: string) => unknown,
+): AsyncGenerator<BatchMember, void, undefined> {
+  const names = ["queue", "after", "limit", ...waitOptionNames] as const;
+  checkOptionNames<BatchMembersOptions>("list the members of a batch", options, names);
+  const { queue: only, after: afterId, limit = Infinity } = options;
+  if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit > 0)) {
+    throw argumentRangeError(
+      `limit must be a positive integer: current value is ${showValue(limit)}`,
+    );
+  }
+  const after = typeof afterId === "string" ? parseMessageId(afterId) : undefined;
+  if (afterId !== undefined && after === undefined) {
+    throw argumentTypeError(
+      `after must be the id of a member, QUEUE/PARTITION/OFFSET: current value is ${
+        showValue(afterId)
+      }`,
+    );
+  }
+  const wait = waitOf(options);
+  const { batch, places } = await findMemberPlaces(core, id, wait);
+  const wanted = places.filter((place) =>
+    (only ?? place.queue) === place.queue && (after === undefined || compare(place, after) >= 0)
+  );
+  let left = limit;
+  for (const { source, queue, partition: number } of wanted.sort(compare)) {
+    if (queue === "") {
+      throw new FlowMQError(
+        `Cannot list the members of batch ${batch}: some are in a queue that was not restored ` +
+          "with it. Select one of the other queues",
+        { code: ErrorCode.jobRecordExpired },
+      );
+    }
+    const continues = after?.queue === queue && after.partition === number;
+    let fromOffset: number | undefined = continues ? after.offset + 1 : 0;
+    while (fromOffset !== undefined && left > 0) {
+      const fields = { batch, source, fromOffset, limit: Math.min(left, PAGE_COUNT) };
+      const { partition, members, nextOffset } = await readPage(core, queue, number, fields, wait);
+      for (const found of members) {
+        const place = { queue, partition: number, offset: found.offset };
+        if (found.state !== "unrecorded") yield await statusOf(place, { found, partition }, parse);
+        else {
+          const id = formatMessageId(place);
+          yield { id, state: found.state, messageId: id, attempts: 0, hasResult: false };
+        }
+      }
+      left -= members.length;
+      fromOffset = nextOffset;
+    }
+  }
+}
+
+function readPage(
+  core: ClientCore,
+  queue: string,
+  number: number,
+  fields: { batch: string; source: string; fromOffset: number; limit: number },
+  wait: WaitOptions,
+) {
+  return withFreshQueue(core, queue, async () => {
+    const partition = partitionOf(
+      await core.queues.find(queue, wait, "publish", "consume"),
+      number,
+      "find",
+    );
+    const page = await core.shards.request(
+      `list the members of batch ${fields.batch}`,
+      { kind: "listBatchMembers", partitionId: partition.id, ...fields },
+      wait,
+      partition.shard,
+      { moved: () => core.queues.evict(queue) },
+    );
+    return { ...page, partition };
+  });
+}
+
+function compare(a: Omit<MemberPlace, "source">, b: Omit<MemberPlace, "source">): number {
+  return a.queue === b.queue ? a.partition - b.partition : a.queue < b.queue ? -1 : 1;
+}
