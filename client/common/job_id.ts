@@ -66,11 +66,16 @@ export function withJobId(
   return others;
 }
 
-/** Earlier versions ignored `jobId` with a warning, so an invalid one must not fail the publish. */
-function validCustomId(jobId: string | number): string | undefined {
-  const problem = typeof jobId === "string" || Number.isSafeInteger(jobId)
+/** Why a value cannot be the `jobId` of a publish, if it cannot. */
+export function jobIdProblem(jobId: unknown): string | undefined {
+  return typeof jobId === "string" || Number.isSafeInteger(jobId)
     ? customIdProblem(String(jobId))
     : `invalid job id of type ${typeof jobId}: use a string or an integer`;
+}
+
+/** Earlier versions ignored `jobId` with a warning, so an invalid one must not fail the publish. */
+function validCustomId(jobId: string | number): string | undefined {
+  const problem = jobIdProblem(jobId);
   if (problem === undefined) return String(jobId);
   warnOnce("invalid jobId", `publishes a message without its ${problem}`);
   return undefined;

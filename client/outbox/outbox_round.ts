@@ -12,6 +12,7 @@ import { argumentTypeError, ErrorCode, partitionOfKey } from "../../wire/mod.ts"
 import { messageOf } from "../../runtime/thrown.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode, MessageTooLargeError } from "../common/errors.ts";
+import { jobIdProblem } from "../common/job_id.ts";
 import { checkMessage } from "../publish/checked_message.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { Publisher } from "../publish/publisher.ts";
@@ -19,6 +20,12 @@ import { checkedColumn, type ColumnText } from "./column_text.ts";
 import { type OutboxHead, type OutboxRow, rowBytesMax, type RowError } from "./outbox_table.ts";
 import type { CheckedRelayOptions } from "./relay_options.ts";
 import { findDestination, isForTopic } from "../topics/routing_key.ts";
+
+/**
+ * The entry of a row's `headers` that sets `jobId`. It is not the header that carries the id, so a
+ * row with the copied headers of a job does not take that job's id.
+ */
+const JOB_ID_ENTRY = "flowmq-outbox-job-id";
 
 /** What a round needs from its relay. */
 export interface RoundHost {
@@ -150,13 +157,16 @@ function withRateAdvice(error: unknown, uniqueForMs: number): unknown {
 }
 
 function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
+  const given = row.headers === null
+    ? undefined
+    : parseHeaders(checkedColumn("headers", row.headers));
   return {
     body: row.body ?? row.body_bytes ?? "",
     key: row.key === null ? undefined : checkedColumn("key", row.key),
     routingKey: row.routing_key === null
       ? undefined
       : checkedColumn("routing_key", row.routing_key),
-    headers: row.headers === null ? undefined : parseHeaders(checkedColumn("headers", row.headers)),
+    ...splitJobId(given),
     priority: row.priority ?? undefined,
     delayMs: row.delay_ms ?? undefined,
     at: row.deliver_at ?? undefined,
@@ -164,6 +174,14 @@ function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
     unique: row.token,
     uniqueForMs,
   };
+}
+
+function splitJobId(given: OutgoingMessage["headers"]): Pick<OutgoingMessage, "headers" | "jobId"> {
+  if (given?.[JOB_ID_ENTRY] === undefined) return { headers: given };
+  const { [JOB_ID_ENTRY]: jobId, ...headers } = given;
+  const problem = jobIdProblem(jobId);
+  if (problem === undefined) return { headers, jobId };
+  throw argumentTypeError(`Cannot publish a row: its ${JOB_ID_ENTRY} is an ${problem}`);
 }
 
 /** Omits headers that are `null`, which is what SQL's JSON functions make of a missing value. */

@@ -8,7 +8,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Client, LeasedMessage, OutboxFailure, RelayOptions } from "../../mod.ts";
 import type { TestCluster } from "../cluster/test_cluster.ts";
 import { until } from "../waiting.ts";
-import { countRows, insert, insertNumbers, type TestDatabase } from "./databases.ts";
+import { countRows, documentedSql, insert, insertNumbers, type TestDatabase } from "./databases.ts";
 
 /** Relay options for a test database. */
 export function relayOf(
@@ -279,6 +279,30 @@ export const scenarios: Record<string, Scenario> = {
     await insert(db, { queue: "nulls", body: "x", headers: '{"traceparent":null,"a":"b"}' });
     assertEquals(await client.relay(relayOf(db, { drain: true })), { published: 1, failed: 0 });
     assertEquals((await takeAll(client, "nulls")).map(({ headers }) => headers), [{ a: "b" }]);
+  },
+
+  async "a row chooses the id of its job"(db, client) {
+    await client.createQueue("invoices", { resultTtlMs: 60_000 });
+    await db.run(documentedSql("flowmq-outbox-job-id"));
+    const result = client.waitForJob("invoices/jobs/order-17");
+    const row = (headers: object) => ({
+      queue: "invoices",
+      body: "x",
+      headers: JSON.stringify(headers),
+    });
+    await insert(db, row({ "flowmq-outbox-job-id": 18 }), row({ "flowmq-outbox-job-id": "a/b" }));
+    assertEquals(await client.relay(relayOf(db, { drain: true })), { published: 2, failed: 1 });
+    assertEquals(await countRows(db, "error LIKE '%job-id is an invalid job id%'"), 1);
+    await client.cancelJob("invoices/jobs/18");
+    assertEquals((await client.job("invoices/jobs/18")).state, "canceled");
+    await client.queue("invoices").work(async (job) => {
+      await insert(db, row(job.headers));
+      return job.value;
+    }, { maxJobs: 1 });
+    assertEquals(await result, { order: 17 });
+    // The row with the job's copied headers does not take its id.
+    assertEquals((await client.relay(relayOf(db, { drain: true }))).published, 1);
+    assertEquals((await client.job("invoices/jobs/order-17")).state, "completed");
   },
 
   async "competing relays keep the order of each key"(db, client, cluster) {
