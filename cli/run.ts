@@ -18,6 +18,7 @@ import { commandHelp, exitCodeHelp, generalHelp, groupHelp } from "./flags/help.
 import { checkIgnoredVariables } from "./flags/ignored_variables.ts";
 import { unexpandedVariableWarnings } from "./flags/unexpanded_variables.ts";
 import { misspelledVariables } from "./flags/misspelled_variables.ts";
+import { repeatedFlagWarnings } from "./flags/repeated_flags.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknownCommand } from "./flags/unknown_command.ts";
 import { variableName } from "./flags/variables.ts";
@@ -106,6 +107,7 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
   const warnings = [
     ...checkIgnoredVariables(command, args.given, environment, misspelled),
     ...unexpandedVariableWarnings({ ...command.settings, ...command.flags }, args.given),
+    ...repeatedFlagWarnings(command.flags, args.given),
   ];
   for (const text of warnings) warn(terminal, args.flags, text);
   checkNetPermission(args);
