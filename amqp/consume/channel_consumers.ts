@@ -13,6 +13,7 @@ import type { Method, MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
+import { AbandonedQueues, consumersExpired } from "../topology/lost_sessions.ts";
 import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
 import { windowPolicyOf } from "./credit_window.ts";
 import { DeliveryRenderer } from "./delivery_renderer.ts";
@@ -84,16 +85,39 @@ export class ChannelConsumers {
       ? await channel.part(DirectReplies).open(method)
       : await findQueue(channel, method.queue, { needs: "consume" });
     if (!channel.isOpen) return;
-    const consumer = this.#newConsumer(consumerTag, queue, method);
-    this.#consumers.set(consumerTag, consumer);
-    await this.#inTime(
-      consumer.queue.attached(),
-      "basic.consume",
-      channel.virtualHost.fromNative(queue.name),
-    );
+    const name = channel.virtualHost.fromNative(queue.name);
+    let consumer = await this.#attach(consumerTag, queue, method);
+    if (consumer === undefined && await consumersExpired(channel, queue)) {
+      consumer = await this.#attach(consumerTag, queue, method);
+    }
     if (!channel.isOpen) return;
+    if (consumer === undefined) {
+      const what = channel.virtualHost.describe("queue", name);
+      throw new AmqpError("ACCESS_REFUSED", `${what} in exclusive use`);
+    }
+    channel.connection.part(AbandonedQueues).delete(name);
     if (!method.noWait) channel.send({ kind: "basic.consume-ok", consumerTag });
     this.#scheduler.activate(consumer);
+  }
+
+  /** Returns `undefined` if the consumer, or an existing one, is exclusive and would not be alone. */
+  async #attach(
+    consumerTag: string,
+    queue: QueueInfo,
+    method: MethodOf<"basic.consume">,
+  ): Promise<AmqpConsumer | undefined> {
+    const name = this.#channel.virtualHost.fromNative(queue.name);
+    const consumer = this.#newConsumer(consumerTag, queue, method);
+    this.#consumers.set(consumerTag, consumer);
+    try {
+      await this.#inTime(consumer.queue.attached(), "basic.consume", name);
+      return consumer;
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.exclusiveConsumer)) throw error;
+    }
+    // Some partitions may have accepted it.
+    await this.#inTime(this.#stop(consumerTag, consumer), "basic.consume", name);
+    return undefined;
   }
 
   #newConsumer(
@@ -291,9 +315,7 @@ export class ChannelConsumers {
       if (result !== LATE) return result as T;
     } catch (error) {
       if (error instanceof QueueNotFoundError) throw queueNotFound(channel, queue);
-      if (!hasCode(error, ErrorCode.exclusiveConsumer)) throw withAccessText(channel, queue, error);
-      const name = channel.virtualHost.describe("queue", queue);
-      throw new AmqpError("ACCESS_REFUSED", `${name} in exclusive use`);
+      throw withAccessText(channel, queue, error);
     }
     throw new AmqpError(
       "CONNECTION_FORCED",

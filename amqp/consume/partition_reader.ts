@@ -106,7 +106,15 @@ export class PartitionReader {
       },
     };
     const renewer = new LeaseRenewer(LEASE_MS, Infinity);
-    const options = { share, exclusive, drain: false, leaseMs: LEASE_MS, renewer };
+    // An AMQP client may wait for a full prefetch before it acks, so no message is delivered alone.
+    const options = {
+      share,
+      exclusive,
+      noIsolation: true,
+      drain: false,
+      leaseMs: LEASE_MS,
+      renewer,
+    };
     this.#consumer = new PartitionConsumer(core, partition, options, {
       received: (delivery) => this.#received(delivery),
       drained: () => {},

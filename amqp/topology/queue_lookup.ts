@@ -6,9 +6,10 @@
 
 import { ownsQueue } from "../../client/cluster/temporary_queues.ts";
 import { hasCode } from "../../client/common/errors.ts";
-import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo, type ReplyTo } from "../../wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
+import { AbandonedQueues, pollWhile } from "./lost_sessions.ts";
 
 /** The purpose of a queue lookup. */
 export interface QueuePurpose {
@@ -19,7 +20,8 @@ export interface QueuePurpose {
 }
 
 /**
- * Looks a queue up in the catalog, bypassing the client's cache.
+ * Looks a queue up in the catalog, bypassing the client's cache. Waits while it is exclusive to a
+ * session without a connection.
  *
  * @param given The AMQP name; empty for the queue that the channel declared last.
  * @throws {AmqpError} 404 if it does not exist, or 405 if it is exclusive to another connection.
@@ -43,9 +45,12 @@ export async function lookUpQueue(
 ): Promise<QueueInfo | undefined> {
   const { core } = channel.connection;
   const request = { kind: "findQueue", name: channel.virtualHost.toNative(name), use } as const;
+  const isPending = ({ queue, isOwnerDisconnected }: ReplyTo<"findQueue">): boolean =>
+    isOwnerDisconnected === true && !ownsQueue(core, queue);
+  const what = `look up queue ${JSON.stringify(request.name)}`;
   let queue: QueueInfo;
   try {
-    queue = await core.queues.request("look up", request, {});
+    ({ queue } = await pollWhile(channel, isPending, () => core.shards.request(what, request, {})));
   } catch (error) {
     if (hasCode(error, ErrorCode.queueNotFound)) return undefined;
     throw withAccessText(channel, name, error, needs);
@@ -62,8 +67,17 @@ export function queueNameOf({ lastQueue }: ChannelContext, given: string): strin
   return lastQueue;
 }
 
-export function queueNotFound({ virtualHost }: ChannelContext, name: string): AmqpError {
-  return new AmqpError("NOT_FOUND", `no ${virtualHost.describe("queue", name)}`);
+export function queueNotFound(
+  { virtualHost, connection }: ChannelContext,
+  name: string,
+): AmqpError {
+  const what = virtualHost.describe("queue", name);
+  if (!connection.part(AbandonedQueues).has(name)) return new AmqpError("NOT_FOUND", `no ${what}`);
+  // Clients treat 404 as permanent, but declare and bind again after 320.
+  return new AmqpError(
+    "CONNECTION_FORCED",
+    `auto-delete ${what} expired with its previous consumer: reconnect, and declare it again`,
+  );
 }
 
 export function queueLocked({ virtualHost }: ChannelContext, name: string): AmqpError {

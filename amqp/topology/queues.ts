@@ -9,7 +9,6 @@
 
 import { invalidateQueue } from "../../client/client.ts";
 import { deleteQueueIf } from "../../client/cluster/queue_deletion.ts";
-import { requestEachShard } from "../../client/cluster/partitions.ts";
 import { createTemporaryQueue } from "../../client/cluster/temporary_queues.ts";
 import { hasCode } from "../../client/common/errors.ts";
 import type { Tags } from "../../queue/format/tags.ts";
@@ -19,6 +18,13 @@ import type { MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO, replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
+import {
+  AbandonedQueues,
+  consumersExpired,
+  pollWhile,
+  type QueueUsage,
+  usageOf,
+} from "./lost_sessions.ts";
 import { checkEquivalence, declarationOf } from "./queue_declaration.ts";
 import {
   findQueue,
@@ -51,6 +57,7 @@ export async function declareQueue(channel: ChannelContext, method: Declare): Pr
   const name = given === "" && !passive
     ? channel.port.uniqueName("amq.gen-")
     : queueNameOf(channel, given);
+  channel.connection.part(AbandonedQueues).delete(name);
   const counts = isReplyTo
     ? await probeReplyAddress(channel, name)
     : passive
@@ -67,10 +74,16 @@ export async function deleteQueue(
 ): Promise<void> {
   const name = queueNameOf(channel, given);
   const queue = await lookUpQueue(channel, name, { needs: "manage" });
+  channel.connection.part(AbandonedQueues).delete(name);
   let count = 0;
   if (queue !== undefined) {
+    const attempt = () => deleteQueueIf(channel.connection.core, queue, { ifEmpty, ifUnused });
     try {
-      count = await deleteQueueIf(channel.connection.core, queue, { ifEmpty, ifUnused });
+      count = await attempt().catch(async (error) => {
+        const isInUse = hasCode(error, ErrorCode.queueInUse);
+        if (isInUse && await consumersExpired(channel, queue)) return await attempt();
+        throw error;
+      });
     } catch (error) {
       if (!hasCode(error, ErrorCode.queueNotFound)) throw deletionError(channel, name, error);
     }
@@ -113,14 +126,30 @@ function declare(channel: ChannelContext, name: string, method: Declare): Promis
     if (queue === undefined) return await create(channel, name, tags, method.exclusive);
     if (method.exclusive !== (queue.owner !== undefined)) throw queueLocked(channel, name);
     checkEquivalence(queue.settings, tags, method.exclusive, what);
-    return await countsOf(channel, queue);
+    return await redeclare(channel, name, queue);
   });
+}
+
+/** Returns `undefined` if the queue was deleted meanwhile. */
+async function redeclare(
+  channel: ChannelContext,
+  name: string,
+  queue: QueueInfo,
+): Promise<Counts | undefined> {
+  const { autoDelete } = queue.settings;
+  // An exclusive consumer admits no successor, so the queue will be deleted when its session expires.
+  const isPending = (usage: QueueUsage | undefined): boolean =>
+    autoDelete && usage?.isAbandonedExclusive === true;
+  const usage = await pollWhile(channel, isPending, () => usageOf(channel, queue));
+  if (autoDelete && usage?.isAbandoned) channel.connection.part(AbandonedQueues).add(name);
+  return usage && countsOf(usage);
 }
 
 async function inspect(channel: ChannelContext, name: string): Promise<Counts | undefined> {
   const queue = await lookUpQueue(channel, name, { use: true });
   if (queue === undefined) throw queueNotFound(channel, name);
-  return await countsOf(channel, queue);
+  const usage = await usageOf(channel, queue);
+  return usage && countsOf(usage);
 }
 
 /** Repeats an attempt while it returns `undefined`, because the queue changed meanwhile. */
@@ -163,23 +192,8 @@ async function create(
   }
 }
 
-/** Returns `undefined` if the queue's partition is deleted, and its catalog entry is about to be. */
-async function countsOf(
-  { connection: { core } }: ChannelContext,
-  queue: QueueInfo,
-): Promise<Counts | undefined> {
-  const replies = await requestEachShard(queue, (shard, partitions) => {
-    const partitionIds = partitions.map(({ id }) => id);
-    const request = { kind: "queueStats", partitionIds, exact: true } as const;
-    return core.shards.request(`inspect queue ${JSON.stringify(queue.name)}`, request, {}, shard);
-  });
-  const stats = replies.flatMap(({ partitions }) => partitions);
-  if (stats.length < queue.partitions.length) return undefined;
-  return {
-    messageCount: Math.min(COUNT_MAX, stats.reduce((sum, { ready }) => sum + ready, 0)),
-    // A consumer attaches to every partition.
-    consumerCount: Math.max(...stats.map(({ consumers }) => consumers)),
-  };
+function countsOf({ ready, consumers }: QueueUsage): Counts {
+  return { messageCount: Math.min(ready, COUNT_MAX), consumerCount: consumers };
 }
 
 /** RPC clients declare the pseudo-queue, and servers declare an address to see if its caller is left. */

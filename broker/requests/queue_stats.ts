@@ -33,6 +33,7 @@ export function serveQueueStats(
       kind: "queueStatsReply",
       partitions: brief ? partitions.map(withoutZeros) : partitions,
       ...(index === undefined ? {} : { index }),
+      ...(request.abandoned === true && { abandoned: abandonedOf(shard, partitions) }),
     });
   };
   if (oldest || changedAfter !== undefined) {
@@ -80,6 +81,19 @@ function countsOf(
   const receivers = waits.receivers(stats);
   if (moving === undefined && receivers === 0) return stats;
   return { ...stats, ...(moving && { moving }), ...(receivers > 0 && { receivers }) };
+}
+
+/** The partitions that have consumers, but none with a connection. */
+function abandonedOf(
+  { machine, clients: { bindings } }: Shard,
+  partitions: readonly PartitionCounts[],
+): { partitionId: number; isExclusive: boolean }[] {
+  return partitions.flatMap(({ partitionId, consumers }) => {
+    const partition = machine.partition(partitionId);
+    if (partition === undefined || consumers === 0) return [];
+    if (partition.hasConsumer(({ sessionId }) => bindings.link(sessionId) !== undefined)) return [];
+    return { partitionId, isExclusive: partition.hasConsumer(({ isExclusive }) => isExclusive) };
+  });
 }
 
 /** Omits zero counts. In a cluster with many partitions, most are empty. */

@@ -124,7 +124,11 @@ export function controlConsumer(call: ShardCall, request: RequestOf<"controlCons
 
 function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">): void {
   const { shard } = call;
-  const { held: _, partitionCount: __, jobSettings: ___, ...command } = request;
+  const { held: _, partitionCount: __, jobSettings: ___, noIsolation, ...common } = request;
+  // Older nodes do not know `noIsolation`.
+  const command = noIsolation && hasFeature(shard.machine.level, "consumersWithoutIsolation")
+    ? { ...common, noIsolation }
+    : common;
   proposeAttach(call, command, request, () => {
     const { deliveries } = shard.machine.effects;
     let pulled = false;

@@ -834,8 +834,17 @@ function whenCopied(call: ShardCall, next: () => void): void {
 
 function respondWithQueue(call: ShardCall, name: string, created: boolean): void {
   const queue = call.shard.machine.catalog?.find(name);
-  if (queue !== undefined) return call.respond({ kind: "queueReply", queue, created });
-  call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
+  if (queue === undefined) {
+    return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
+  }
+  const isOwnerDisconnected = queue.owner !== undefined &&
+    call.shard.clients.bindings.link(queue.owner) === undefined;
+  call.respond({
+    kind: "queueReply",
+    queue,
+    created,
+    ...(isOwnerDisconnected && { isOwnerDisconnected }),
+  });
 }
 
 /** Serves a peek or inspect request, limited to the partitions that are visible to the client. */

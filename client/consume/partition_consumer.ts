@@ -125,6 +125,8 @@ export interface PartitionConsumerOptions {
   readonly leaseMs: number | undefined;
   readonly renewer: LeaseRenewer;
   readonly exclusive?: boolean;
+  /** Poison candidates arrive along with other messages. Needs a share that sets `stopped`. */
+  readonly noIsolation?: boolean;
   /** As last looked up. The cluster reports changes. @default {no limits and no results} */
   readonly jobSettings?: JobSettings;
   readonly resultSchema?: MessageSchema<unknown> | undefined;
@@ -810,6 +812,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       ...this.#attachRequest(),
       kind: "controlConsumer",
       ...(this.#options.exclusive === true && { exclusive: true }),
+      ...(this.#options.noIsolation === true && { noIsolation: true }),
       ...(isStopped && { stopped: true }),
     };
   }

@@ -59,15 +59,15 @@ export class ConsumersModel {
 
   /** Returns the consumer, or `undefined` if exclusivity rejects it. */
   attach(command: CommandOf<"attachConsumer" | "controlConsumer">): ModelConsumer | undefined {
-    const { exclusive = false, stopped = false } = command.kind === "controlConsumer"
-      ? command
-      : {};
+    const { exclusive = false, stopped = false, noIsolation = false } =
+      command.kind === "controlConsumer" ? command : {};
     const { sessionId, consumerId, partitionId, prefetch, drain, leaseMs = 0 } = command;
     let consumer = this.find(sessionId, consumerId);
     if (consumer === undefined) {
       if (!stopped && this.counted.some((other) => exclusive || other.exclusive)) return undefined;
       const name = { sessionId, consumerId, partitionId };
       consumer = { ...name, prefetch, attached: true, draining: false, leaseMs, exclusive };
+      consumer.noIsolation = noIsolation && this.#shard.level >= 4;
       this.all.push(consumer);
     }
     const lasted = this.leaseMs(consumer);
@@ -101,6 +101,10 @@ export class ConsumersModel {
     return this.#turns.length > 0;
   }
 
+  get isNextIsolating(): boolean {
+    return !this.#turns[0]!.noIsolation;
+  }
+
   /** Returns the next consumer, and ends its turn. */
   next(): ModelConsumer {
     return this.#turns.shift()!;
@@ -108,7 +112,8 @@ export class ConsumersModel {
 
   /** The consumer for a poison candidate: the first without leases, or else the next one. */
   nextForPoisonCandidate(): ModelConsumer {
-    const consumer = this.#turns.find((one) => this.held(one).length === 0) ?? this.#turns[0]!;
+    const consumer = this.#turns.find((one) => this.held(one).length === 0 && !one.noIsolation) ??
+      this.#turns[0]!;
     this.#turns = this.#turns.filter((other) => other !== consumer);
     return consumer;
   }
@@ -119,7 +124,7 @@ export class ConsumersModel {
     const isStandby = this.#partition.settings.singleActiveConsumer && !consumer.stopped &&
       consumer !== this.counted[0];
     const hasCredit = this.isReceiving(consumer) && !isStandby && held.length < consumer.prefetch &&
-      !held.some(({ isPoisonCandidate }) => isPoisonCandidate);
+      (consumer.noIsolation || !held.some(({ isPoisonCandidate }) => isPoisonCandidate));
     const inLine = this.#turns.includes(consumer);
     if (hasCredit && !inLine) this.#turns.push(consumer);
     if (!hasCredit) this.#turns = this.#turns.filter((other) => other !== consumer);

@@ -134,10 +134,9 @@ export class DispatcherModel {
     while (!paused && consumers.hasNext) {
       const message = this.#next();
       if (message === undefined) return;
-      const consumer = message.isPoisonCandidate
-        ? consumers.nextForPoisonCandidate()
-        : consumers.next();
-      const isPending = message.isPoisonCandidate === true && consumers.held(consumer).length > 0;
+      const isAlone = message.isPoisonCandidate === true && consumers.isNextIsolating;
+      const consumer = isAlone ? consumers.nextForPoisonCandidate() : consumers.next();
+      const isPending = isAlone && consumers.held(consumer).length > 0;
       Object.assign(message, { state: "leased", holder: consumer, isPending });
       message.deliveryCount++;
       consumers.extend(message);

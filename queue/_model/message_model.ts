@@ -57,6 +57,7 @@ export interface ModelConsumer {
   leaseMs: number;
   exclusive?: boolean;
   stopped?: boolean;
+  noIsolation?: boolean;
 }
 
 export function isLive({ state }: ModelMessage): boolean {

@@ -119,6 +119,7 @@ const controlConsumer = ofSession(
     drain: sometimes,
     exclusive: sometimes,
     stopped: sometimes,
+    noIsolation: sometimes,
     pull: fc.boolean(),
     unseen: fc.array(fc.tuple(fc.nat(6), fc.constantFrom(1, 1, 2)), { maxLength: 5 })
       .map((pairs) => pairs.flat()),

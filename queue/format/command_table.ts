@@ -420,6 +420,8 @@ export const COMMANDS = {
       unseen: "uints?",
       /** Deliver one message to a stopped consumer, if one is available. */
       pull: "boolean?",
+      /** For a new consumer, from level 4: it gets poison candidates like any other message. */
+      noIsolation: "boolean?",
     },
   },
   /** Remove a consumer and release its leased messages immediately. */

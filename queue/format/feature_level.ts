@@ -162,6 +162,8 @@ export const FEATURES = {
   portSettings: 4,
   /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */
   drainedTopicDeletion: 4,
+  /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */
+  consumersWithoutIsolation: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

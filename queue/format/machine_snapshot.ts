@@ -417,6 +417,7 @@ export interface ConsumerSnapshot {
   readonly leaseMs?: number;
   readonly exclusive?: boolean;
   readonly stopped?: boolean;
+  readonly noIsolation?: boolean;
 }
 
 /** Batch rows: the first, then the deltas between rows (`step_codec.ts`). */

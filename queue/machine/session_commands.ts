@@ -186,6 +186,8 @@ export function attachConsumer(
     consumer = new Consumer(sessionId, consumerId, partitionId, prefetch);
     consumer.isStopped = isStopped;
     consumer.isExclusive = isExclusive;
+    consumer.isolatesPoison = control?.noIsolation !== true ||
+      !hasFeature(tables.level, "consumersWithoutIsolation");
     session.addConsumer(consumer);
     partition.attach(consumer, tables.nowMs);
   }

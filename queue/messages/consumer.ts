@@ -50,6 +50,8 @@ export class Consumer {
    * other messages.
    */
   isCandidatePending = false;
+  /** Whether a poison candidate is delivered to it alone. */
+  isolatesPoison = true;
   /** Notify the client once when no message is ready. */
   draining = false;
   /** The client has attached it since the session last lost its connection. */
@@ -104,9 +106,11 @@ export class ReadyRing {
     return this.#head;
   }
 
-  /** The first consumer without leases, or else the head. The ring must not be empty. */
+  /** The first consumer without leases that isolates poison candidates, or else the head. */
   get firstIdle(): Consumer {
-    for (const consumer of this) if (consumer.held === 0) return consumer;
+    for (const consumer of this) {
+      if (consumer.held === 0 && consumer.isolatesPoison) return consumer;
+    }
     return this.#head!;
   }
 
@@ -315,5 +319,6 @@ function snapshotOf(consumer: Consumer, place: number): ConsumerSnapshot {
     ...(leaseMs === 0 ? {} : { leaseMs }),
     ...(consumer.isExclusive ? { exclusive: true } : {}),
     ...(consumer.isStopped ? { stopped: true } : {}),
+    ...(consumer.isolatesPoison ? {} : { noIsolation: true }),
   };
 }

@@ -3,7 +3,8 @@
  *
  * Consumers with credit get one message each, round-robin (`consumer.ts`). A poison candidate
  * (`outcomes.ts`) is delivered alone. If its consumer still holds other messages, the candidate is
- * leased to it, but delivered only after those are settled.
+ * leased to it, but delivered only after those are settled. A consumer can opt out of this
+ * (`noIsolation`).
  *
  * Callers without a session pull messages, and get sessionless leases (`lease_table.ts`). Consumers
  * with credit are served first.
@@ -153,7 +154,8 @@ export class Dispatcher {
     ) {
       const offset = this.#next(starvationLimit, nowMs);
       if (offset === undefined) break;
-      const isCandidate = poisonCandidates.size > 0 && poisonCandidates.has(offset);
+      const isCandidate = poisonCandidates.size > 0 && poisonCandidates.has(offset) &&
+        consumer.isolatesPoison;
       if (isCandidate) consumer = ring.firstIdle;
       const deliveryCount = messages.lease(offset, consumer, nowMs);
       if (isCandidate) {

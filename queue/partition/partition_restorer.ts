@@ -111,6 +111,7 @@ export class PartitionRestorer {
     consumer.leaseMs = leaseMs;
     consumer.isExclusive = saved.exclusive === true;
     consumer.isStopped = saved.stopped === true;
+    consumer.isolatesPoison = saved.noIsolation !== true;
     consumers.add(consumer);
     consumers.setDraining(consumer, draining);
     messages.leases.setDuration(consumer, leaseMs || settings.leaseMs, 0);
@@ -123,7 +124,9 @@ export class PartitionRestorer {
     messages.restoreLeases(part, (at) => this.#consumerAt(part.holder[at]!));
     for (const [at, offset] of part.offset.entries()) {
       const consumer = this.#consumerAt(part.holder[at]!);
-      if (poisonCandidates.has(offset)) consumer.poisonCandidate = offset;
+      if (consumer.isolatesPoison && poisonCandidates.has(offset)) {
+        consumer.poisonCandidate = offset;
+      }
       // While the consumer holds other messages, the poison candidate has not been delivered.
       consumer.isCandidatePending = consumer.poisonCandidate !== NO_POISON_CANDIDATE &&
         consumer.held > 1;

@@ -215,6 +215,13 @@ export class PartitionView {
       .map((consumer) => this.#info(consumer)).toArray();
   }
 
+  /** Whether a consumer that has not stopped matches. */
+  hasConsumer(
+    matches: (consumer: Readonly<Pick<Consumer, "sessionId" | "isExclusive">>) => boolean,
+  ): boolean {
+    return this.#partition.consumers.values().some((one) => !one.isStopped && matches(one));
+  }
+
   consumer(sessionId: number, consumerId: number): ConsumerInfo | undefined {
     const consumer = this.#find(sessionId, consumerId);
     return consumer && this.#info(consumer);

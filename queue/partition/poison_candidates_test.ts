@@ -237,3 +237,18 @@ for (const [level, counts] of [[1, [0, 1]], [2, [1, 0]]] as const) {
     assertEquals([ready, leased], [...counts]);
   });
 }
+
+Deno.test("a consumer without isolation gets poison candidates up to its prefetch", () => {
+  const bench = new Bench({ maxDeliveries: 2 });
+  const lost = bench.worker(1);
+  bench.publish(2);
+  bench.dispatch();
+  bench.lose(lost);
+  bench.worker(2).isolatesPoison = false;
+  assertEquals(bench.dispatch(), "2:0x2 2:1x2");
+  const [restored] = bench.restart();
+  bench.publish(1);
+  assertEquals(bench.dispatch(), "2:2");
+  bench.lose(restored!);
+  assertEquals(bench.dead, [0, 1]);
+});

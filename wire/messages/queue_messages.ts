@@ -222,6 +222,8 @@ export const queueRequests = {
       "changedAfter?": uint,
       /** Processes passed deadlines first, so that expired messages are not counted as ready. */
       "exact?": boolean,
+      /** Whether to list the partitions that have consumers, but none with a connection. */
+      "abandoned?": boolean,
     },
     "queueStatsReply",
     "reads",
@@ -270,11 +272,17 @@ export const queueRequests = {
 } as const;
 
 export const queueReplies = {
-  queueReply: [158, { queue, created: boolean }],
+  /** `isOwnerDisconnected`: the session of a temporary queue has no connection, and may expire. */
+  queueReply: [158, { queue, created: boolean, "isOwnerDisconnected?": boolean }],
   /** If there are more queues, `next` is the `after` of the next page. */
   queueList: [159, { queues: [queue], "next?": text }],
   /** With `changedAfter`: the response includes all changes up to log index `index`. */
-  queueStatsReply: [160, { partitions: [partitionCounts], "index?": uint }],
+  queueStatsReply: [160, {
+    partitions: [partitionCounts],
+    "index?": uint,
+    /** `isExclusive`: the consumer without a connection is exclusive. */
+    "abandoned?": [{ partitionId: uint, isExclusive: boolean }],
+  }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
   cancellation: [174, {
     /** `waiting` or `running` if this request canceled the job; else `alreadyCanceled` or `finished`. */

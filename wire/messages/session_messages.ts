@@ -48,6 +48,7 @@ export const sessionRequests = {
       "leaseMs?": uint,
       "exclusive?": boolean,
       "stopped?": boolean,
+      "noIsolation?": boolean,
       "unseen?": [uint],
       "pull?": boolean,
       "partitionCount?": uint,

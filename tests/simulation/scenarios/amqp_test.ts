@@ -5,7 +5,6 @@
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { EMPTY_TABLE } from "../../../amqp/codec/mod.ts";
 import type { AmqpClient } from "./amqp/amqp_client.ts";
 import { AmqpStage } from "./amqp/amqp_stage.ts";
 
@@ -17,11 +16,7 @@ const HOLDINGS: Record<string, (client: AmqpClient, name: string) => Promise<unk
   "reply queue": (client) => client.consume("amq.rabbitmq.reply-to", "tag", true),
   "delivery": (client, queue) => client.consume(queue, "tag"),
   "fetched message": (client, queue) => client.call({ kind: "basic.get", queue, noAck: false }),
-  "exclusive consumer": (client, queue) => {
-    const flags = { noLocal: false, noAck: true, exclusive: true, noWait: false };
-    const rest = { consumerTag: "tag", arguments: EMPTY_TABLE };
-    return client.call({ kind: "basic.consume", queue, ...flags, ...rest });
-  },
+  "exclusive consumer": (client, queue) => client.consume(queue, "tag", true, true),
 };
 
 Deno.test("an AMQP connection is closed with 320 if its session expired while its node was frozen", async () => {

@@ -136,8 +136,13 @@ export class AmqpClient {
     await this.call({ kind: "queue.bind", queue, exchange, routingKey, ...rest });
   }
 
-  async consume(queue: string, consumerTag: string, noAck = false): Promise<void> {
-    const rest = { noLocal: false, exclusive: false, noWait: false, arguments: EMPTY_TABLE };
+  async consume(
+    queue: string,
+    consumerTag: string,
+    noAck = false,
+    exclusive = false,
+  ): Promise<void> {
+    const rest = { noLocal: false, exclusive, noWait: false, arguments: EMPTY_TABLE };
     await this.call({ kind: "basic.consume", queue, consumerTag, noAck, ...rest });
   }
 
