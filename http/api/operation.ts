@@ -116,7 +116,7 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   readonly jsonBytesMax?: number;
   /**
    * Makes an unexpected request body an error instead of a warning. Set for operations that delete
-   * data, where the ignored body may hold a filter.
+   * data, where the ignored body may hold a filter. @default {true for DELETE}
    */
   readonly rejectsBody?: boolean;
   readonly answers: A;
@@ -152,7 +152,7 @@ export function operation<
   Q extends Parameters = Record<never, never>,
   B = undefined,
 >(
-  { query, json, jsonBytesMax, handle: answer, rejectsBody = false, ...spec }: OperationSpec<
+  { query, json, jsonBytesMax, handle: answer, rejectsBody, ...spec }: OperationSpec<
     Method,
     Path,
     Q,
@@ -185,7 +185,7 @@ export function operation<
       if (json === undefined && spec.requestBody === undefined && await hasContent(request)) {
         const detail = `${route} takes no request body. Its query parameters are ` +
           Object.keys(parameters).join(", ");
-        if (rejectsBody) throw new RequestError(detail);
+        if (rejectsBody ?? spec.method === "DELETE") throw new RequestError(detail);
         warn("body-ignored", detail);
       }
       if (ignoresKey && request.headers.has("idempotency-key")) {

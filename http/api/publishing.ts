@@ -34,7 +34,7 @@ import {
   time,
 } from "./parameters.ts";
 import * as shapes from "../common/shapes.ts";
-import { warnOfMissingTopics } from "./warnings.ts";
+import { warnIfUnmatched, warnOfMissingTopics } from "./warnings.ts";
 import { customIdProblem } from "../../queue/format/job_record.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
@@ -181,7 +181,7 @@ export const publishToTopic = operation({
   summary: "Publish a message, or a stream of messages, to a topic",
   description:
     "Each queue with a matching subscription gets a copy. A message without a match is " +
-    "confirmed and dropped. The body, JSON Lines and Idempotency-Key work as for a queue, and a " +
+    "confirmed and dropped, with the warning unmatched. The body, JSON Lines and Idempotency-Key work as for a queue, and a " +
     "line can have its own routingKey.",
   query: topicQuery,
   ...exchange,
@@ -232,9 +232,12 @@ async function publishBody(
   await batchWithOtherRequests();
   const publish = (all: PublishMessageOptions): Promise<Receipt> =>
     destination(client).publish(body, { ...all, headers });
+  const topic = topicNameOf(target);
+  const routeCheck = topic === undefined ? undefined : warnIfUnmatched(call, topic, headers);
   const receipt = key === null
     ? await publish(options)
     : await publishOnce({ host, client, target, header: key, body, options }, publish);
+  if (routeCheck !== undefined) await routeCheck;
   if (key === null || !receipt.duplicate) return json(receipt, 201);
   const first = json<Receipt>({ ...receipt, duplicate: false }, 201);
   first.headers.set("idempotent-replayed", "true");

@@ -86,7 +86,6 @@ export const topicOperations = [
     path: "/v1/topics/{topic}",
     tag,
     summary: "Delete a topic and its subscriptions",
-    rejectsBody: true,
     query: {
       "if-unused": booleanParameter("Fail if the topic has subscriptions. Default: false."),
       force: booleanParameter(

@@ -9,8 +9,13 @@
 
 import type { Logger } from "../../broker/mod.ts";
 import { type HttpRequest, pathOf } from "../common/host.ts";
-import { type Client, TopicNotFoundError, type WaitOptions } from "../../client/mod.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
+import {
+  type Client,
+  type MessageHeaders,
+  TopicNotFoundError,
+  type WaitOptions,
+} from "../../client/mod.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../queue/format/topic.ts";
 import { coreOf } from "../../client/client.ts";
 
 /** Stable codes, listed in docs/HTTP.md. */
@@ -24,7 +29,8 @@ export type WarningCode =
   | "nothing-stored"
   | "parameter-ignored"
   | "partial-failure"
-  | "shared-deduplication-key";
+  | "shared-deduplication-key"
+  | "unmatched";
 
 /** Reports a warning about the current request. */
 export type Warn = (code: WarningCode, detail: string) => void;
@@ -89,4 +95,27 @@ export async function warnOfMissingTopics(
         "If you meant the topic, delete any such queue and create the topic",
     );
   }
+}
+
+/** The lookup runs beside the publish, and must not hold up its response for long. */
+const ROUTE_TIMEOUT_MS = 1_000;
+
+/**
+ * Warns if a topic has no queue for a message. A receipt does not have the route, so this is a
+ * separate lookup, and best effort. It never fails.
+ */
+export async function warnIfUnmatched(
+  { client, warn }: { client: Client; warn: Warn },
+  topic: string,
+  headers: MessageHeaders | undefined,
+): Promise<void> {
+  const routingKey = headers?.[ROUTING_KEY_HEADER];
+  const route = await client.topic(topic)
+    .route([{ routingKey, headers }], { timeoutMs: ROUTE_TIMEOUT_MS })
+    .then(({ routes }) => routes[0], () => undefined);
+  if (route === undefined || route.queues.length + route.unlisted > 0) return;
+  const message = routingKey === undefined
+    ? "a message without a routing key"
+    : `routing key ${JSON.stringify(routingKey)}`;
+  warn("unmatched", `No subscription of topic ${topic} matches ${message}, so it was dropped`);
 }

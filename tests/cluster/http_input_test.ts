@@ -112,6 +112,7 @@ Deno.test("ignored input causes a warning, and stops a purge", async () => {
     [`POST ${Q}/messages:receive`, "200 body-ignored", { body: { max: 10 } }],
     [`POST ${Q}:purge`, "400", { body: { key: "a" } }],
     [`POST ${Q}/dead-letters:purge`, "400", { body: { ids: ["jobs/0/0"] } }],
+    [`DELETE ${Q}`, "400", { body: { ifEmpty: true } }],
     [`POST ${Q}:resume`, "204 header-ignored", { headers: { "idempotency-key": "k" } }],
     [`POST ${Q}/messages`, "400", { headers: { "idempotency-key": '""' } }],
     [`POST ${Q}/messages?lines=true&unique=u`, "200 shared-deduplication-key", {

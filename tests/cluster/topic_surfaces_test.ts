@@ -240,3 +240,19 @@ Deno.test("topics over HTTP", async (t) => {
   });
   assertEquals(node.errors, []);
 });
+
+Deno.test("an HTTP publish that matches no subscription gets a warning", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("paid");
+  await client.createTopic("orders");
+  await client.topic("orders").subscribe("paid", { routingKey: "paid" });
+  for (const path of ["topics/orders", "queues/topic:orders"]) {
+    for (const [key, warning] of [["paid", undefined], ["payed", "unmatched"]]) {
+      const response = await node.ask(`POST /v1/${path}/messages?routing-key=${key}`);
+      await response.text();
+      const code = response.headers.get("flowmq-warning")?.split(";")[0];
+      assertEquals([response.status, code], [201, warning]);
+    }
+  }
+});
