@@ -6,7 +6,6 @@
 
 import {
   type ArriveStateCommand,
-  type CommandOf,
   type DryRunResult,
   FEATURES,
   hasFeature,
@@ -16,7 +15,6 @@ import {
 } from "../../queue/mod.ts";
 import {
   checkArriveMessages,
-  COMMAND_BOUNDS,
   commandPartitionId,
   decodeCommand,
   type RequestOf,
@@ -24,9 +22,9 @@ import {
 import { RESTORE_NAMES_MAX, type UsedIds } from "../../wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
+import { firstIds } from "../restore/first_ids.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
-import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
 
 const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
@@ -85,25 +83,12 @@ export function restoreQueue(
   },
 ): void {
   const shardCount = call.host.shardCount();
-  call.propose({ ...request, ...firstIds(call, usedIds), shardCount }, ({ reply }) => {
+  const { shard } = call;
+  const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));
+  call.propose({ ...request, ...ids, shardCount }, ({ reply }) => {
     if (reply.kind !== "queue") return call.rejectWithReply(reply);
     call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
   });
-}
-
-/** More partitions than a cluster creates between a backup and its restore. */
-const PARTITION_IDS_AHEAD = 100_000;
-
-/** The first ids that the cluster of the backup cannot have assigned since. */
-function firstIds(
-  { shard }: ShardCall,
-  used: UsedIds | undefined,
-): Pick<CommandOf<"stageQueue">, "firstOffset" | "firstPartitionId"> {
-  if (used === undefined || !hasFeature(shard.machine.level, "uniqueIds")) return {};
-  return {
-    firstOffset: offsetOutOfReach(used.offset, shard.dateOf(shard.nowMs) - used.atMs),
-    firstPartitionId: Math.min(used.partitionId, COMMAND_BOUNDS.u32Max) + PARTITION_IDS_AHEAD,
-  };
 }
 
 /** Proposes restored data, using the same commands as a partition move. */

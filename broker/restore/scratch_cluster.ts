@@ -18,6 +18,7 @@ import { checkArriveMessages, decodeCommand, encodeCommand } from "../../wire/mo
 import { BackupFileError } from "../backup/backup_reader.ts";
 import type { ArrivalProgress } from "../cluster/internal_client.ts";
 import { completeTasks } from "./catalog_tasks.ts";
+import { firstIds } from "./first_ids.ts";
 import type { RestoringCluster } from "./restoring_cluster.ts";
 import { SavedShard } from "./saved_shard.ts";
 
@@ -45,9 +46,18 @@ export class ScratchCluster implements RestoringCluster {
   }
 
   // deno-lint-ignore require-await
-  async restoreQueue(staged: Parameters<RestoringCluster["restoreQueue"]>[0]): Promise<QueueInfo> {
+  async restoreQueue(
+    { usedIds, ...staged }: Parameters<RestoringCluster["restoreQueue"]>[0],
+  ): Promise<QueueInfo> {
     const shardCount = this.shards.length;
-    const command = encodeCommand({ kind: "stageQueue", ...staged, replace: false, shardCount });
+    const ids = firstIds(usedIds, FEATURE_LEVEL, this.#nowMs);
+    const command = encodeCommand({
+      kind: "stageQueue",
+      ...staged,
+      ...ids,
+      replace: false,
+      shardCount,
+    });
     const { queue } = expect("queue", this.shards[0]!.apply(decodeCommand(command)), staged.name);
     for (const { id } of queue.partitions) this.#queueNames.set(id, queue.name);
     return queue;

@@ -156,6 +156,8 @@ export const FEATURES = {
   memberLists: 4,
   /** A recreated, restored or recovered queue skips the offsets of earlier jobs (`offset_floors.ts`). */
   uniqueIds: 4,
+  /** A restore keeps the times at which jobs ended (`RecordsPause`). */
+  restoredJobTimes: 4,
   /** Jobs are found by the ids that their publishers chose (`custom_ids.ts`). */
   customJobIds: 4,
   /** SQS attributes and AMQP declarations are settings, not tags (`reserved_tags.ts`). */

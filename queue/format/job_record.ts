@@ -58,6 +58,16 @@ export interface JobRecord extends JobNote {
   readonly result: Uint8Array;
 }
 
+/**
+ * The time that records spent in backups, which does not count toward their TTL. The TTL of a
+ * record that ended before `untilMs` starts `forMs` later, and at the latest at `untilMs`.
+ */
+export interface RecordsPause {
+  readonly forMs: number;
+  /** The last restore, in log time. */
+  readonly untilMs: number;
+}
+
 /** The header of a redriven message that holds the id of its job. */
 export const JOB_ID_HEADER = "flowmq-job-id";
 

@@ -16,6 +16,7 @@
  * @module
  */
 
+import type { RecordsPause } from "./job_record.ts";
 import type { StoredUser } from "../format/users.ts";
 import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
@@ -130,7 +131,7 @@ export type PartitionContent =
     readonly notes: readonly (JobNote & { readonly offset: number })[];
   }
   /** Finished jobs as in `job_record.ts`, in the order in which they ended. */
-  | { readonly kind: "jobRecords"; readonly records: Uint8Array }
+  | { readonly kind: "jobRecords"; readonly records: Uint8Array; readonly pause?: RecordsPause }
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
   /** Only if the partition has a history. A long client list spans several of these parts. */

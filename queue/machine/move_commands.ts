@@ -152,7 +152,18 @@ export function arriveState(
   if (command.after === 0) arrival.shiftMs = tables.nowMs - command.closedMs;
   const { shiftMs, termOf } = arrival;
   const { index } = meta;
-  const difference = { from: command.from, to: tables.shard, shiftMs, index, termOf };
+  const backup = command.from === BACKUP_HOME && hasFeature(tables.level, "restoredJobTimes") && {
+    ageMs: Math.max(0, shiftMs + tables.calendarAheadMs - command.calendarAheadMs),
+    restoredMs: command.closedMs + shiftMs,
+  };
+  const difference = {
+    from: command.from,
+    to: tables.shard,
+    shiftMs,
+    index,
+    termOf,
+    ...backup && { backup },
+  };
   for (const part of command.parts) arrival.take(arrivingPart(part, difference));
   if (!command.isLast) return progressOf(arrival);
   if (!arrival.hasHeader) {

@@ -19,6 +19,8 @@ export interface ShardDifference {
   readonly to: number;
   /** How far the target's log time is ahead of the source's. */
   readonly shiftMs: number;
+  /** In a restore: the age of the backup. Jobs keep the dates at which they ended. */
+  readonly backup?: { readonly ageMs: number; readonly restoredMs: number };
   /** The index of the entry that carries the part. */
   readonly index: number;
   /** The Raft term of the entry that contains a message in the target shard. */
@@ -112,8 +114,14 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       return { ...part, deadlineMs: later(part.deadlineMs) };
     case "delayed":
       return { ...part, dueMs: later(part.dueMs) };
-    case "jobRecords":
-      return { ...part, records: shiftRecords(part.records, shiftMs) };
+    case "jobRecords": {
+      const { backup } = difference;
+      const pause = backup
+        ? { forMs: (part.pause?.forMs ?? 0) + backup.ageMs, untilMs: backup.restoredMs }
+        : part.pause && { ...part.pause, untilMs: part.pause.untilMs + shiftMs };
+      const records = shiftRecords(part.records, shiftMs - (backup?.ageMs ?? 0));
+      return { ...part, records, ...pause && { pause } };
+    }
     case "jobBatches":
     case "batchReports":
     case "batchSources":

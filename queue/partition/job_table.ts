@@ -15,6 +15,7 @@ import {
   jobOrigin,
   type JobRecord,
   placeOfId,
+  type RecordsPause,
 } from "../format/job_record.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { PART_ITEMS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
@@ -97,6 +98,7 @@ export interface JobShard {
 export interface JobsCapture {
   readonly notes: readonly (readonly [offset: number, note: JobNote])[];
   readonly records: readonly Uint8Array[];
+  readonly pause: RecordsPause | undefined;
   readonly customIds: CustomIdsCapture;
 }
 
@@ -113,6 +115,7 @@ export class JobTable implements RecordObserver {
   });
   #budget: JobBudget;
   #customIdBytes = 0;
+  #pause: RecordsPause | undefined;
   #ackedBytes = 0;
   #otherBytes = 0;
 
@@ -144,7 +147,16 @@ export class JobTable implements RecordObserver {
   /** When the oldest record expires; `Infinity` if there is none. */
   get firstDeadlineMs(): number {
     const { resultTtlMs } = this.#partition.identity.settings;
-    return Math.ceil((this.#records.firstEndedMs + resultTtlMs) / STEP_MS) * STEP_MS;
+    const { firstEndedMs } = this.#records;
+    const pause = this.#activePause;
+    const fromMs = pause ? Math.min(firstEndedMs + pause.forMs, pause.untilMs) : firstEndedMs;
+    return Math.ceil((fromMs + resultTtlMs) / STEP_MS) * STEP_MS;
+  }
+
+  /** Set while there are records from before a restore. */
+  get #activePause(): RecordsPause | undefined {
+    const pause = this.#pause;
+    return pause && this.#records.firstEndedMs < pause.untilMs ? pause : undefined;
   }
 
   noteOf(offset: number): JobNote | undefined {
@@ -295,14 +307,22 @@ export class JobTable implements RecordObserver {
   capture(): JobsCapture | undefined {
     if (this.isEmpty) return undefined;
     const customIds = this.#customIds.capture();
-    return { notes: [...this.#notes], records: this.#records.capture(), customIds };
+    return {
+      notes: [...this.#notes],
+      records: this.#records.capture(),
+      pause: this.#activePause,
+      customIds,
+    };
   }
 
   restore(part: Extract<SnapshotPart, { kind: "jobNotes" | "jobRecords" | "customIds" }>): void {
     if (part.kind === "customIds") {
       return part.id.forEach((id, at) => this.identify(part.offset[at]!, id));
     }
-    if (part.kind === "jobRecords") return this.#records.restore(part.records);
+    if (part.kind === "jobRecords") {
+      this.#pause = part.pause;
+      return this.#records.restore(part.records);
+    }
     for (const { offset, ...note } of part.notes) this.annotate(offset, note, Infinity);
   }
 
@@ -362,7 +382,9 @@ function bytesOf({ error = "", progress = "" }: JobNote): number {
 }
 
 /** Generates the snapshot parts for a captured table. */
-export function* partsOfJobs({ notes, records, customIds }: JobsCapture): Generator<SnapshotPart> {
+export function* partsOfJobs(
+  { notes, records, pause, customIds }: JobsCapture,
+): Generator<SnapshotPart> {
   const sorted = notes.toSorted(([a], [b]) => a - b);
   for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
     yield {
@@ -376,6 +398,8 @@ export function* partsOfJobs({ notes, records, customIds }: JobsCapture): Genera
       })),
     };
   }
-  for (const group of groupRecords(records)) yield { kind: "jobRecords", records: group };
+  for (const group of groupRecords(records)) {
+    yield { kind: "jobRecords", records: group, ...pause && { pause } };
+  }
   yield* partsOfCustomIds(customIds);
 }

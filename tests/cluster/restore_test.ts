@@ -150,6 +150,27 @@ Deno.test("the expiry of a batch continues after a restore", async () => {
   assertEquals((await client.waitForBatch(id)).state, "expired");
 });
 
+Deno.test("a restored job keeps its finishedAt, and the TTL of its record continues", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using _ = cluster;
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: 20_000 });
+  const { id } = await client.queue("jobs").publish("one");
+  await client.queue("jobs").work(() => "done", { maxJobs: 1 });
+  const { finishedAtMs } = await client.job(id);
+  for (let restores = 0; restores < 2; restores++) {
+    const backup = backupOf(inside);
+    await client.deleteQueue("jobs");
+    await cluster.advance(25_000);
+    await restoreInto(client, backup);
+    await cluster.advance(2_000);
+    const job = await client.job(id);
+    assertEquals([job.state, job.finishedAtMs], ["completed", finishedAtMs]);
+  }
+  await cluster.advance(22_000);
+  assertEquals(inside[0]!.machine.jobMemory(), undefined);
+});
+
 Deno.test("in a restored copy, a replaced job names its replacement in the copy", async () => {
   const { cluster, inside } = await startNode(1);
   await using _ = cluster;
