@@ -5,7 +5,9 @@
  */
 
 import type { ListedNode, MemberList } from "../../queue/format/member_list.ts";
+import { ErrorCode } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
@@ -56,7 +58,10 @@ export async function editCluster(core: ClientCore, options: EditClusterOptions)
  */
 export async function clusterNodes(core: ClientCore, options: WaitOptions): Promise<ClusterNode[]> {
   checkOptionNames("list the nodes", options, waitOptionNames);
-  const members = await memberList(core, options);
+  const members = await memberList(core, options).catch((error) => {
+    if (hasCode(error, ErrorCode.unknownRequest)) return undefined;
+    throw error;
+  });
   return members?.nodes.map((node) => clusterNode(node, members)) ?? [];
 }
 
