@@ -16,7 +16,8 @@ import type { PartitionCounts, QueueSettings } from "../wire/mod.ts";
  * - `throttled`: ready messages wait for a rate limit;
  * - `busy`: consumers have messages to process, but none was published or acked recently;
  * - `delayed`: all messages are delayed;
- * - `deadLetters`: a dead-letter queue has messages and no consumer, which is normal;
+ * - `deadLetters`: a dead-letter queue, or a queue that collects routed dead letters, has messages
+ *   and no consumer, which is normal;
  * - `empty`: the queue has no messages.
  */
 export const QUEUE_CONDITIONS = [
@@ -39,6 +40,8 @@ export interface QueueFacts extends Pick<PartitionCounts, "ready" | "leased" | "
   readonly name: string;
   readonly paused: boolean;
   readonly settings: QueueSettings;
+  /** Whether it is an ordinary queue that only collects the dead letters of others. */
+  readonly collectsDeadLetters?: boolean;
   readonly partitions: readonly Pick<PartitionCounts, "consumers" | "receivers" | "progressAtMs">[];
 }
 
@@ -72,7 +75,9 @@ export function conditionOf(
   const { name, paused, ready, leased, delayed, settings } = queue;
   if (paused) return "paused";
   if (ready > 0 && consumersOf(queue) === 0) {
-    return isDeadLetterQueue(name, settings) ? "deadLetters" : "noConsumer";
+    return queue.collectsDeadLetters || isDeadLetterQueue(name, settings)
+      ? "deadLetters"
+      : "noConsumer";
   }
   const hasRateLimit = settings.ratePerSecond > 0 || settings.keyRatePerSecond > 0;
   if (ready > 0 && rates.acked === 0) {
@@ -92,6 +97,29 @@ function isStalled({ partitions, settings }: QueueFacts, nowMs: number): boolean
   const times = partitions.flatMap(({ progressAtMs }) => progressAtMs ?? []);
   const limitMs = Math.max(STALL_MS_MIN, 2 * settings.leaseMs);
   return times.length > 0 && nowMs - Math.max(...times) > limitMs;
+}
+
+/**
+ * Whether a partition has reached its share of a size limit, so that its publishers wait. The counts
+ * have no size of the ready messages alone, so `maxReadyBytes` is checked only if all are ready.
+ */
+export function isFull({ settings, partitions }: {
+  readonly settings: QueueSettings;
+  readonly partitions: readonly Pick<
+    PartitionCounts,
+    "ready" | "leased" | "delayed" | "bytesHeld"
+  >[];
+}): boolean {
+  const { maxMessages, maxBytes, maxReady, maxReadyBytes, overflow } = settings;
+  if (overflow !== "reject") return false;
+  const reaches = (value: number, max: number) =>
+    value >= Math.max(1, Math.floor(max / settings.partitions));
+  return partitions.some(({ ready, leased, delayed, bytesHeld = 0 }) =>
+    maxMessages > 0 && reaches(ready + leased + delayed, maxMessages) ||
+    maxBytes > 0 && reaches(bytesHeld, maxBytes) ||
+    maxReady >= 0 && reaches(ready, maxReady) ||
+    maxReadyBytes >= 0 && leased + delayed === 0 && reaches(bytesHeld, maxReadyBytes)
+  );
 }
 
 /** Whether ready messages will stay undelivered until an operator acts. */

@@ -80,6 +80,8 @@ const constants = new Set([
   "deathHistoryOf",
   "OWN_ROUTING_KEY",
   "describeRoute",
+  "forwardPrefixOf",
+  "routeTargetOf",
   "ROUTING_KEY_HEADER",
   "TOPIC_HEADER",
   "JOB_ID_HEADER",

@@ -42,7 +42,17 @@ export function ConditionBadge({ queue }: ConditionProps) {
     return <Badge mood="warn">has dead letters</Badge>;
   }
   const [mood, word] = CONDITION_LABELS[queue.condition];
-  return <Badge mood={mood}>{word}</Badge>;
+  return (
+    <>
+      {queue.isFull && (
+        <>
+          <Badge mood="bad">full</Badge>
+          {" "}
+        </>
+      )}
+      <Badge mood={mood}>{word}</Badge>
+    </>
+  );
 }
 
 /** The status as one line, with a button for the suggested fix. */

@@ -18,6 +18,7 @@ import { live } from "../state/live.ts";
 import { notify } from "../state/notices.ts";
 import { applyToDeadLetters, type DeadLetterAction, progress, retryAll } from "../state/redrive.ts";
 import { link, messageLink, queueLink, replaceRoute, route } from "../state/route.ts";
+import { DeadLetterRoute } from "../components/dead_letter_route.tsx";
 import { hasPermission, mayCancel } from "../state/session.ts";
 import { type ErrorGroup, errorTitle, groupByError, reasonTitle } from "../format/errors.ts";
 import { count, pluralize } from "../format/numbers.ts";
@@ -65,7 +66,9 @@ export function DeadLetters({ queue }: QueueProps) {
   const deadLetterQueue = deadLetterQueueNameOf(queue);
   if (queue.deadLetterRoute !== undefined && messagesToSearch(queue, live.value!.queues) === 0) {
     return (
-      <p class="nothing">This queue keeps no dead letters. They are {queue.deadLetterRoute}.</p>
+      <p class="nothing">
+        This queue keeps no dead letters. They are <DeadLetterRoute queue={queue} />.
+      </p>
     );
   }
   return hasPermission("consume", deadLetterQueue)

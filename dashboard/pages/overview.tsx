@@ -8,15 +8,15 @@ import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { needsAttention } from "../../health/queue_health.ts";
 import { endpoint } from "../api/request.ts";
-import type { LiveNodeStats, LiveQueueStats } from "../../http/common/shapes.ts";
+import type { LiveNodeStats } from "../../http/common/shapes.ts";
 import { Chart } from "../components/chart.tsx";
 import { AwaitingQueues, Health } from "../components/health.tsx";
 import { Card, Figure } from "../components/common.tsx";
 import { useResource } from "../state/resource.ts";
 import { clusterStats, live, rateSamples } from "../state/live.ts";
 import { cluster } from "../state/nodes.ts";
-import { link, queueLink } from "../state/route.ts";
-import { hasDeadLetters, totalDeadLetters } from "../state/dead_letter_counts.ts";
+import { link, queueLink, topicLink } from "../state/route.ts";
+import { hasDeadLetters, isCollector, totalDeadLetters } from "../state/dead_letter_counts.ts";
 import { compactCount, count, rate, size } from "../format/numbers.ts";
 import { ratesOf, series } from "../format/series.ts";
 import { Queues } from "./queue_list.tsx";
@@ -40,7 +40,7 @@ export function Overview() {
   );
 }
 
-/** The maximum number of queues to list by name. */
+/** The maximum number of queues or topics to list by name. */
 const NAMES_MAX = 4;
 
 function QueueAlerts() {
@@ -48,43 +48,68 @@ function QueueAlerts() {
   const all = [...queues.values()];
   return (
     <>
-      <QueueAlert
-        queues={all.filter(needsAttention).toSorted((a, b) => b.ready - a.ready)}
-        one="needs attention"
-        several="need attention"
+      <Alert
+        items={all.filter(needsAttention).toSorted((a, b) => b.ready - a.ready)}
+        one="queue needs attention"
+        several="queues need attention"
+        linkOf={({ name }) => queueLink(name)}
       />
-      <QueueAlert
-        queues={all.filter((queue) => hasDeadLetters(queue, queues))}
-        one="has dead letters"
-        several="have dead letters"
-        tab="dead-letters"
+      <Alert
+        items={all.filter(({ isFull }) => isFull)}
+        one="queue is full"
+        several="queues are full"
+        linkOf={({ name }) => queueLink(name)}
+      />
+      <TopicAlert />
+      <Alert
+        items={all.filter((queue) => hasDeadLetters(queue, queues))}
+        one="queue has dead letters"
+        several="queues have dead letters"
+        linkOf={(queue) => queueLink(queue.name, isCollector(queue) ? "messages" : "dead-letters")}
       />
     </>
   );
 }
 
-interface QueueAlertProps {
-  readonly queues: readonly LiveQueueStats[];
-  /** The predicate of the sentence, in the singular and the plural. */
-  readonly one: string;
-  readonly several: string;
-  /** The tab that the links open. */
-  readonly tab?: string;
+function TopicAlert() {
+  const { value } = useResource(endpoint("GET /v1/topics"), {}, { everyMs: 15_000 });
+  const waiting = value?.topics.filter(({ pendingCopies }) => pendingCopies > 0) ?? [];
+  return (
+    <Alert
+      items={waiting.toSorted((a, b) => b.pendingCopies - a.pendingCopies)}
+      one="topic has pending copies"
+      several="topics have pending copies"
+      linkOf={({ name }) => topicLink(name)}
+      detailOf={({ pendingCopies }) => ` (${count(pendingCopies)})`}
+    />
+  );
 }
 
-function QueueAlert({ queues, one, several, tab }: QueueAlertProps) {
-  if (queues.length === 0) return null;
+interface AlertProps<Item> {
+  readonly items: readonly Item[];
+  /** The sentence after the number, in the singular and the plural. */
+  readonly one: string;
+  readonly several: string;
+  readonly linkOf: (item: Item) => string;
+  readonly detailOf?: (item: Item) => string;
+}
+
+function Alert<Item extends { readonly name: string }>(
+  { items, one, several, linkOf, detailOf }: AlertProps<Item>,
+) {
+  if (items.length === 0) return null;
   return (
     <p class="state warn">
       <span>
-        {queues.length === 1 ? `One queue ${one}: ` : `${count(queues.length)} queues ${several}: `}
-        {queues.slice(0, NAMES_MAX).map(({ name }, i) => (
-          <Fragment key={name}>
+        {items.length === 1 ? `One ${one}: ` : `${count(items.length)} ${several}: `}
+        {items.slice(0, NAMES_MAX).map((item, i) => (
+          <Fragment key={item.name}>
             {i > 0 && ", "}
-            <a href={queueLink(name, tab)}>{name}</a>
+            <a href={linkOf(item)}>{item.name}</a>
+            {detailOf?.(item)}
           </Fragment>
         ))}
-        {queues.length > NAMES_MAX && ` and ${count(queues.length - NAMES_MAX)} more`}.
+        {items.length > NAMES_MAX && ` and ${count(items.length - NAMES_MAX)} more`}.
       </span>
     </p>
   );

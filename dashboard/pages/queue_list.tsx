@@ -157,6 +157,12 @@ function sorted(
   return rows.map(({ name }) => name);
 }
 
+function deadText(queue: LiveQueueStats, queues: QueueSnapshot["queues"]): string {
+  const waiting = deadLetterCountOf(queue, queues);
+  const isRouted = waiting === 0 && queue.dead > 0 && queue.deadLetterRoute !== undefined;
+  return isRouted ? `(${compactCount(queue.dead)})` : compactCount(waiting);
+}
+
 function columnsFor(numbers: QueueSnapshot): Column<string>[] {
   const { queues, atMs } = numbers;
   const number = (
@@ -209,9 +215,10 @@ function columnsFor(numbers: QueueSnapshot): Column<string>[] {
       title: "Messages that are not due yet",
       isWide: true,
     }),
-    number("Dead letters", (queue) => compactCount(deadLetterCountOf(queue, queues)), {
+    number("Dead letters", (queue) => deadText(queue, queues), {
       head: "Dead",
-      title: "Messages that ran out of attempts, expired or were rejected",
+      title: "Messages that ran out of attempts, expired or were rejected. In parentheses: " +
+        "the total that was routed elsewhere or discarded",
     }),
     number("Oldest", ({ oldestAt }) => age(oldestAt, atMs), {
       title: "Age of the oldest message in the queue",

@@ -17,6 +17,7 @@ import {
   RelativeTime,
   WideTable,
 } from "../components/common.tsx";
+import { DeadLetterRoute } from "../components/dead_letter_route.tsx";
 import { ExplanationLine, HowToConsume } from "../components/explanation.tsx";
 import { useResource } from "../state/resource.ts";
 import { live, rateSamples } from "../state/live.ts";
@@ -107,7 +108,9 @@ function LastHour({ queue }: QueueProps) {
   const minutes = trend.value?.minutes ?? [];
   const depth = series(DEPTHS, minutes, (minute) => minute, samples.current);
   const flow = series(["published", "acked"], minutes, ratesOf, samples.current);
-  const dead = deadLetterCountOf(queue, queues);
+  // Routed dead letters are not kept here, so only their total is known.
+  const isRouted = queue.deadLetterRoute !== undefined;
+  const dead = isRouted ? queue.dead : deadLetterCountOf(queue, queues);
   return (
     <div class="columns even">
       <Card title="Messages in the queue">
@@ -116,8 +119,18 @@ function LastHour({ queue }: QueueProps) {
           <Figure name="Leased" kind="leased">{compactCount(leased)}</Figure>
           <Figure name="Delayed" kind="delayed">{compactCount(delayed)}</Figure>
           <Figure name="Oldest">{age(oldestAt, atMs)}</Figure>
-          <Figure name="Dead letters" kind={dead > 0 ? "dead" : ""}>{compactCount(dead)}</Figure>
+          <Figure
+            name={isRouted ? "Total dead-lettered" : "Dead letters"}
+            kind={dead > 0 ? "dead" : ""}
+          >
+            {compactCount(dead)}
+          </Figure>
         </dl>
+        {isRouted && (
+          <p class="hint">
+            Dead letters are <DeadLetterRoute queue={queue} />.
+          </p>
+        )}
         <Chart
           label={`Messages in ${name} over the last hour: ${ready} ready, ${leased} leased and ${delayed} delayed now`}
           times={depth.times}

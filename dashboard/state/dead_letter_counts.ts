@@ -18,6 +18,11 @@ function isForDeadLetters(
   return deadLetterRoute === "discarded" && isDeadLetterQueue(name, { forDeadLetters });
 }
 
+/** Whether an ordinary queue holds dead letters that a topic or `deadLetterForward` routed to it. */
+export function isCollector(queue: LiveQueueStats): boolean {
+  return queue.condition === "deadLetters" && !isForDeadLetters(queue);
+}
+
 /**
  * The queue that holds a queue's dead letters. For a dead-letter queue, this is the queue itself.
  */
@@ -62,7 +67,7 @@ export function hasDeadLetters(
   queue: LiveQueueStats,
   queues: ReadonlyMap<string, LiveQueueStats>,
 ): boolean {
-  if (deadLetterCountOf(queue, queues) > 0) return true;
+  if (deadLetterCountOf(queue, queues) > 0 || isCollector(queue)) return true;
   if (!isForDeadLetters(queue) || queue.ready + queue.leased + queue.delayed === 0) return false;
   const origin = queues.get(sourceQueueOf(queue.name));
   return origin === undefined || deadLetterQueueNameOf(origin) !== queue.name ||
@@ -73,7 +78,9 @@ export function hasDeadLetters(
 export function totalDeadLetters(queues: ReadonlyMap<string, LiveQueueStats>): number {
   let waiting = 0;
   for (const queue of queues.values()) {
-    if (isForDeadLetters(queue)) waiting += queue.ready + queue.leased + queue.delayed;
+    if (isForDeadLetters(queue) || isCollector(queue)) {
+      waiting += queue.ready + queue.leased + queue.delayed;
+    }
   }
   return waiting;
 }

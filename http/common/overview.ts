@@ -12,9 +12,10 @@ import type { Client, ClusterNode, NodeInfo, NodeStatus, QueueReport } from "../
 import type { LiveReports } from "../../client/manage/live_reports.ts";
 import { healthOf } from "../../health/cluster_health.ts";
 import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
-import { conditionOf, consumersOf } from "../../health/queue_health.ts";
+import { conditionOf, consumersOf, isFull } from "../../health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
-import { describeRoute } from "../../queue/routing/dead_letter_route.ts";
+import { describeRoute, routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import { DeadLetterCollectors } from "./dead_letter_collectors.ts";
 
 /** The minimum time for which queue statistics are cached, in milliseconds. */
 const FRESH_MS = 1_000;
@@ -80,6 +81,7 @@ export class Overviews {
   readonly #client: Client;
   readonly #now: () => number;
   readonly #reports: LiveReports;
+  readonly #collectors: DeadLetterCollectors;
   #newest: Overview | undefined;
   #newestReports: readonly QueueReport[] = [];
   #pending: Promise<Overview> | undefined;
@@ -98,6 +100,7 @@ export class Overviews {
     this.#client = client;
     this.#now = now;
     this.#reports = client.liveReports();
+    this.#collectors = new DeadLetterCollectors(client);
   }
 
   /**
@@ -154,6 +157,7 @@ export class Overviews {
     // Starts fetching node statuses, so that they arrive while the queue statistics are collected.
     await this.cluster();
     const reports = await this.#reports.next({ timeoutMs });
+    const collectors = await this.#collectors.find(reports, startMs);
     const cluster = await this.cluster();
     const monotonicMs = this.#now();
     const tookMs = monotonicMs - startMs;
@@ -166,10 +170,12 @@ export class Overviews {
     const queues = reports.map((report, i) => {
       const known = before?.queues.get(report.name);
       const isUnchanged = known !== undefined && report === this.#newestReports[i] &&
-        isSteady(known);
+        isSteady(known) && !collectors.has(report.name) && known.condition !== "deadLetters";
       return [
         report.name,
-        isUnchanged ? known : queueStatsOf(report, known, seconds, atMs),
+        isUnchanged
+          ? known
+          : queueStatsOf(report, known, seconds, atMs, collectors.has(report.name)),
       ] as const;
     });
     this.#newestReports = reports;
@@ -245,6 +251,7 @@ function queueStatsOf(
   before: LiveQueueStats | undefined,
   seconds: number,
   nowMs: number,
+  collectsDeadLetters: boolean,
 ): LiveQueueStats {
   const rateOf = (name: "published" | "acked") => {
     // The counters of a recreated queue restart at 0.
@@ -255,10 +262,15 @@ function queueStatsOf(
   const { oldestAtMs } = report;
   const { deadLetterQueue, forDeadLetters } = settings;
   const deadLetterRoute = describeRoute(settings);
+  const deadLetterTarget = routeTargetOf(settings);
   const rates = { published: rateOf("published"), acked: rateOf("acked") };
   const numbers: LiveQueueStats = {
     name,
-    condition: conditionOf(report, rates, nowMs),
+    condition: conditionOf(
+      collectsDeadLetters ? { ...report, collectsDeadLetters } : report,
+      rates,
+      nowMs,
+    ),
     paused,
     ready,
     leased,
@@ -270,6 +282,8 @@ function queueStatsOf(
     ...(oldestAtMs === undefined ? {} : { oldestAt: new Date(oldestAtMs).toISOString() }),
     ...(deadLetterQueue === "" ? {} : { deadLetterQueue }),
     ...(deadLetterRoute === undefined ? {} : { deadLetterRoute }),
+    ...(deadLetterTarget === undefined ? {} : { deadLetterTarget }),
+    ...(isFull(report) ? { isFull: true } : {}),
     ...(forDeadLetters ? { forDeadLetters } : {}),
     rates,
   };
@@ -289,6 +303,7 @@ function isSame(one: LiveQueueStats, other: LiveQueueStats): boolean {
     one.condition === other.condition && one.oldestAt === other.oldestAt &&
     one.deadLetterQueue === other.deadLetterQueue &&
     one.deadLetterRoute === other.deadLetterRoute &&
+    one.isFull === other.isFull &&
     one.forDeadLetters === other.forDeadLetters &&
     one.rates.published === other.rates.published && one.rates.acked === other.rates.acked;
 }

@@ -449,7 +449,12 @@ const liveQueueStats = {
     text,
     "For display: what happens to its dead letters, if it has no dead-letter queue.",
   ),
+  "deadLetterTarget?": annotate(
+    text,
+    "The topic:NAME or deadLetterForward that its dead letters are routed to.",
+  ),
   "forDeadLetters?": boolean,
+  "isFull?": annotate(boolean, "Whether a partition is at a size limit, so that publishers wait."),
   rates: annotate({ published: amount, acked: amount }, "Messages per second."),
 };
 
