@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasCode } from "../../client/common/errors.ts";
+import { hasCode, withPermission } from "../../client/common/errors.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../client/mod.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { amqpField } from "../../queue/ports/reserved_tags.ts";
@@ -73,7 +73,7 @@ async function declare(
   const described = channel.virtualHost.describe("exchange", exchange);
   const builtIn = builtInDeclaration(exchange);
   if (builtIn !== undefined) return checkEquivalent(described, declaration, builtIn);
-  let topic = await findTopic(channel, exchange);
+  let topic = await findTopic(channel, exchange, "manage");
   if (topic === undefined && exchange.startsWith("amq.")) {
     const text = `exchange name '${exchange}' contains reserved prefix 'amq.*'`;
     throw new AmqpError("ACCESS_REFUSED", text);
@@ -100,7 +100,7 @@ export async function deleteExchange(
     throw new AmqpError("ACCESS_REFUSED", `deletion of system ${described} not allowed`);
   }
   for (let retries = 0;; retries++) {
-    const topic = await findTopic(channel, exchange);
+    const topic = await findTopic(channel, exchange, "manage");
     if (topic === undefined) break;
     if (ifUnused && topic.subscriptions > 0) {
       throw new AmqpError("PRECONDITION_FAILED", `${described} in use`);
@@ -157,7 +157,7 @@ export async function bindQueue(
   method: MethodOf<"queue.bind">,
 ): Promise<void> {
   checkNotDefault(method.exchange);
-  const queue = await findQueue(channel, method.queue);
+  const queue = await findQueue(channel, method.queue, { needs: "publish" });
   const topic = await topicToBind(channel, method.exchange);
   try {
     await subscribe(channel, topic, queue.name, withDefaultKey(channel, method));
@@ -173,13 +173,15 @@ export async function unbindQueue(
   method: MethodOf<"queue.unbind">,
 ): Promise<void> {
   checkNotDefault(method.exchange);
-  const queue = await findQueue(channel, method.queue).catch(async (error) => {
-    const code = error instanceof AmqpError ? error.code : undefined;
-    // A deleted queue has no bindings.
-    if (code === ReplyCode.NOT_FOUND && method.queue !== "") return;
-    // Another connection's exclusive queue only protects the bindings that it has.
-    if (code !== ReplyCode.RESOURCE_LOCKED || await isBound(channel, method)) throw error;
-  });
+  const queue = await findQueue(channel, method.queue, { needs: "publish" }).catch(
+    async (error) => {
+      const code = error instanceof AmqpError ? error.code : undefined;
+      // A deleted queue has no bindings.
+      if (code === ReplyCode.NOT_FOUND && method.queue !== "") return;
+      // Another connection's exclusive queue only protects the bindings that it has.
+      if (code !== ReplyCode.RESOURCE_LOCKED || await isBound(channel, method)) throw error;
+    },
+  );
   if (queue) {
     await unsubscribe(channel, method.exchange, queue.name, withDefaultKey(channel, method));
   }
@@ -227,7 +229,7 @@ async function unsubscribe(
   target: string,
   binding: Binding,
 ): Promise<void> {
-  const topic = await findTopic(channel, exchange);
+  const topic = await findTopic(channel, exchange, "consume");
   if (topic === undefined) return;
   for (const filter of possibleFilters(channel, topic, binding)) {
     await channel.client.topic(topic.name).unsubscribe(target, filter);
@@ -280,6 +282,8 @@ function checkNotDefault(exchange: string): void {
 async function findTopic(
   { client, virtualHost }: ChannelContext,
   exchange: string,
+  /** The permission for a denial to name. Omit it if any is enough. */
+  need?: "consume" | "manage",
 ): Promise<TopicInfo | undefined> {
   const name = virtualHost.toNative(exchange);
   try {
@@ -287,13 +291,13 @@ async function findTopic(
     return isDeleted(topic) ? undefined : topic;
   } catch (error) {
     if (error instanceof TopicNotFoundError) return undefined;
-    throw error;
+    throw need === undefined ? error : withPermission(error, "access", need, topicTarget(name));
   }
 }
 
 /** Finds the topic of an exchange, and creates that of a built-in one. */
 async function topicToBind(channel: ChannelContext, exchange: string): Promise<TopicInfo> {
-  const topic = await findTopic(channel, exchange);
+  const topic = await findTopic(channel, exchange, "consume");
   if (topic !== undefined) return topic;
   const builtIn = builtInDeclaration(exchange);
   if (builtIn === undefined) throw noExchange(channel.virtualHost, exchange);

@@ -15,8 +15,8 @@ import { AbandonedQueues, pollWhile } from "./lost_sessions.ts";
 export interface QueuePurpose {
   /** Restarts the timer of `x-expires`. */
   readonly use?: boolean;
-  /** The permission for a denial to name. The node's denial of a lookup can only give examples. */
-  readonly needs?: "consume" | "manage";
+  /** The permission for a denial to name. Omit it if any is enough. */
+  readonly needs?: "publish" | "consume" | "manage";
 }
 
 /**
@@ -44,7 +44,12 @@ export async function lookUpQueue(
   { use = false, needs }: QueuePurpose = {},
 ): Promise<QueueInfo | undefined> {
   const { core } = channel.connection;
-  const request = { kind: "findQueue", name: channel.virtualHost.toNative(name), use } as const;
+  const request = {
+    kind: "findQueue",
+    name: channel.virtualHost.toNative(name),
+    use,
+    ...needs && { needs: [needs] },
+  } as const;
   const isPending = ({ queue, isOwnerDisconnected }: ReplyTo<"findQueue">): boolean =>
     isOwnerDisconnected === true && !ownsQueue(core, queue);
   const what = `look up queue ${JSON.stringify(request.name)}`;
@@ -53,7 +58,7 @@ export async function lookUpQueue(
     ({ queue } = await pollWhile(channel, isPending, () => core.shards.request(what, request, {})));
   } catch (error) {
     if (hasCode(error, ErrorCode.queueNotFound)) return undefined;
-    throw withAccessText(channel, name, error, needs);
+    throw withAccessText(channel, name, error);
   }
   if ("topic" in queue) return undefined;
   if (queue.owner !== undefined && !ownsQueue(core, queue)) throw queueLocked(channel, name);
@@ -94,13 +99,10 @@ export function withAccessText(
   channel: ChannelContext,
   name: string,
   error: unknown,
-  needs?: QueuePurpose["needs"],
 ): unknown {
   if (!hasCode(error, ErrorCode.permissionDenied)) return error;
   const { virtualHost, connection: { user } } = channel;
-  const fix = needs !== undefined
-    ? `this requires the permission ${needs}=${virtualHost.toNative(name)}`
-    : error.message.slice(Math.max(0, error.message.lastIndexOf("this requires ")));
+  const fix = error.message.slice(Math.max(0, error.message.lastIndexOf("this requires ")));
   return new AmqpError(
     "ACCESS_REFUSED",
     `access to ${virtualHost.describe("queue", name)} refused for user '${user}': ${fix}`,

@@ -122,7 +122,9 @@ function declare(channel: ChannelContext, name: string, method: Declare): Promis
   const tags = declarationOf(method, what);
   return untilDecided(channel, name, async () => {
     // The lookup comes first, because it needs neither a commit nor the permission `manage`.
-    const queue = method.queue === "" ? undefined : await lookUpQueue(channel, name, { use: true });
+    const queue = method.queue === ""
+      ? undefined
+      : await lookUpQueue(channel, name, { use: true, needs: "manage" });
     if (queue === undefined) return await create(channel, name, tags, method.exclusive);
     if (method.exclusive !== (queue.owner !== undefined)) throw queueLocked(channel, name);
     checkEquivalence(queue.settings, tags, method.exclusive, what);

@@ -303,6 +303,12 @@ function targetOf(id: string): { readonly place: MessagePlace; readonly token?: 
   throw argumentTypeError(`Invalid batch id ${showValue(id)}: expected QUEUE/PARTITION/OFFSET`);
 }
 
+const BATCH_VERBS = {
+  findBatch: [],
+  sealBatch: ["publish"],
+  cancelBatch: ["cancel", "publish", "manage"],
+} as const;
+
 function requestForBatch(
   core: ClientCore,
   place: MessagePlace,
@@ -314,7 +320,8 @@ function requestForBatch(
 ): Promise<BatchStatus> {
   const { queue, partition, offset } = place;
   return withFreshQueue(core, queue, async () => {
-    const { id, shard } = partitionOf(await core.queues.find(queue, options), partition, "find");
+    const info = await core.queues.find(queue, options, ...BATCH_VERBS[fields.kind]);
+    const { id, shard } = partitionOf(info, partition, "find");
     const request = { ...fields, partitionId: id, offset };
     const what = `${verb} batch ${formatMessageId(place)}`;
     const { batch } = await core.shards.request<typeof fields.kind>(what, request, options, shard);

@@ -6,9 +6,11 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { type Client, ErrorCode, FlowMQError, RequestTimeoutError } from "../../mod.ts";
 import { replyQueueOf } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
+import { type AmqpChannel, AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
 import { grantUntilAllowed } from "./named_permissions.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -94,6 +96,42 @@ Deno.test("granting the permission that a denial names allows each SQS action", 
       assertEquals(response.status, 200, `${action}: ${text}`);
     });
     assertEquals(granted, expected, action);
+  }
+});
+
+Deno.test("granting the permission that a denial names allows each AMQP method", async () => {
+  await using amqp = await AmqpCluster.start();
+  await using admin = await connectAdmin(amqp.cluster);
+  const publish = (exchange: string, key: string) => (channel: AmqpChannel) =>
+    new Promise((resolve, reject) => {
+      channel.on("error", reject).on("ack", resolve);
+      channel.publish(exchange, key, Buffer.from("x"));
+    });
+  const methods: [call: (channel: AmqpChannel) => Promise<unknown>, ...granted: string[]][] = [
+    [(channel) => channel.assertQueue("q"), "manage=q"],
+    [(channel) => channel.checkQueue("q"), "monitor=q"],
+    [(channel) => channel.assertExchange("x", "direct"), "manage=topic:x"],
+    [(channel) => channel.checkExchange("x"), "monitor=topic:x"],
+    [(channel) => channel.bindQueue("q", "x", "a"), "publish=q", "consume=topic:x"],
+    [publish("", "q"), "publish=q"],
+    [publish("x", "a"), "publish=topic:x"],
+    [(channel) => channel.get("q"), "consume=q"],
+    [(channel) => channel.consume("q", () => {}), "consume=q"],
+    [(channel) => channel.unbindQueue("q", "x", "a"), "publish=q", "consume=topic:x"],
+    [(channel) => channel.purgeQueue("q"), "manage=q"],
+    [(channel) => channel.deleteExchange("x"), "manage=topic:x"],
+    [(channel) => channel.deleteQueue("q"), "manage=q"],
+  ];
+  for (const [call, ...expected] of methods) {
+    const granted = await grantUntilAllowed(admin, `${call}`, async (password) => {
+      const connection = await amqp.connect(1, { password });
+      const channel = (await connection.createConfirmChannel()).on("error", () => {});
+      const error = await call(channel).then(() => undefined, (error) => error);
+      await connection.close();
+      // amqplib puts the reply text in quotes.
+      return error?.message.replace(/"$/, "");
+    });
+    assertEquals(granted, expected, `${call}`);
   }
 });
 

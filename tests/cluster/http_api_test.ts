@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Errors } from "npm:typebox@1.4.7/schema";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
+import { grantUntilAllowed } from "./named_permissions.ts";
 
 type Json = Record<string, unknown>;
 
@@ -182,6 +183,25 @@ Deno.test("the API implements every operation of /openapi.json, and responses ma
     if (name === "receiveMessages") {
       known.LEASE = (value["messages"] as { leaseId: string }[])[0]!.leaseId;
     }
+  }
+  assertEquals(node.errors, []);
+});
+
+Deno.test("granting the permission that a denial names allows each operation", async () => {
+  await using node = await HttpNode.start();
+  node.cluster.ignoreStalls();
+  await node.json("PUT /v1/queues/orders.dead");
+  await using stranger = await node.cluster.connect();
+  const { token } = await stranger.users.add("admin", ["admin"]);
+  await using admin = await node.cluster.connect(1, "test", { token });
+  for (const [name, [what, , asked]] of Object.entries(tries)) {
+    // With a second shard, a new permission would take effect only after it was copied there.
+    if (name === "editCluster") continue;
+    await grantUntilAllowed(admin, name, async (token) => {
+      const headers = { authorization: `Bearer ${token}` };
+      const response = await node.ask(what.replace("LEASE", "1.0.1"), { headers, ...asked });
+      return response.status === 403 ? (await response.json()).detail : undefined;
+    });
   }
   assertEquals(node.errors, []);
 });

@@ -20,6 +20,7 @@ import {
 import { type Verb, VERBS } from "../../queue/tables/access.ts";
 import { insertNumbers, openSqlite } from "../outbox/databases.ts";
 import { addFormerNode } from "./former_node.ts";
+import { grantUntilAllowed } from "./named_permissions.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { makeUsedQueue, USED_QUEUE } from "./used_queue.ts";
 
@@ -275,6 +276,33 @@ Deno.test("each call succeeds with its permission and fails without it", async (
       [name, [, ...may]],
     ) => [name, VERBS.filter((verb) => verb === "admin" || may.includes(verb))]);
   assertEquals(found, Object.fromEntries(wanted));
+});
+
+Deno.test("granting the permission that a denial names allows each call", async () => {
+  await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
+  await using stranger = await cluster.connect();
+  const { token } = await stranger.users.add("admin", ["admin"]);
+  await using admin = await cluster.connect(1, "test", { token });
+  await addFormerNode(admin);
+  await Promise.all(
+    Object.entries(WHO_MAY).map(async ([what, [call]], index) => {
+      const name = `q${index}`;
+      await makeUsedQueue(admin, name);
+      if (what.startsWith("Users.")) await admin.users.add(name, ["monitor"]);
+      await grantUntilAllowed(admin, what, async (token) => {
+        await using client = await cluster.connect(1, "test", { token });
+        try {
+          return void await call(client.queue(name), client, admin);
+        } catch (error) {
+          if (
+            !(error instanceof FlowMQError && error.code === ErrorCode.permissionDenied)
+          ) throw error;
+          return error.message;
+        }
+      });
+    }),
+  );
 });
 
 Deno.test("the permission table covers every client call", () => {
