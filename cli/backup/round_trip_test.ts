@@ -72,3 +72,31 @@ Deno.test("a backup of a busy cluster restores every message, into different sha
     }
   });
 });
+
+Deno.test("a queue with history can be restored again after its restored copy was used", async () => {
+  await withDirectory(async (directory) => {
+    const path = `${directory}/all.backup`;
+    const names = ["first", "second", "third"];
+    for (const [round, name] of names.entries()) {
+      await using cluster = await TestCluster.start(1);
+      const call = (...words: string[]) =>
+        flowmq([...words, "--json", "--server", cluster.server()]);
+      if (round > 0) assertEquals((await call("restore", path)).stderr, []);
+      await using client = await cluster.connect(1, name);
+      await client.ensureQueue("jobs", { historyMs: 3_600_000 });
+      // Session ids are log indexes, so the clusters have some of them in common.
+      await Promise.all(Array.from({ length: 30 }, async () => {
+        await using publisher = await cluster.connect(1, name);
+        await publisher.queue("jobs").publish(name);
+      }));
+      if (round > 0) await Deno.remove(path);
+      assertEquals((await call("backup", path)).stderr, []);
+      const messages = await Array.fromAsync(client.queue("jobs").peek());
+      assertEquals(messages.length, 30 * (round + 1));
+      for (const message of messages) {
+        const { happenings } = await client.messageHistory(message.id);
+        assert(JSON.stringify(happenings).includes(`"${message.text()}"`), message.id);
+      }
+    }
+  });
+});
