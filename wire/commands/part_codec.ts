@@ -118,6 +118,11 @@ function withArrays(value: unknown, reader: ArrayReader): unknown {
   if (typeof record.u32 === "number") return reader.take(record.u32, Uint32Array);
   if (typeof record.u8 === "number") return reader.take(record.u8, Uint8Array);
   for (const name of Object.keys(record)) record[name] = withArrays(record[name], reader);
+  // A carried part has no default settings, and is encoded with `undefined` for each of them.
+  if (typeof record.settings === "object" && record.settings !== null) {
+    const settings = record.settings as Record<string, unknown>;
+    for (const name in settings) if (settings[name] === undefined) delete settings[name];
+  }
   return record;
 }
 
