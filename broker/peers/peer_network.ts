@@ -105,6 +105,8 @@ export interface PeerConnections extends PeerSender {
    * retries.
    */
   sendRaft(to: NodeId, parts: readonly Uint8Array[]): boolean;
+  /** The client address from a node's last hello. Only thread 0 has it. */
+  clientAddress?(id: NodeId): string | undefined;
   /** Pings all peers, and closes dead connections. Call periodically. */
   check(): void;
   close(): void;

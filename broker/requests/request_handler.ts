@@ -26,6 +26,8 @@ export interface RequestHost extends ServingHost {
   readonly shards: ShardRunner;
   /** The other members that this node is connected to. */
   connectedPeers(): readonly number[];
+  /** The client address of another node, if this thread knows it. */
+  clientAddressOf(node: number): string | undefined;
   /** See `uid` in the welcome. */
   clusterUid(): string;
   /**
@@ -74,7 +76,8 @@ export class RequestHandler {
     if (frame.type === RequestType.ping) {
       if (readRequest(link, frame) === undefined) return;
       const peers = this.#host.connectedPeers();
-      return respond(link, frame, { kind: "pong", peers, uid: this.#host.clusterUid() });
+      const addresses = peers.flatMap((node) => this.#host.clientAddressOf(node) ?? []);
+      return respond(link, frame, { kind: "pong", peers, uid: this.#host.clusterUid(), addresses });
     }
     const { shards, shardCount, passOn } = this.#host;
     const shard = shards.get(frame.shard);

@@ -168,6 +168,7 @@ export class NodeThread {
       autoCreate,
       shards: this.runner,
       connectedPeers: () => members.others.filter(isConnected),
+      clientAddressOf: (node) => peers.clientAddress?.(node),
       clusterUid,
       passOn: host.passOn,
     });

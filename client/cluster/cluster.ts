@@ -65,7 +65,7 @@ export class Cluster {
   /** The advertised client address of each node. */
   readonly #nodeAddress = new Map<number, string>();
   /** The nodes for which the last map had an address. */
-  #mappedNodes: readonly number[] = [];
+  #mappedNodes: readonly NodeInfo[] = [];
   readonly #connections = new Map<number, Connection>();
   readonly #threads: ThreadConnections;
   /**
@@ -255,10 +255,12 @@ export class Cluster {
     return map;
   }
 
-  /** Fetches the addresses of new nodes while a node that knows them is still there. */
-  #peersListed(connection: Connection, peers: readonly number[]): void {
-    if (peers.every((id) => this.#mappedNodes.includes(id))) return;
-    this.#sharedMapFrom(connection).catch(() => {});
+  /** Fetches the addresses of new and moved nodes while a node that knows them is still there. */
+  #peersListed(connection: Connection, ids: readonly number[], addresses: readonly string[]): void {
+    const mapped = this.#mappedNodes;
+    const isCurrent = ids.every((id) => mapped.some((node) => node.id === id)) &&
+      addresses.every((address) => mapped.some((node) => node.address === address));
+    if (!isCurrent) this.#sharedMapFrom(connection).catch(() => {});
   }
 
   async #hedge(
@@ -414,7 +416,7 @@ export class Cluster {
 
   #applyMap(map: ClusterMetadata, from: Connection): void {
     this.#mapMs = this.runtime.clock.monotonic();
-    this.#mappedNodes = map.nodes.filter(({ address }) => address !== null).map(({ id }) => id);
+    this.#mappedNodes = map.nodes.filter(({ address }) => address !== null);
     const { staysWithServers, isHttp = false } = this.runtime.dialer;
     const advertised = new Map(
       map.nodes.map((node) => [node.id, advertisedAddressOf(node, isHttp)]),
@@ -501,7 +503,7 @@ export class Cluster {
   async #connect(address: Address): Promise<Connection> {
     const events: ConnectionEvents = {
       pushed: this.#onPush,
-      peersListed: (connection, peers) => this.#peersListed(connection, peers),
+      peersListed: (connection, ids, addresses) => this.#peersListed(connection, ids, addresses),
       uidReported: (connection, uid) => this.#uidReported(connection, uid),
       ended: (connection) => this.#ended(connection),
     };

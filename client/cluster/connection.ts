@@ -49,8 +49,8 @@ export interface ReplyHandler {
 export interface ConnectionEvents {
   /** Called for a push frame. If this throws, the connection ends. */
   pushed(connection: Connection, frame: Frame): void;
-  /** Called with the ids of the other nodes that a ping response lists. */
-  peersListed(connection: Connection, peers: readonly number[]): void;
+  /** Called with the ids and addresses of the other nodes that a ping response lists. */
+  peersListed(connection: Connection, peers: readonly number[], addresses: readonly string[]): void;
   /** Called with the cluster's uid from a ping response. */
   uidReported(connection: Connection, uid: string): void;
   /** Called after the connection has ended and all pending requests have failed. */
@@ -326,14 +326,14 @@ export class Connection {
   }
 
   #ping(nowMs: number): void {
-    this.request({ kind: "ping" }, 0, ({ peers = [], uid }) => {
+    this.request({ kind: "ping" }, 0, ({ peers = [], addresses = [], uid }) => {
       if (uid) {
         this.#uidPingsLeft = 0;
         this.#events.uidReported(this, uid);
         if (this.isEnded) return;
       }
       this.#isKnownAlive = this.#oldest?.purpose === "work";
-      this.#events.peersListed(this, peers);
+      this.#events.peersListed(this, peers, addresses);
     }).catch(() => {});
     this.#isPinging = true;
     this.#pingedAtMs = nowMs;

@@ -361,8 +361,11 @@ export const clusterRequests = {
 
 export const clusterReplies = {
   welcome: [129, welcome],
-  /** `peers` has the ids of the connected nodes, so that a client notices new ones. */
-  pong: [130, { "peers?": [uint], "uid?": text }],
+  /**
+   * `peers` has the ids of the connected nodes, and `addresses` their client addresses, so that a
+   * client notices new and moved ones.
+   */
+  pong: [130, { "peers?": [uint], "uid?": text, "addresses?": [text] }],
   metadataReply: [131, metadata],
   nodeStatusReply: [132, nodeStatus],
   /**

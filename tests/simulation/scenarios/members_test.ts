@@ -10,6 +10,7 @@ import { nodeOf } from "../../../broker/mod.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { EncodableCommand } from "../../../wire/mod.ts";
 import { ADMIN_TOKEN, type SimulatedNode } from "../cluster.ts";
+import { Machine } from "../world/world.ts";
 import { ScenarioHarness, type ScenarioOptions } from "./harness.ts";
 
 /** A cluster with a member list, and a queue that has a partition in each shard. */
@@ -157,6 +158,35 @@ for (const isBusy of [false, true]) {
     await stage.end();
   });
 }
+
+Deno.test("a client follows nodes that move to new addresses one by one, its leader last", async () => {
+  const { stage, publish } = await startStage(3, { shards: 1 });
+  const { cluster, world } = stage;
+  await publish();
+  for (const node of [...stage.followers, stage.leader]) {
+    node.kill();
+    cluster.network.swapAddresses(node.machine, new Machine(world, `10.0.2.${node.id}`));
+    node.start();
+    await stage.pass(3_000);
+  }
+  await publish();
+  await stage.end();
+});
+
+Deno.test("a client follows a cluster whose nodes are all replaced within seconds", async () => {
+  const { stage, publish } = await startStage(4, { shards: 1 });
+  const { cluster } = stage;
+  await publish();
+  for (const old of [...stage.followers, stage.leader]) {
+    const added = cluster.addNode();
+    added.start();
+    await stage.until(() => added.running !== undefined);
+    await remove(stage, old);
+    await stage.until(() => old.isGone);
+  }
+  await publish();
+  await stage.end();
+});
 
 Deno.test("a drained node leads no shard but still votes", async () => {
   const { stage, publish } = await startStage(2);
