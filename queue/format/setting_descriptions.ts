@@ -80,7 +80,8 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   deadLetterRoutingKey:
     "The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's own.",
   discardDeadLetters: "Drop messages instead of dead-lettering them.",
-  deadLetterOverflow: "Dead-letter the messages that dropOldest removes instead of dropping them.",
+  deadLetterOverflow:
+    "Dead-letter the messages that dropOldest removes or failWhenFull rejects. Such a publish still fails.",
   maxPriority:
     "New messages with a higher priority are ordered as if they had this one, so 0 ignores priorities. Their dead letters and copies keep the original.",
   sqsAttributes:

@@ -178,7 +178,10 @@ export interface QueueSettings {
   readonly deadLetterRoutingKey: string;
   /** Drop messages instead of dead-lettering them. @default {false} */
   readonly discardDeadLetters: boolean;
-  /** Dead-letter the messages that dropOldest removes instead of dropping them. @default {false} */
+  /**
+   * Dead-letter the messages that dropOldest removes or failWhenFull rejects. Such a publish still fails.
+   * @default {false}
+   */
   readonly deadLetterOverflow: boolean;
   /**
    * New messages with a higher priority are ordered as if they had this one, so 0 ignores priorities. Their dead
