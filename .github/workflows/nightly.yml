@@ -30,6 +30,8 @@ jobs:
           - name: simulator
             # Each run starts at seeds that no earlier run has reached.
             command: deno task test:sim --seed "${GITHUB_RUN_NUMBER}000000" --duration 60m --keep-going
+          - name: random settings and operations
+            command: deno task test:random --seed "${GITHUB_RUN_NUMBER}000000" --seeds 10000 --keep-going
           - name: AMQP simulator
             command: FLOWMQ_AMQP_SEEDS=200 deno test -A tests/simulation/scenarios/amqp_faults_test.ts
           - name: queue model
