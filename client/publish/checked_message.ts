@@ -117,7 +117,9 @@ function headersOf(
   request: ReplyAddress | undefined,
   membership: Membership | undefined,
 ): Uint8Array | undefined {
-  const given = withJobId(routedHeaders(properties), properties.jobId);
+  // A stored message that is republished has the `jobId` of its old job.
+  const jobId = "offset" in properties ? undefined : properties.jobId;
+  const given = withJobId(routedHeaders(properties), jobId);
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }
