@@ -1,6 +1,6 @@
 /**
  * The offsets that a partition has skipped, because they may be in the ids of messages that it
- * never had (`catalog/offset_floors.ts`). A gap can span trillions of offsets, so it is a range.
+ * never had (`offset_floors.ts`). A gap can span trillions of offsets, so it is a range.
  *
  * @module
  */
