@@ -151,7 +151,9 @@ Deno.test("flowmq serve reports an address that it cannot bind, and the flag to 
         ["--peer", "192.0.2.1:17402", "it is not an address of this machine"],
       ] as const
     ) {
-      const words = ["--listen=127.0.0.1:0", "--peer=127.0.0.1:0", `${flag}=${address}`];
+      const words = ["--listen", "--peer"].map((one) =>
+        `${one}=${one === flag ? address : "127.0.0.1:0"}`
+      );
       const { code, stderr } = await flowmq(["serve", `--data=${directory}`, ...words]);
       assertEquals(code, ExitCode.addressInUse);
       assertEquals(stderr, [
@@ -741,7 +743,7 @@ Deno.test("flowmq msg history shows acked messages, and queue replay republishes
     const soon = await call("queue replay mail --since 1ms --json");
     assertEquals(JSON.parse(soon.stdout).replayed, 0);
     assertEquals((await call("queue replay mail")).code, ExitCode.usage);
-    assertMatch((await call("msg history mail/0/9")).stderr[0]!, /mail\/0\/9 is not published yet/);
+    assertMatch((await call("msg history mail/0/9")).stderr[0]!, /mail\/0\/9 was not published/);
   });
 });
 

@@ -67,10 +67,11 @@ Deno.test("a waiter learns what replaced its job, and a batch does not wait for 
   await client.createQueue("docs", { resultTtlMs: 60_000 });
   const batch = await client.createBatch({ completion: { queue: "done", body: "done" } });
   const { id } = await batch.add("docs", "first", HOUR);
-  await batch.seal();
   const waiting = assertRejects(() => client.waitForJob(id), FlowMQError, "replaced by docs/0/1");
-  await client.queue("docs").publish("second", HOUR);
+  const second = await batch.add("docs", "second", HOUR);
   await waiting;
+  await batch.seal();
+  await client.cancelJob(second.id);
   assertEquals((await client.queue("done").receive({ waitMs: 10_000 })).length, 1);
 });
 

@@ -148,11 +148,13 @@ Deno.test("actions with a queueId leave the messages of a recreated queue alone"
   await using client = await node.cluster.connect();
   await client.createQueue("jobs");
   const dead = client.queue("jobs.dead");
+  let first = 0;
   const fill = async () => {
-    await dead.publishBatch([{ body: "a" }, { body: "b" }, { body: "c" }, { body: "d" }]);
+    first = (await dead.publish("a")).offset;
+    await dead.publishBatch([{ body: "b" }, { body: "c" }, { body: "d" }]);
     const { deadLetters } = await node.json("GET /v1/queues/jobs/dead-letters:search");
     const { messages } = await node.json("GET /v1/queues/jobs.dead/messages");
-    const { message } = await node.json("GET /v1/queues/jobs.dead/messages/0/0");
+    const { message } = await node.json(`GET /v1/queues/jobs.dead/messages/0/${first}`);
     const shown = [deadLetters, messages, message].flat() as { queueId: number }[];
     const queueIds = [...new Set(shown.map(({ queueId }) => queueId))];
     assertEquals(queueIds.length, 1);
@@ -162,13 +164,13 @@ Deno.test("actions with a queueId leave the messages of a recreated queue alone"
     const letters = "POST /v1/queues/jobs/dead-letters";
     const messages = "/v1/queues/jobs.dead/messages/0";
     const { deleted } = await node.json(`${letters}:delete`, {
-      body: { ids: ["jobs.dead/0/0"], queueId },
+      body: { ids: [`jobs.dead/0/${first}`], queueId },
     });
     const { moved } = await node.json(`${letters}:redrive`, {
-      body: { ids: ["jobs.dead/0/1"], to: "jobs", queueId },
+      body: { ids: [`jobs.dead/0/${first + 1}`], to: "jobs", queueId },
     });
-    const removed = await node.json(`DELETE ${messages}/2?queueId=${queueId}`);
-    const promoted = await node.json(`POST ${messages}/3:promote?queueId=${queueId}`);
+    const removed = await node.json(`DELETE ${messages}/${first + 2}?queueId=${queueId}`);
+    const promoted = await node.json(`POST ${messages}/${first + 3}:promote?queueId=${queueId}`);
     return [
       deleted,
       moved,

@@ -103,6 +103,11 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   ],
   "Client.batch": [onBatch(({ id }, client) => client.batch(id)), ...ALL],
   "Client.batches": [({ name }, client) => client.batches(name), ...ALL],
+  "Client.batchMembers": [
+    onBatch(({ id }, client) => Array.fromAsync(client.batchMembers(id))),
+    "publish",
+    "consume",
+  ],
   "Client.waitForBatch": [
     onBatch(async (batch, client) => {
       await batch.seal();

@@ -148,19 +148,15 @@ Deno.test("jobs with sessionless leases", async (t) => {
     assertStringIncludes(await post("exact/messages:settle", many), "the limit is 131072");
   });
 
-  await t.step("a member's key must include the id of a batch that has a key", async () => {
+  await t.step("a member's key is scoped to its batch", async () => {
     const completion = { queue: "keyed" };
     const keyed = await client.createBatch({ completion, unique: "album" });
     const plain = await client.createBatch({ completion });
-    const join = ({ ticket }: typeof keyed, unique: string) =>
-      node.json(`POST /v1/queues/members/messages?join=${ticket}&unique=${unique}`, { body: "x" });
-    assertStringIncludes(`${(await join(keyed, "photo"))["detail"]}`, 'key "photo" to batch');
-    assert("offset" in await join(keyed, `${keyed.id}:photo`));
-    assert("offset" in await join(plain, "photo"));
-    const { leaseId } = await lease("members");
-    const publish = [{ queue: "members", body: "", unique: "child", joinBatch: true }];
-    const child = () => settle("members", { leaseId, operation: "ack", publish });
-    await assertRejects(child, TypeError, "Include the batch id");
+    const join = ({ ticket }: typeof keyed) =>
+      node.json(`POST /v1/queues/members/messages?join=${ticket}&unique=photo`, { body: "x" });
+    const offsets = [];
+    for (const batch of [keyed, plain, keyed]) offsets.push((await join(batch))["offset"]);
+    assertEquals(offsets, [0, 1, 0]);
   });
 
   await t.step("an SQS MessageId has the offset, and a delete stores no result", async () => {

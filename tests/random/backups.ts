@@ -30,7 +30,7 @@ export async function backUp(run: Run, client: Client): Promise<void> {
 
 /** Restores all queues and topics, and replaces those that exist. */
 export function restore(run: Run, client: Client, { bytes }: Backup): Promise<Outcome<void>> {
-  return run.calls.make("restore", [`${bytes.length} bytes`], async () => {
+  return run.calls.make("restore", [], async () => {
     const restorer = new Restorer(await BackupReader.open([bytes], "random.backup"), {});
     const id = `r${run.random.below(1e9)}`;
     await runRestore(client, restorer, {

@@ -112,6 +112,7 @@ function documentedCode(error: unknown): string | undefined {
 }
 
 function summary(value: unknown): string {
-  if (value instanceof Uint8Array) return `${value.length} bytes`;
+  // The size of a backup varies, because the names of reply queues come from a secure generator.
+  if (value instanceof Uint8Array) return "bytes";
   return (JSON.stringify(value) ?? "ok").slice(0, 160);
 }

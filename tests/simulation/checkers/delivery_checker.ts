@@ -67,9 +67,9 @@ export class DeliveryChecker {
       const deliveryCount = deliveries.deliveryCount[i]!;
       const name = `${deliveries.sessionId[i]}/${deliveries.consumerId[i]}`;
       const what = `${partition.queue}/${partition.number} offset ${offset} to ${name}`;
-      const lease = partition.messages[offset]?.lease;
+      const lease = partition.messageAt(offset)?.lease;
       if (!partition.paused && lease?.isReserved && nameOfConsumer(lease.consumer) === name) {
-        const message = partition.messages[offset]!;
+        const message = partition.messageAt(offset)!;
         partition.deliverReserved(message);
         this.#checkAlone(entry, message, lease.consumer, what);
         continue;
@@ -163,7 +163,7 @@ export class DeliveryChecker {
     );
     if (lastsMs > 1) return;
     // A 1 ms lease expires as soon as the response is sent.
-    for (const { offset } of messages) partition.lose(partition.messages[offset]!);
+    for (const { offset } of messages) partition.lose(partition.messageAt(offset)!);
     this.#host.count("queue: messages received with a brief lease", messages.length);
   }
 
@@ -175,7 +175,7 @@ export class DeliveryChecker {
     what: string,
     together?: readonly ModelMessage[],
   ): ModelMessage {
-    const message = partition.messages[offset];
+    const message = partition.messageAt(offset);
     if (message === undefined) this.#host.violated("only messages are delivered", entry, what);
     if (partition.paused) this.#host.violated("a paused queue delivers nothing", entry, what);
     if (message.state !== "ready") {
@@ -212,7 +212,7 @@ export class DeliveryChecker {
    */
   #reserve(entry: Entry, { sessionId, consumerId, partitionId, offset }: ReservedEffect): void {
     const partition = this.#host.partition(entry, partitionId);
-    const message = partition.messages[offset]!;
+    const message = partition.messageAt(offset)!;
     const consumer = partition.consumers.get(`${sessionId}/${consumerId}`)!;
     const what = `${partition.queue}/${partition.number} offset ${offset}`;
     if (message.state !== "ready" || !message.isPoisonCandidate || !this.#isReceiving(consumer)) {

@@ -86,7 +86,7 @@ export class QueueChecker {
     this.jobs = new JobChecker(world, {
       find: ({ queue, partition: number, offset }) => {
         const partition = this.#partition(queue, number);
-        const message = partition?.messages[offset];
+        const message = partition?.messageAt(offset);
         return message && { partition: partition!, message };
       },
       partitionsOf: (queue) => this.#partitions().filter((one) => one.queue === queue).toArray(),
@@ -375,7 +375,7 @@ export class QueueChecker {
   }
 
   #message(queue: string, partition: number, offset: number): ModelMessage | undefined {
-    return this.#partition(queue, partition)?.messages[offset];
+    return this.#partition(queue, partition)?.messageAt(offset);
   }
 
   #partition(queue: string, number: number): ModelPartition | undefined {

@@ -109,7 +109,7 @@ export class JobBatchModel {
   stored(host: ShardHost, entry: Entry, partition: ModelPartition, firstOffset: number): void {
     if (this.#batches.size === 0) return;
     const command = decodeCommand(entry.data);
-    for (const [position, message] of partition.messages.slice(firstOffset).entries()) {
+    for (const [position, message] of partition.messagesFrom(firstOffset).entries()) {
       const membership = membershipAt(command, position);
       const batch = membership && this.#batchOf(membership.ticket);
       if (batch === undefined) continue;
@@ -157,7 +157,7 @@ export class JobBatchModel {
     offset: number,
     reply: Reply,
   ): void {
-    const completion = partition.messages[offset];
+    const completion = partition.messageAt(offset);
     const batch = completion && this.#completions.get(completion);
     if (batch && reply.kind === "jobBatch" && reply.batch.state === "sealed") batch.isSealed = true;
     const hasEnded = reply.kind === "jobBatch"

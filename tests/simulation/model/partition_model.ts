@@ -90,7 +90,10 @@ export class ModelPartition {
   /** Whether it was added while its queue was in use. */
   cameLater = false;
   isTopic = false;
+  /** Skips ahead in a recreated queue, and after a restore or a recovery. */
+  nextOffset = 0;
   readonly messages: ModelMessage[] = [];
+  readonly #byOffset = new Map<number, ModelMessage>();
   /** How many messages are in each state. */
   readonly counts: Record<MessageState, number> = {
     ready: 0,
@@ -164,6 +167,14 @@ export class ModelPartition {
     this.texts = new DedupModel(number);
     this.jobs = new JobRecordModel(settings.resultTtlMs);
     this.#limitRate();
+  }
+
+  messageAt(offset: number): ModelMessage | undefined {
+    return this.#byOffset.get(offset);
+  }
+
+  messagesFrom(offset: number): ModelMessage[] {
+    return this.messages.slice(this.messages.findLastIndex((one) => one.offset < offset) + 1);
   }
 
   /** Number of ready, delayed and leased messages. */
@@ -324,7 +335,7 @@ export class ModelPartition {
     const isDelayed = dueMs > nowMs;
     const stored: ModelMessage = {
       ...message,
-      offset: this.messages.length,
+      offset: this.nextOffset++,
       formerPlaces: [],
       state: isRepeat ? "repeated" : isDelayed ? "delayed" : "ready",
       storedIndex: message.index,
@@ -339,6 +350,7 @@ export class ModelPartition {
       seen: new Map(),
     };
     this.messages.push(stored);
+    this.#byOffset.set(stored.offset, stored);
     if (debounceMs !== undefined) this.texts.bursts.set(stored, burstAtMs);
     this.#bytesPublished += message.bytes;
     if (!isRepeat) this.keys.published(stored);
@@ -368,7 +380,7 @@ export class ModelPartition {
    * acked here.
    */
   copyFrom(firstOffset: number): void {
-    for (const message of this.messages.slice(firstOffset).filter(isAlive)) {
+    for (const message of this.messagesFrom(firstOffset).filter(isAlive)) {
       const count = this.copies.copy(message, this.settings, this.feedPartitions);
       if (count === 0) continue;
       this.#host.count("queue: fan-out copies", count);
@@ -380,7 +392,7 @@ export class ModelPartition {
 
   /** Copies the new messages of a topic to the queues that `route` returns, and keeps none. */
   routeFrom(firstOffset: number, route: (message: ModelMessage) => Map<string, number>): void {
-    for (const message of this.messages.slice(firstOffset).filter(isAlive)) {
+    for (const message of this.messagesFrom(firstOffset).filter(isAlive)) {
       const count = this.copies.copyTo(message, route(message));
       this.#host.count("topics: copies", count);
       this.#become(message, count > 0 ? "acked" : "dropped");
@@ -489,7 +501,7 @@ export class ModelPartition {
   control(consumer: ModelConsumer, command: CommandOf<"controlConsumer">): void {
     const { unseen = [], stopped, pull } = command;
     for (let at = 0; at < unseen.length; at += 2) {
-      const message = this.messages[unseen[at]!];
+      const message = this.messageAt(unseen[at]!);
       if (message?.lease?.consumer !== consumer) continue;
       if (message.deliveryCount === unseen[at + 1]) this.#withdraw(message);
     }
@@ -601,7 +613,7 @@ export class ModelPartition {
     this.history.forget(nowMs, this.settings.historyMs);
     for (const offset of this.history.take()) {
       this.#host.count("queue: messages replayed");
-      this.#host.revived(this, this.messages[offset]!);
+      this.#host.revived(this, this.messageAt(offset)!);
     }
   }
 
@@ -626,7 +638,7 @@ export class ModelPartition {
 
   /** Removes a ready or delayed message. Returns whether there was one. */
   remove(offset: number): boolean {
-    const message = this.messages[offset];
+    const message = this.messageAt(offset);
     if (message?.state !== "ready" && message?.state !== "delayed") return false;
     this.#become(message, "purged");
     this.#host.count("queue: messages removed");
@@ -635,7 +647,7 @@ export class ModelPartition {
 
   /** Cancels a message. Returns the outcomes that the reply may have. */
   cancel(offset: number, token = 0): readonly string[] {
-    const message = this.messages[offset]!;
+    const message = this.messageAt(offset)!;
     if (isAlive(message)) {
       // The first outcome of a leased message applies to a poison candidate that is only reserved.
       const outcomes = message.state === "leased" ? ["waiting", "running"] : ["waiting"];
@@ -655,13 +667,13 @@ export class ModelPartition {
 
   /** Whether a cancellation must still be on record. The margin allows for the time shift of a move. */
   remembersCanceled(offset: number): boolean {
-    const atMs = this.messages[offset]?.canceled?.atMs ?? -Infinity;
+    const atMs = this.messageAt(offset)?.canceled?.atMs ?? -Infinity;
     return this.#host.nowMs - atMs < CANCELLATION_BOUNDS.retentionMs / 2;
   }
 
   /** A delayed message becomes ready, unless it would overtake an earlier one of its key. */
   promote(offset: number): boolean {
-    const message = this.messages[offset];
+    const message = this.messageAt(offset);
     if (message?.state !== "delayed" || message.expiresAtMs <= this.#host.nowMs) return false;
     if (message.parked !== undefined) return false;
     const overtakes = this.settings.order === "key" && this.keys.has(offset) &&

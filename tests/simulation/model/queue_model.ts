@@ -431,6 +431,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         let partition = this.partitions.get(id);
         if (partition === undefined) {
           partition = new ModelPartition({ shard: this.shard, id, queue, number }, settings, this);
+          partition.nextOffset = command.firstOffset ?? 0;
+          if (partition.nextOffset > 0) this.count("queue: partitions that skip offsets");
           partition.growingFrom = command.growingFrom;
           partition.cameLater = partition.isHolding;
           if (partition.cameLater) this.count("queue: partitions added later");
@@ -750,8 +752,8 @@ export class ShardModel implements PartitionHost, ShardHost {
     messages: readonly NewMessage[],
     areNew = true,
   ): Duplicate[] {
-    if (firstOffset !== partition.messages.length) {
-      const what = `it stored ${firstOffset} after ${partition.messages.length - 1}`;
+    if (firstOffset !== partition.nextOffset) {
+      const what = `it stored ${firstOffset} after ${partition.nextOffset - 1}`;
       this.violated("offsets have no gaps", entry, what);
     }
     const repeats: Duplicate[] = [];
@@ -808,7 +810,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     let count = 0;
     for (const { queue, offsets, partitions } of letters) {
       for (const [at, offset] of offsets.entries()) {
-        const message = partition.messages[offset]!;
+        const message = partition.messageAt(offset)!;
         const target = { queue, partition: partitions[at]! };
         const waits = message.state === "ready" || message.state === "delayed";
         if (!waits || this.outbox.isFullFor(target) || before.moved + count === limit) continue;
@@ -844,7 +846,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     }
     const published = { ...entry, data: publishedWith(entry.data) };
     const messages = readMessages(published, partition.settings, this, targets.length);
-    this.#store(entry, partition, partition.messages.length, messages);
+    this.#store(entry, partition, partition.nextOffset, messages);
     return true;
   }
 
@@ -870,7 +872,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     // The ack of a dead letter may also publish new messages, which start new jobs.
     const known = new Set(comeBack ? names.filter((name) => this.#cluster.places.has(name)) : []);
     this.#store(entry, partition, firstOffset, messages, areNew);
-    for (const message of partition.messages.slice(firstOffset)) {
+    for (const message of partition.messagesFrom(firstOffset)) {
       if (!known.has(message.id) || !isAlive(message)) continue;
       const { returns } = this.#cluster;
       const name = `${queue} ${message.id}`;

@@ -69,7 +69,7 @@ export class SettleModel {
     }
     const partition = this.#host.partition(entry, command.partitionId);
     command.offsets.forEach((offset, i) => {
-      const message = partition.messages[offset];
+      const message = partition.messageAt(offset);
       const isCanceled = reply.statuses[i] === SettleStatus.canceled;
       const wasDelivered = message !== undefined && message.deliveryCount > 0;
       if (isCanceled ? !message?.canceled : wasDelivered && partition.remembersCanceled(offset)) {
@@ -158,7 +158,7 @@ export class SettleModel {
     }
     if (!isOk) return this.#host.count("queue: acks that publish too late");
     posts.add(name);
-    for (const offset of command.offsets) ack(partition, partition.messages[offset]!, command);
+    for (const offset of command.offsets) ack(partition, partition.messageAt(offset)!, command);
     if (storeReplies()) return this.#host.count("queue: replies stored directly");
     const comesBack = isDeadLetterQueue(partition.queue, partition.settings);
     for (const [position, id] of namesPublishedWith(entry, targets.length).entries()) {
@@ -243,27 +243,27 @@ const endings: ReadonlySet<SettleOperation> = new Set([
  * under a shared lease.
  */
 function sharedOf(
-  { sharedHolder, messages }: ModelPartition,
+  partition: ModelPartition,
   { offsets, deliveryCounts }: SettleCommand | SettleAndPublishCommand,
   at: number,
 ): ModelMessage | undefined {
-  const message = messages[offsets[at]!];
+  const message = partition.messageAt(offsets[at]!);
   const count = deliveryCounts[at]!;
   if (message === undefined || !isUnsettled(message)) return undefined;
-  const isFree = message.lease === undefined || message.lease.consumer === sharedHolder;
+  const isFree = message.lease === undefined || message.lease.consumer === partition.sharedHolder;
   return isFree && count > 0 && count <= message.deliveryCount ? message : undefined;
 }
 
 /** The message that a settle command refers to, if the sender holds its lease. */
 function holdsOf(
-  { messages }: ModelPartition,
+  partition: ModelPartition,
   { sessionId = 0, consumerId, offsets, deliveryCounts }:
     | SettleCommand
     | SettleAndPublishCommand
     | ProgressCommand,
   at: number,
 ): ModelMessage | undefined {
-  const message = messages[offsets[at]!];
+  const message = partition.messageAt(offsets[at]!);
   const consumer = message?.lease?.consumer;
   // A sessionless sender holds any sessionless lease, shared or not, whose delivery count it names.
   const holds = consumer?.sessionId === sessionId &&

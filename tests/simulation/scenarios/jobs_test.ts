@@ -269,11 +269,15 @@ Deno.test("a dead letter of a deleted queue does not take over the id of a new j
   const id = await fail("old");
   await stage.wait(client.deleteQueue("jobs"));
   await stage.wait(client.createQueue("jobs", settings));
-  assertEquals(await fail("new"), id);
+  const newId = await fail("new");
+  assertEquals([id, newId], ["jobs/0/0", "jobs/0/1"]);
   assertEquals(await stage.wait(client.queue("jobs").redrive()), 2);
   const received = await stage.wait(worker.queue("jobs").receive({ max: 2 }));
-  assertEquals(received.map((one) => [one.text(), one.jobId]), [["old", "jobs/0/1"], ["new", id]]);
-  assertEquals((await stage.wait(client.job(id))).messageId, "jobs/0/2");
+  assertEquals(received.map((one) => [one.text(), one.jobId]), [["old", "jobs/0/2"], [
+    "new",
+    newId,
+  ]]);
+  assertEquals((await stage.wait(client.job(newId))).messageId, "jobs/0/3");
   await stage.end();
 });
 

@@ -64,6 +64,10 @@ Deno.test("the last node recovers all confirmed messages, and the others exit wh
     for (const node of stage.cluster.nodes) node.losePower();
     await stage.pass(1_000);
     await recover(leader, EPOCH_MS + stage.world.nowMs);
+    // The skip is in no log entry, so the model cannot follow it.
+    for (const partition of stage.cluster.queueChecker.shards[0]!.partitions.values()) {
+      partition.nextOffset = 2e9;
+    }
     leader.start();
     assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
 

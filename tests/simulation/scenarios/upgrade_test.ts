@@ -6,14 +6,14 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Shard } from "../../../broker/shard/shard.ts";
-import { FEATURE_LEVEL } from "../../../queue/mod.ts";
+import { FEATURE_LEVEL, FEATURES } from "../../../queue/mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
 /**
  * A cluster in which a follower defers finalization, and the feature level of each shard on each
  * node.
  */
-async function setUp(seed: number) {
+async function setUp(seed: number, heldLevel = FEATURE_LEVEL - 1) {
   const stage = new ScenarioHarness(seed, { shards: 2 });
   const { cluster } = stage;
   const opened = new Map<string, Shard>();
@@ -24,11 +24,12 @@ async function setUp(seed: number) {
   };
   const [, , holder] = cluster.nodes;
   holder!.holdsUpgrade = true;
+  holder!.heldLevel = heldLevel;
   for (const node of cluster.nodes) node.start();
   const levels = () => [...new Set(Array.from(opened.values(), ({ machine }) => machine.level))];
   const { client } = await stage.connect(cluster.nodes, { name: "operator" });
   const isAt = (level: number) => () => levels().join() === String(level);
-  await stage.until(isAt(FEATURE_LEVEL - 1));
+  await stage.until(isAt(heldLevel));
   return { stage, client, holder: holder!, levels, isAt };
 }
 
@@ -75,7 +76,7 @@ Deno.test("a feature level that one node defers is not raised by any leader unti
 });
 
 Deno.test("settles are grouped only after the upgrade is finalized", async () => {
-  const { stage, client, isAt } = await setUp(1);
+  const { stage, client, isAt } = await setUp(1, FEATURES.settleGroups - 1);
   const queues = [..."abcdefgh"];
   for (const name of queues) await stage.wait(client.createQueue(name));
   const ackTogether = async () => {
