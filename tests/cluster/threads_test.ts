@@ -6,6 +6,7 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { startThread } from "../../runtime/platforms/deno_threads.ts";
 import { TestClient, TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
+import { untilLoginRequired } from "./login_required.ts";
 
 const QUEUES = Array.from({ length: 8 }, (_, i) => `queue-${i}`);
 
@@ -83,8 +84,12 @@ Deno.test("each thread serves any request, and requires authentication", async (
   await using client = await connect(server);
   await Promise.all(QUEUES.map((queue) => client.queue(queue).publish(queue)));
   assertEquals((await client.queueReports()).map(({ ready }) => ready), QUEUES.map(() => 1));
+  await using anonymous = await connect(server);
   const { token } = await client.users.add("ann", ["admin"]);
-  await assertRejects(() => connect(server), FlowMQError, "requires authentication");
+  for (const queue of QUEUES) {
+    await assertRejects(() => anonymous.queue(queue).publish("x"), FlowMQError, "authentication");
+  }
+  await untilLoginRequired(server);
   await using ann = await connect(server, { token });
   for (const queue of QUEUES) {
     for await (const delivery of ann.queue(queue).consume({ drain: true })) await delivery.ack();

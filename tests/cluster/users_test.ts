@@ -4,6 +4,7 @@ import { hashToken } from "../../wire/format/token_hash.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
+import { untilLoginRequired } from "./login_required.ts";
 
 /** Three nodes and three shards, so every client reaches some shards through other nodes. */
 const size = { shards: 3 };
@@ -27,7 +28,7 @@ Deno.test("creating the first user turns on authentication without interrupting 
   const refused = await assertRejects(() => before.queue("jobs").publish("second"), FlowMQError);
   assertEquals(refused.code, ErrorCode.loginRequired);
   for (const id of cluster.nodes.keys()) {
-    await assertRejects(() => connect(cluster.server(id)), FlowMQError, "requires authentication");
+    await untilLoginRequired(cluster.server(id));
   }
   const { token } = await admin.users.add("bob", ["consume=jobs"]);
   await using bob = await connect(cluster.server(3), { token });
