@@ -68,7 +68,7 @@ export const simulate = defineCommand({
     }),
   },
   examples: {
-    "flowmq simulate --seeds 100": "Run 100 seeds, in about half a minute.",
+    "flowmq simulate --seeds 100": "Run 100 seeds, in about ten minutes of CPU time.",
     "flowmq simulate --duration 10m --keep-going": "Run as many seeds as fit in ten minutes.",
     "flowmq simulate --seed 17 --trace | less": "Trace one seed.",
   },

@@ -8,19 +8,26 @@
 const kindsMax = 100;
 
 const warned = new Set<string>();
+let isMuted = false;
 
 /**
  * Logs a warning once per `kind`. `text` is prefixed with "FlowMQ", and must not contain values
  * that may be secret.
  */
 export function warnOnce(kind: string, text: string): void {
-  if (warned.has(kind) || warned.size >= kindsMax) return;
+  if (isMuted || warned.has(kind) || warned.size >= kindsMax) return;
   warned.add(kind);
   console.warn(`FlowMQ ${text}`);
 }
 
+/** For simulations, whose random programs provoke warnings on purpose. */
+export function muteWarnings(): void {
+  isMuted = true;
+}
+
 /** Allows every warning again. For tests, which share a process. */
 export function forgetWarnings(): void {
+  isMuted = false;
   warned.clear();
 }
 

@@ -8,6 +8,7 @@ import { parseArgs } from "@std/cli/parse-args";
 import { Counters } from "../simulation/world/counters.ts";
 import { toolFlags } from "../tool_flags.ts";
 import { runRandomSeed } from "./random_run.ts";
+import { muteWarnings } from "../../client/common/warnings.ts";
 
 const USAGE = `Usage: deno task test:random [--seed N] [--seeds N] [--keep-going] [--trace]
 
@@ -38,6 +39,7 @@ if (flags.help) {
 
 const total = new Counters();
 let [passed, failed] = [0, 0];
+muteWarnings();
 for (let seed = flags.first; seed < flags.first + flags.count; seed++) {
   const { failure, log, counters } = await runRandomSeed(
     seed,

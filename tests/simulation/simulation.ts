@@ -16,6 +16,7 @@ import { World } from "./world/world.ts";
 import { withQueueOptions } from "./applications/queue_options.ts";
 import { Workload } from "./applications/workload.ts";
 import { drawWorkload, type WorkloadSettings } from "./applications/workload_settings.ts";
+import { muteWarnings } from "../../client/common/warnings.ts";
 
 /** The inputs of a run other than its seed. */
 export interface RunOptions {
@@ -123,6 +124,7 @@ export interface SeedReport extends Omit<RunResult, "counters" | "violation"> {
  * Runs one seed like {@linkcode runSeed}, and returns a report for another thread or for display.
  */
 export async function reportSeed(seed: number, options?: RunOptions): Promise<SeedReport> {
+  muteWarnings();
   const { violation, counters, ...result } = await runSeed(seed, options);
   const { name = "", message = "", stack = "" } = violation ?? {};
   return {
