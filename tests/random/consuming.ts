@@ -41,6 +41,8 @@ async function settle(
     const joinBatch = received.batchId !== undefined && random.chance(0.5);
     if (joinBatch) child.batch = message?.batch ?? { mayDiscard: true };
     child.fansOut = !ledger.mayBeForDeadLetters(queue);
+    // The documented second for which an ack trusts its last lookup of the target.
+    child.lookupMs -= 1_000;
     children.push(child);
     publish.push({ ...child.properties, queue: child.queue, body, joinBatch });
   }

@@ -24,6 +24,8 @@ export interface Message {
   readonly queue: string;
   readonly properties: MessageProperties;
   readonly startMs: number;
+  /** A deletion of its queue from this time on may discard it. */
+  lookupMs: number;
   /** `Infinity` unless it was confirmed as a new message. */
   confirmedMs: number;
   receipt?: Receipt;
@@ -77,6 +79,7 @@ export class Ledger {
       queue,
       properties,
       startMs: this.#world.nowMs,
+      lookupMs: this.#world.nowMs,
       confirmedMs: Infinity,
       fansOut: true,
       settles: new Set(),
@@ -164,7 +167,7 @@ export class Ledger {
     const reached = new Set([queue]);
     for (const source of reached) {
       // Deleting a source discards the copies that wait in it.
-      if (!isKept(source, startMs)) continue;
+      if (!isKept(source, message.lookupMs)) continue;
       for (const { topic, target, filter, ...times } of this.subscriptions) {
         const isInEffect = topic === source && times.confirmedMs < startMs &&
           isKept(topic, times.startMs) && isKept(target, times.startMs) &&
@@ -205,7 +208,7 @@ export class Ledger {
     const mayFail = was("reject") || mayExpire || history.mayOverflow;
     const mayEnd = was("ack") || history.isEphemeral ||
       this.removedIds.has(`${queue}/jobs/${properties.jobId}`) ||
-      history.had("purge", startMs) || history.had("delete", startMs) ||
+      history.had("purge", startMs) || history.had("delete", message.lookupMs) ||
       mayExpire && may("deadLetterExpired", false) ||
       history.mayOverflow && may("deadLetterOverflow", false) ||
       mayFail && this.mayBeForDeadLetters(queue) ||
