@@ -32,6 +32,7 @@ import { isAlive } from "../model/message_model.ts";
 import type { ShardModel } from "../model/queue_model.ts";
 import type { World } from "../world/world.ts";
 import type { Counts } from "./conservation.ts";
+import { queueSelector } from "../../../broker/backup/queue_selection.ts";
 
 /** The model of a shard at a mark. */
 interface Cut {
@@ -95,8 +96,10 @@ export class BackupChecker {
     await restorer.run(target, "restore");
 
     const found = target.namesByQueue();
+    const isBackedUp = queueSelector(backup.head.queues ?? ["*"]);
     for (const { saved, name } of restorer.plan.queues) {
-      if (saved.topic !== undefined) continue;
+      // The restore may create a shared dead-letter queue that the backup has left out.
+      if (saved.topic !== undefined || !isBackedUp(saved.name)) continue;
       const expected = this.#expectedIn(saved, cuts, hasCopies).map(bodyOf);
       const missing = without(expected, found.get(name) ?? []);
       const restored = target.shards[0]!.machine.catalog!.find(name)!.partitions;
