@@ -94,7 +94,7 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     await button("Cancel the batch").click();
     await page.getByText(`Canceled batch ${batch.id}`).waitFor();
     await page.getByRole("link", { name: "All batches" }).click();
-    await page.getByRole("row", { name: /canceled 1 of 2/ }).waitFor();
+    await page.getByRole("row", { name: /canceled 2 of 2/ }).waitFor();
     await client.createBatch({ completion: { queue: "albums", body: "second" } });
     assertEquals((await client.batches("albums", { limit: 1 })).map(({ id }) => id), [batch.id]);
   });

@@ -82,7 +82,9 @@ async function useCommands(flowmq: Script): Promise<void> {
   await flowmq("queue schedule add jobs --id nightly --cron @daily --body tick");
   await flowmq("queue pause jobs");
   await flowmq("queue resume jobs");
-  await flowmq("msg rm jobs/0/4");
+  // A recreated queue continues after the offsets of the deleted one.
+  const { id } = JSON.parse(await flowmq("pub jobs nine --json"));
+  await flowmq(`msg rm ${id}`);
 }
 
 /** Read-only commands. With `--json` they print one object per line. */

@@ -64,8 +64,7 @@ const sameResults: Readonly<Record<string, readonly Line[]>> = {
     ["queue dlq ls jobs --json"],
     ["queue dlq redrive jobs --json"],
     ["queue dlq redrive jobs --json"],
-    // Redriven messages arrive slightly later, and would otherwise end up in the next queue of this
-    // name.
+    // Redriven messages arrive slightly later.
     ["sub jobs --count 1"],
     ["queue dlq purge jobs --json"],
   ],
@@ -181,22 +180,28 @@ function seen(typed: string, stdout: string): unknown {
   return /^(sub|queue peek)/.test(typed) ? stdout : "";
 }
 
-/** Runs command lines in order, and leaves no queue behind. */
+let runCount = 0;
+
+/**
+ * Runs command lines in order, and leaves no queue behind. Each run renames the queue `jobs`,
+ * because a recreated queue does not reuse offsets.
+ */
 async function resultsOf(
   flowmq: CommandLine,
   lines: readonly Line[],
 ): Promise<{ code: number; stdout: unknown }[]> {
+  const name = `jobs-run-${++runCount}`;
   const results = [];
   for (const [typed, input] of lines) {
-    const run = () => flowmq(typed.split(" "), input);
+    const run = () => flowmq(typed.replaceAll("jobs", name).split(" "), input);
     // Dead letters arrive slightly later.
     if (typed.startsWith("queue dlq ls")) {
       await until("a dead letter is there", async () => (await run()).stdout.includes('"offset"'));
     }
     const { code, stdout } = await run();
-    results.push({ code, stdout: seen(typed, stdout) });
+    results.push({ code, stdout: seen(typed, stdout.replaceAll(name, "jobs")) });
   }
-  for (const queue of ["jobs", "jobs.dead"]) await flowmq(["queue", "rm", queue]);
+  for (const queue of [name, `${name}.dead`]) await flowmq(["queue", "rm", queue]);
   return results;
 }
 
