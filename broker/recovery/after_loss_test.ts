@@ -141,9 +141,10 @@ for (const level of [3, FEATURE_LEVEL]) {
     const survivor = copyOf(rig.machine);
     assertEquals(publish(1), 1);
     rig.recover(survivor, members);
-    assertEquals(publish(1), level === 3 ? 1 : 2e9);
+    const { offsetFloor } = rig.machine.catalog!.numbers;
+    assertEquals(publish(1), offsetFloor ?? 1);
     const { published, ready } = rig.machine.stats(1)!;
     assertEquals([published, ready], [2, 2]);
-    assertEquals(rig.machine.catalog!.numbers.offsetFloor, level === 3 ? undefined : 2e9);
+    assertEquals((offsetFloor ?? 0) > 1e9, level === 4);
   });
 }

@@ -17,8 +17,8 @@ export const FLOORS_MAX = 16_384;
 /** More than one partition can store per millisecond for long. */
 const OFFSETS_PER_MS = 1_000;
 
-/** A skip ends at a multiple of this, and is at least as long: it covers clocks that differ by 16 minutes. */
-const SKIP_UNIT = 1e9;
+/** The shortest skip, which covers clocks that differ by 16 minutes. */
+const SKIP_MIN = 1e9;
 
 /** No skip goes further, so that an offset fits the 15 digits of an SQS sequence number. */
 export const FLOOR_MAX = 9e14;
@@ -26,10 +26,13 @@ export const FLOOR_MAX = 9e14;
 /** A wrong clock must not use up the offsets, so longer times count as five years. */
 const ELAPSED_MS_MAX = 5 * 365 * 86_400_000;
 
-/** An offset that no partition can have reached `elapsedMs` after it was at `offset`. */
+/**
+ * An offset that no partition can have reached `elapsedMs` after it was at `offset`. It grows with
+ * every millisecond, so a later restore of the same backup also outruns an earlier one.
+ */
 export function offsetOutOfReach(offset: number, elapsedMs: number): number {
   const reach = offset + OFFSETS_PER_MS * Math.min(Math.max(0, elapsedMs), ELAPSED_MS_MAX);
-  return Math.min((Math.ceil(reach / SKIP_UNIT) + 1) * SKIP_UNIT, FLOOR_MAX);
+  return Math.min(Math.ceil(reach) + SKIP_MIN, FLOOR_MAX);
 }
 
 type FloorsPart = Pick<CatalogCounters, "offsetFloor" | "offsetFloors">;

@@ -14,8 +14,15 @@ Deno.test("a forgotten queue name still starts above its old offsets", () => {
 });
 
 Deno.test("a skip outruns a million messages per second, whatever the clock reports", () => {
-  assertEquals(offsetOutOfReach(17, -5), 2e9);
+  assertEquals(offsetOutOfReach(17, -5), 1e9 + 17);
   assert(offsetOutOfReach(17, 86_400_000) > 17 + 86_400 * 1e6);
   assert(offsetOutOfReach(0, Infinity) < FLOOR_MAX / 5);
   assertEquals(offsetOutOfReach(FLOOR_MAX, 1), FLOOR_MAX);
+});
+
+Deno.test("a second restore of a backup starts above the offsets of the first", () => {
+  for (const gapMs of [1, 2_000, 600_000]) {
+    const [first, second] = [offsetOutOfReach(17, 5_000), offsetOutOfReach(17, 5_000 + gapMs)];
+    assertEquals(second - first, 1_000 * gapMs);
+  }
 });

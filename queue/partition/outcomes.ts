@@ -143,7 +143,8 @@ export class Outcomes {
 
   /** Whether a message can no longer be delivered. Accepts any number from a client. */
   isSettled(offset: number): boolean {
-    if (this.#messages.hasEnded(offset)) return true;
+    // A skipped offset is that of a lost message, whose ack must not succeed.
+    if (this.#messages.hasEnded(offset)) return this.#messages.wasPublished(offset);
     return Number.isSafeInteger(offset) && offset >= 0 && this.isParked(offset);
   }
 

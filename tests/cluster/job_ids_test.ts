@@ -104,3 +104,24 @@ Deno.test("a job keeps its id through redrives after a restore of a backup that 
     await queue.work(() => "done", { maxJobs: 1 });
     assertEquals(await client.waitForJob(id), "done");
   }));
+
+Deno.test("a lease from one restore of a backup is lost after a later restore of it", () =>
+  withDirectory(async (directory) => {
+    await withNode(async (call) => {
+      await call("queue add reports");
+      await call(`backup ${directory}/all`);
+    });
+    const leaseIds: string[] = [];
+    for (const body of ["first", "second"]) {
+      await withNode(async (call, server) => {
+        await using client = await connect(server);
+        const queue = client.queue("reports");
+        await call(`restore ${directory}/all`);
+        await queue.publish(body);
+        leaseIds.push((await queue.receive())[0]!.leaseId);
+        if (body === "first") return;
+        const [result] = await queue.settle([{ leaseId: leaseIds[0]!, operation: "ack" }]);
+        assertEquals([result!.status, (await queue.info()).leased], ["leaseLost", 1]);
+      });
+    }
+  }));

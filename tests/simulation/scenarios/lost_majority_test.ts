@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import {
   inspectSurvivor,
   RecoveryError,
@@ -64,11 +64,14 @@ Deno.test("the last node recovers all confirmed messages, and the others exit wh
     for (const node of stage.cluster.nodes) node.losePower();
     await stage.pass(1_000);
     await recover(leader, EPOCH_MS + stage.world.nowMs);
-    // The skip is in no log entry, so the model cannot follow it.
-    for (const partition of stage.cluster.queueChecker.shards[0]!.partitions.values()) {
-      partition.nextOffset = 2e9;
-    }
     leader.start();
+    await stage.until(() => leader.running !== undefined);
+    // The skip is in no log entry, so the model cannot follow it.
+    const { machine } = stage.cluster.raftChecker.shards(0)[leader.id - 1]!;
+    for (const partition of stage.cluster.queueChecker.shards[0]!.partitions.values()) {
+      partition.nextOffset = machine.stats(partition.id)!.nextOffset;
+      assert(partition.nextOffset > 1e9);
+    }
     assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
 
     for (const node of followers) {
