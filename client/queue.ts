@@ -409,7 +409,7 @@ export class Queue<
    * @returns The status of the job.
    * @throws {MessageInvalidError} when the stored result does not match the schema.
    */
-  async job(id: string, options: WaitOptions = {}): Promise<JobStatus<Result>> {
+  async job(id: string | number, options: WaitOptions = {}): Promise<JobStatus<Result>> {
     return await jobStatus(this.#host.core, jobTarget(id, this.name), options, this.#resultSchema);
   }
 
@@ -421,7 +421,7 @@ export class Queue<
    * @returns The result of the job.
    * @throws {MessageInvalidError} when the stored result does not match the schema.
    */
-  async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<Result> {
+  async waitForJob(id: string | number, options: WaitForJobOptions = {}): Promise<Result> {
     return await waitForJob(this.#host.core, jobTarget(id, this.name), options, this.#resultSchema);
   }
 

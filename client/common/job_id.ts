@@ -38,7 +38,8 @@ export function parseJobId(id: string): JobTarget | undefined {
  *
  * @param queue The queue that the job must be in. A custom id then needs no prefix.
  */
-export function jobTarget(id: string, queue?: string): JobTarget {
+export function jobTarget(given: string | number, queue?: string): JobTarget {
+  const id = Number.isSafeInteger(given) ? String(given) : given;
   const isBare = queue !== undefined && typeof id === "string" && !id.includes("/");
   const job = typeof id === "string" ? parseJobId(isBare ? `${queue}/jobs/${id}` : id) : undefined;
   if (job !== undefined && (queue ?? job.queue) === job.queue) return job;

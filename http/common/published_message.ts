@@ -13,7 +13,7 @@ import type {
 } from "../../client/mod.ts";
 import { routedHeaders } from "../../client/topics/routing_key.ts";
 import type { Delivery } from "./shapes.ts";
-import { customIdProblem } from "../../queue/format/job_record.ts";
+import { jobIdProblem } from "../../client/common/job_id.ts";
 
 /** A message before it is published. */
 export interface SourceMessage {
@@ -134,7 +134,7 @@ function propertiesOf(
 
 function checkJobId(jobId: unknown): void {
   if (jobId === undefined || jobId === null) return;
-  const problem = typeof jobId === "string" ? customIdProblem(jobId) : "jobId must be a string";
+  const problem = jobIdProblem(jobId);
   if (problem !== undefined) throw new SyntaxError(problem);
 }
 

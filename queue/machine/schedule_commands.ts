@@ -16,6 +16,7 @@ import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
 import type { Schedule, ScheduledMessage, ScheduleTiming } from "../format/schedule.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { arrivingCustomIds, customIdsRejection } from "./job_commands.ts";
 
 /**
  * Creates a schedule. Succeeds if an identical one exists. With `replace`, a different one gets the
@@ -169,6 +170,9 @@ export function fireSchedule(
     }
   }
   const firstOffset = partition.publish(1, bytes, index, term, details, tables.nowMs, 0, labels);
+  const customIds = arrivingCustomIds(tables, partition, 1, labels);
+  // A schedule cannot wait for memory, so its job then runs without the id.
+  if (customIds && !customIdsRejection(tables)) partition.identifyJobs(firstOffset, customIds);
   tables.touch(partition);
   const { repeats } = partition;
   const receipt = { firstOffset, count: 1, index, term, publishedAtMs, duplicate: false };

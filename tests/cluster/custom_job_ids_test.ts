@@ -107,3 +107,12 @@ Deno.test("custom ids need job records and a valid value", () =>
       "canceled mail/jobs/a, which was waiting\n",
     );
   }));
+
+Deno.test("a schedule's job is found by its custom id, which may be an integer", async () => {
+  await withQueue(async (_client, queue) => {
+    await queue.schedules.add({ id: "tick", everyMs: 1_000, body: "tick", jobId: 17 });
+    await queue.work(() => "done", { maxJobs: 1 });
+    await queue.schedules.remove("tick");
+    assertEquals((await queue.job(17)).id, "mail/jobs/17");
+  });
+});

@@ -161,6 +161,21 @@ const CASES: Record<string, Case> = {
       await consume(client, QUEUE, size);
     },
   },
+  /** Every job has a custom id, and no record expires. */
+  "custom-ids": {
+    sizes: [50_000, 500_000],
+    async run(client, size) {
+      await client.createQueue(QUEUE, { resultTtlMs: 3_600_000 });
+      await publish(client, size, (i) => ({ jobId: `order-${i}` }));
+      await consume(client, QUEUE, size);
+      assertEquals((await client.queue(QUEUE).job(`order-${size - 1}`)).state, "completed");
+    },
+    async baseline(client, size) {
+      await client.createQueue(QUEUE, { resultTtlMs: 3_600_000 });
+      await publish(client, size, () => ({}));
+      await consume(client, QUEUE, size);
+    },
+  },
   /** Nine of ten publishes replace a delayed message. */
   "debounce": {
     sizes: JOBS,
