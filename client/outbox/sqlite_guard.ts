@@ -18,14 +18,17 @@ import { isThenable } from "../common/thenable.ts";
 import { rowsOf } from "./packed_row.ts";
 import type { OutboxQuery } from "./relay_options.ts";
 
-/** Fails inside a transaction. Otherwise it has no effect, because `temp` is never synced. */
-const TRANSACTION_CHECK = "PRAGMA temp.synchronous = OFF";
-const IN_TRANSACTION = /may not be changed inside a transaction/;
+/**
+ * Inside a transaction, a read of `temp` keeps it locked, and its checkpoint then fails. Otherwise
+ * neither has an effect. Both return rows and act when they run, so they work from a statement cache.
+ */
+const TEMP_READ = "PRAGMA temp.user_version";
+const TEMP_CHECKPOINT = "PRAGMA temp.wal_checkpoint";
 
 const BUSY_TIMEOUT = "PRAGMA busy_timeout";
 
 /** The last alternative is how `better-sqlite3` reports an open iterator. */
-const LOCKED = /SQLITE_BUSY|database (table |schema )?is locked|connection is busy/;
+const LOCKED = /SQLITE_(BUSY|LOCKED)|database (table |schema )?is locked|connection is busy/;
 
 /** Several times the number of microtasks that Knex and Kysely take for a statement. */
 const MICROTASKS_MAX = 500;
@@ -46,10 +49,21 @@ export class DatabaseBusyError extends Error {
 
 type Outcome = PromiseSettledResult<unknown>;
 
+/** Enough for the guarded statements of several relays. */
+const TURN_MICROTASKS_MAX = 20 * MICROTASKS_MAX;
+
+/**
+ * The asynchronous statement that is running, of any relay. Two relays on one connection would
+ * otherwise restore each other's busy timeout too early.
+ */
+let running: Promise<Outcome> | undefined;
+
 export class SqliteGuard {
   readonly #query: OutboxQuery;
   /** Whether any call has finished without a turn of the event loop. Unset before the first. */
   #isOnThisThread: boolean | undefined;
+  /** Whether the query function returns promises. */
+  #isAsync = false;
   /** Whether calls in one turn run in order on one connection. Unset until it matters. */
   #isOneConnection: boolean | undefined;
 
@@ -62,11 +76,23 @@ export class SqliteGuard {
     if (this.#isOnThisThread === undefined) await this.#observed(BUSY_TIMEOUT, []);
     const outcome =
       await (this.#isOnThisThread
-        ? this.#guarded(sql, parameters)
+        ? this.#inTurn(() => this.#guarded(sql, parameters))
         : this.#observed(sql, parameters));
     if (outcome.status === "fulfilled") return outcome.value;
     throw hasFailedWith(outcome, LOCKED) ? new DatabaseBusyError(outcome.reason) : outcome.reason;
   };
+
+  /** Waits for other relays, but never beyond this turn: their database may be another one, and stuck. */
+  async #inTurn(run: () => Promise<Outcome>): Promise<Outcome> {
+    if (!this.#isAsync) return await run();
+    for (let count = 0; count < TURN_MICROTASKS_MAX && running; count++) await undefined;
+    const own = running = run();
+    try {
+      return await own;
+    } finally {
+      if (running === own) running = undefined;
+    }
+  }
 
   /** Runs a statement, and finds out whether the driver runs on this thread. */
   async #observed(sql: string, parameters: (string | number)[]): Promise<Outcome> {
@@ -79,9 +105,9 @@ export class SqliteGuard {
   }
 
   async #guarded(sql: string, parameters: (string | number)[]): Promise<Outcome> {
-    const checks = [this.#call(TRANSACTION_CHECK), this.#call(BUSY_TIMEOUT)];
+    const checks = [this.#checkTransaction(), this.#call(BUSY_TIMEOUT)];
     // With a synchronous function, nothing is awaited until the statement has run.
-    const isAsync = checks.some(isThenable);
+    const isAsync = this.#isAsync;
     const [before, timeout] = isAsync ? await Promise.all(checks) : checks as Outcome[];
     checkNoTransaction(before!);
     const timeoutMs = numberOf(timeout!);
@@ -91,11 +117,16 @@ export class SqliteGuard {
       suspendsTimeout && this.#call(`${BUSY_TIMEOUT} = 0`),
       this.#call(sql, parameters),
       // A transaction may have begun meanwhile. Its rollback would only make the relay repeat a write.
-      isAsync && !/^(UPDATE|DELETE)/.test(sql) && this.#call(TRANSACTION_CHECK),
+      isAsync && !/^(UPDATE|DELETE)/.test(sql) && this.#checkTransaction(),
       suspendsTimeout && this.#call(`${BUSY_TIMEOUT} = ${timeoutMs}`),
     ]);
     if (after) checkNoTransaction(after);
     return outcome;
+  }
+
+  #checkTransaction(): Outcome | Promise<Outcome> {
+    void this.#call(TEMP_READ);
+    return this.#call(TEMP_CHECKPOINT);
   }
 
   /** A pool would restore the timeout on the wrong connection, so this tries a harmless value. */
@@ -114,18 +145,18 @@ export class SqliteGuard {
     const rejected = (reason: unknown): Outcome => ({ status: "rejected", reason });
     try {
       const result = this.#query(sql, parameters);
-      return isThenable(result)
-        ? Promise.resolve(result).then(fulfilled, rejected)
-        : fulfilled(result);
+      if (!isThenable(result)) return fulfilled(result);
+      this.#isAsync = true;
+      return Promise.resolve(result).then(fulfilled, rejected);
     } catch (error) {
       return rejected(error);
     }
   }
 }
 
-/** Ignores other errors: some drivers reject any statement that returns no rows. */
+/** Ignores other errors: some drivers reject every `PRAGMA`. */
 function checkNoTransaction(check: Outcome): void {
-  if (hasFailedWith(check, IN_TRANSACTION)) throw new DatabaseBusyError(undefined);
+  if (hasFailedWith(check, LOCKED)) throw new DatabaseBusyError(undefined);
 }
 
 function hasFailedWith(outcome: Outcome, pattern: RegExp): boolean {

@@ -103,6 +103,48 @@ Deno.test("the outbox relay beside open SQLite transactions", async (t) => {
     });
   }
 
+  await step("a function that caches its statements stays out of transactions", async (app) => {
+    const statements = new Map<string, ReturnType<DatabaseSync["prepare"]>>();
+    let checks = 0;
+    await using _relay = relay((sql, values) => {
+      const statement = statements.getOrInsertComputed(sql, () => app.prepare(sql));
+      // As in `better-sqlite3`, which then never runs the statement.
+      if (statement.columns().length === 0) throw new TypeError("It does not return data");
+      if (app.isTransaction) checks++;
+      return statement.all(...values);
+    });
+    addRow(app, 1);
+    await untilEmpty(app);
+    app.exec("BEGIN");
+    addRow(app, 2);
+    await until("the relay has waited", () => checks >= 12);
+    app.exec("ROLLBACK");
+    addRow(app, 3);
+    await untilEmpty(app);
+    assertEquals(await takeValues(client, "mails"), [1, 3]);
+  });
+
+  await step("two relays on one ORM never wait for the lock", async (app, open) => {
+    const second = open();
+    addRow(app, 1);
+    app.exec("BEGIN");
+    addRow(app, 2);
+    const timeouts: unknown[] = [];
+    let last: Promise<unknown> = Promise.resolve();
+    const query: Query = (sql, values) =>
+      last = last.catch(() => {}).then(() => {
+        if (sql.startsWith("UPDATE")) timeouts.push(timeoutOf(second));
+        return second.prepare(sql).all(...values);
+      });
+    await using _one = relay(query);
+    await using _other = relay(query);
+    await until("the claims are retried", () => timeouts.length >= 4);
+    assertEquals([new Set(timeouts), timeoutOf(second)], [new Set([0]), TIMEOUT_MS]);
+    app.exec("COMMIT");
+    await untilEmpty(app);
+    assertEquals(await takeValues(client, "mails"), [1, 2]);
+  });
+
   await step("rows are discarded if a transaction began just before their read", async (app) => {
     addRow(app, 1);
     let reads = 0;
