@@ -111,7 +111,10 @@ export function checkIgnoredVariables(
     }
 
     if (!isDestructive || reaction !== "error" || tuningKeys.has(key)) continue;
-    const [typo] = misspelled.find(([name, meant]) => meant === variable && isSet(name)) ?? [];
+    const typos = misspelled.filter(([, meant]) => meant === variable).map(([name]) => name);
+    // The plural of a list flag can be the valid variable of another command.
+    if (flag?.kind === "list" && !(`${key}s` in flags)) typos.push(`${variable}S`);
+    const typo = typos.find(isSet);
     if (typo === undefined) continue;
     throw new UsageError(`flowmq ${command} does not run while ${typo} is set: ${fix(typo)}`);
   }

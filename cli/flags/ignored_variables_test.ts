@@ -100,7 +100,22 @@ Deno.test("a misspelled variable stops a destructive command, unless its flag is
       assertEquals(code, ExitCode.usage, name);
       assertStringIncludes(stderr.at(-1)!, `does not run while ${name} is set`);
     }
-    const harmless = { FLOWMQ_SERVERS: "a,b", FLOWMQ_PREFTCH: "5", FLOWMQ_IFEMPTY: "1" };
+    for (
+      const [line, name] of [
+        ["restore all.backup --replace", "FLOWMQ_QUEUES"],
+        ["queue dlq redrive jobs", "FLOWMQ_LIMT"],
+        ["sub jobs --no-wait", "FLOWMQ_EXCE"],
+      ] as const
+    ) {
+      const { stderr } = await call(line, withVariables({ [name]: "1" }));
+      assertStringIncludes(stderr.at(-1)!, `does not run while ${name} is set`);
+    }
+    const harmless = {
+      FLOWMQ_HOST: "a",
+      FLOWMQ_SERVERS: "a,b",
+      FLOWMQ_PREFTCH: "5",
+      FLOWMQ_IFEMPTY: "1",
+    };
     assertEquals((await call("sub jobs --no-wait", withVariables(harmless))).stdout, "a\n");
   }));
 

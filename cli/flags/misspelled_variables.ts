@@ -38,11 +38,16 @@ export function misspelledVariables(
 
 /**
  * Returns the closest known name. Allows only one edit per five characters after the prefix,
- * because short names are often similar by chance.
+ * because short names are often similar by chance. Four characters allow a missing or swapped
+ * one, but `HOST` is no misspelling of `POST`.
  */
 function nearest(name: string, known: readonly string[]): string | undefined {
   const distanceMax = Math.floor((name.length - prefix.length) / 5);
   const distances = known.map((one) => ({ one, distance: editDistance(name, one) }));
-  return distances.filter(({ distance }) => distance <= distanceMax)
+  const lettersOf = (text: string): string => [...text].sort().join("");
+  const isSlip = (one: string): boolean =>
+    name.length - prefix.length === 4 &&
+    (one.length > name.length || lettersOf(one) === lettersOf(name));
+  return distances.filter(({ one, distance }) => distance <= (isSlip(one) ? 1 : distanceMax))
     .sort((a, b) => a.distance - b.distance)[0]?.one;
 }
