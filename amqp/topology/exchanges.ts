@@ -51,6 +51,27 @@ class NativeTypes {
   }
 }
 
+const UNBOUND_MAX = 1_024;
+
+/**
+ * The auto-delete exchanges that a connection has declared while they had bindings, and has not bound
+ * yet. After a reconnect, those bindings are of its old session, and the exchange is deleted with it.
+ */
+class UnboundExchanges {
+  readonly #declarations = new Map<string, ExchangeDeclaration>();
+
+  add(topic: string, declaration: ExchangeDeclaration): void {
+    this.#declarations.set(topic, declaration);
+    if (this.#declarations.size > UNBOUND_MAX) this.take(this.#declarations.keys().next().value!);
+  }
+
+  take(topic: string): ExchangeDeclaration | undefined {
+    const declaration = this.#declarations.get(topic);
+    this.#declarations.delete(topic);
+    return declaration;
+  }
+}
+
 export async function declareExchange(
   channel: ChannelContext,
   method: MethodOf<"exchange.declare">,
@@ -87,6 +108,9 @@ async function declare(
   const current = declarationIn(topic);
   if (current !== undefined) checkEquivalent(described, declaration, current);
   else channel.connection.part(NativeTypes).set(topic.name, declaration.type);
+  if (current?.auto_delete && topic.subscriptions > 0) {
+    channel.connection.part(UnboundExchanges).add(topic.name, declaration);
+  }
 }
 
 export async function deleteExchange(
@@ -99,6 +123,7 @@ export async function deleteExchange(
   if (exchange.startsWith("amq.")) {
     throw new AmqpError("ACCESS_REFUSED", `deletion of system ${described} not allowed`);
   }
+  channel.connection.part(UnboundExchanges).take(virtualHost.toNative(exchange));
   for (let retries = 0;; retries++) {
     const topic = await findTopic(channel, exchange, "manage");
     if (topic === undefined) break;
@@ -295,13 +320,15 @@ async function findTopic(
   }
 }
 
-/** Finds the topic of an exchange, and creates that of a built-in one. */
+/** Finds the topic of an exchange. Creates that of a built-in one, or of one in `UnboundExchanges`. */
 async function topicToBind(channel: ChannelContext, exchange: string): Promise<TopicInfo> {
   const topic = await findTopic(channel, exchange, "consume");
+  const { connection, virtualHost } = channel;
+  const declared = connection.part(UnboundExchanges).take(virtualHost.toNative(exchange));
   if (topic !== undefined) return topic;
-  const builtIn = builtInDeclaration(exchange);
-  if (builtIn === undefined) throw noExchange(channel.virtualHost, exchange);
-  return await createTopic(channel, exchange, builtIn);
+  const declaration = builtInDeclaration(exchange) ?? declared;
+  if (declaration === undefined) throw noExchange(virtualHost, exchange);
+  return await createTopic(channel, exchange, declaration);
 }
 
 /** If another client has just created the topic, returns that one. */

@@ -184,3 +184,17 @@ Deno.test("the other consumers of a dead AMQP node do not block their successors
   doomed.start();
   await harness.end();
 });
+
+Deno.test("a reconnecting AMQP client can bind the auto-delete exchange of its old session", async () => {
+  const scene = new Scene();
+  const [leader, doomed] = await scene.start();
+  const subscribe: Program = async (client) => {
+    await client.declareExchange("events", "fanout", true);
+    await client.bind(await client.declareQueue("own", {}, { exclusive: true }), "events");
+  };
+  assertEquals(await scene.run(doomed, subscribe), ["ok"]);
+  doomed.kill();
+  assertEquals(await scene.run(leader, subscribe), ["ok"]);
+  doomed.start();
+  await scene.harness.end();
+});

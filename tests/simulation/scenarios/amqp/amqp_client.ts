@@ -120,11 +120,11 @@ export class AmqpClient {
     return (response as MethodOf<"queue.declare-ok">).queue;
   }
 
-  async declareExchange(exchange: string, type: string): Promise<void> {
+  async declareExchange(exchange: string, type: string, autoDelete = false): Promise<void> {
     const flags = {
       passive: false,
       durable: true,
-      autoDelete: false,
+      autoDelete,
       internal: false,
       noWait: false,
     };
