@@ -9,14 +9,16 @@ import type { GivenSettings } from "../../queue/format/settings.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import { warnOnce } from "./warnings.ts";
 
+type Tagging = Pick<GivenSettings, "tags" | "changeTags">;
+
 /** @param stored The tags after the request. Below feature level 4, they include reserved ones. */
-export function warnOfReservedTags(
-  kind: EntryKind,
-  given: Pick<GivenSettings, "tags" | "changeTags">,
-  stored: Tags,
-): void {
-  for (const name of reservedNamesIn(kind, given)) {
-    if (Object.hasOwn(stored, name) || given.changeTags?.[name] === null) continue;
+export function ignoredTags(kind: EntryKind, given: Tagging, stored: Tags): string[] {
+  return reservedNamesIn(kind, given)
+    .filter((name) => !Object.hasOwn(stored, name) && given.changeTags?.[name] !== null);
+}
+
+export function warnOfReservedTags(kind: EntryKind, given: Tagging, stored: Tags): void {
+  for (const name of ignoredTags(kind, given, stored)) {
     warnOnce(
       `reserved tag ${name}`,
       `ignores the tag ${name}, because tags do not change the behavior of a ${kind}. ` +

@@ -27,6 +27,11 @@ import { topicNameOf } from "../../queue/format/topic.ts";
 import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
+import { allChecksPass, readiness } from "../health/readiness.ts";
+import { sleep } from "../../runtime/waiting.ts";
+
+const READY_WAIT_MS = 5_000;
+const READY_POLL_MS = 50;
 
 /** A request with an `Idempotency-Key`. */
 export interface IdempotentRequest {
@@ -57,11 +62,14 @@ export async function publishOnce(
   // that have equal bodies.
   if (header === '""') throw new RequestError("The Idempotency-Key is empty: send a unique value");
   const bodyDigest = digestOf(body);
-  const { key, delayMs, at, ttlMs, priority = 0, headers = {} } = options;
+  const { key, delayMs, at, ttlMs, priority = 0, headers = {}, jobId } = options;
   const sorted = Object.entries(headers).sort(([a], [b]) => a < b ? -1 : 1);
-  const digest = digestOf(JSON.stringify([bodyDigest, key, delayMs, at, ttlMs, priority, sorted]));
+  const fields = [bodyDigest, key, delayMs, at, ttlMs, priority, sorted];
+  // Without a job id, the digest stays that of 0.4.0.
+  const digest = digestOf(JSON.stringify(jobId === undefined ? fields : [...fields, jobId]));
   // Until all nodes are upgraded, a retry may reach a 0.3.0 node, so store what that would store.
-  const isUpgraded = hasClusterFeature(host, "idempotencyDigests");
+  const isUpgraded = hasClusterFeature(host, "idempotencyDigests") ||
+    await isUpgradedWhenReady(host);
   const unique = isUpgraded ? await storedKeyOf(request) : header;
   const digests = isUpgraded
     ? [digest, `${bodyDigest}=`, bodyDigest]
@@ -74,6 +82,15 @@ export async function publishOnce(
       if (!hasCode(error, ErrorCode.uniqueConflict) || digests.length === 0) throw error;
     }
   }
+}
+
+/** A node that has just started knows only the feature level of its last snapshot. */
+async function isUpgradedWhenReady(host: HttpHost): Promise<boolean> {
+  const endMs = host.clock.monotonic() + READY_WAIT_MS;
+  while (!allChecksPass(readiness(host.node.status())) && host.clock.monotonic() < endMs) {
+    await sleep(host.clock, READY_POLL_MS, host.closed);
+  }
+  return hasClusterFeature(host, "idempotencyDigests");
 }
 
 function digestOf(data: Uint8Array | string): string {

@@ -78,6 +78,7 @@ export const jobOperations = [
     id: "cancelCustomJob",
     method: "POST",
     path: "/v1/queues/{queue}/jobs/{jobId}:cancel",
+    rejectsBody: true,
     tag,
     summary: "Cancel the unfinished jobs with an id that their publisher chose",
     answers: { 200: cancellationResponse },

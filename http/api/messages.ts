@@ -158,6 +158,7 @@ export const messageOperations = [
     id: "cancelJob",
     method: "POST",
     path: `${path}:cancel`,
+    rejectsBody: true,
     tag,
     summary: "Cancel a waiting or running job",
     query: precondition,

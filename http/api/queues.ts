@@ -21,6 +21,7 @@ import {
   withTimestamps,
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
+import { warnOfIgnoredTags } from "./warnings.ts";
 
 const tag = "Queues";
 
@@ -63,8 +64,9 @@ export const queueOperations = [
       description: shapes.SETTINGS_NOTE,
     }),
     answers: { 201: jsonResponseSpec("The queue", shapes.queue) },
-    async handle({ client, body: { name, ...settings }, wait }) {
-      await client.createQueue(name, { ...settings, ...wait });
+    async handle({ client, body: { name, ...settings }, wait, warn }) {
+      const created = await client.createQueue(name, { ...settings, ...wait });
+      warnOfIgnoredTags(warn, settings, created.settings.tags);
       return json(queueJson(await client.queue(name).info(wait)), 201);
     },
   }),
@@ -89,8 +91,9 @@ export const queueOperations = [
     json: settings,
     isBodyOptional: true,
     answers: { 200: jsonResponseSpec("The queue", shapes.queue) },
-    async handle({ client, path, body, wait }) {
-      await client.ensureQueue(path.queue, { ...body, ...wait });
+    async handle({ client, path, body, wait, warn }) {
+      const { settings } = await client.ensureQueue(path.queue, { ...body, ...wait });
+      warnOfIgnoredTags(warn, body, settings.tags);
       return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),
@@ -102,8 +105,9 @@ export const queueOperations = [
     summary: "Update the settings of an existing queue",
     json: settings,
     answers: { 200: jsonResponseSpec("The queue", shapes.queue) },
-    async handle({ client, path, body, wait }) {
-      await client.editQueue(path.queue, { ...body, ...wait });
+    async handle({ client, path, body, wait, warn }) {
+      const { settings } = await client.editQueue(path.queue, { ...body, ...wait });
+      warnOfIgnoredTags(warn, body, settings.tags);
       return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),

@@ -17,6 +17,9 @@ import {
 } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, topicNameOf } from "../../queue/format/topic.ts";
 import { coreOf } from "../../client/client.ts";
+import { ignoredTags } from "../../client/common/reserved_tags.ts";
+import type { GivenSettings } from "../../queue/format/settings.ts";
+import type { Tags } from "../../queue/format/tags.ts";
 
 /** Stable codes, listed in docs/HTTP.md. */
 export type WarningCode =
@@ -118,4 +121,20 @@ export async function warnIfUnmatched(
     ? "a message without a routing key"
     : `routing key ${JSON.stringify(routingKey)}`;
   warn("unmatched", `No subscription of topic ${topic} matches ${message}, so it was dropped`);
+}
+
+/** Settings that were saved before 0.5.0 have the values of the SQS and AMQP ports as tags. */
+export function warnOfIgnoredTags(
+  warn: Warn,
+  given: Pick<GivenSettings, "tags" | "changeTags">,
+  stored: Tags,
+): void {
+  const names = ignoredTags("queue", given, stored);
+  if (names.length === 0) return;
+  warn(
+    "field-ignored",
+    `The reserved tags ${
+      names.join(", ")
+    } are ignored. Set the values through the SQS or AMQP port`,
+  );
 }

@@ -281,3 +281,17 @@ Deno.test("a client that leaves a long poll or an upload is not logged as an err
   await node.untilInFlight(0);
   assertEquals(errors, []);
 });
+
+Deno.test("reserved tags get a warning, and a cancellation rejects a body", async () => {
+  await using node = await HttpNode.start();
+  const tags = { "sqs:DeduplicationScope": "messageGroup" };
+  for (const route of ["PUT /v1/queues/jobs", "PATCH /v1/queues/jobs"]) {
+    const response = await node.ask(route, { body: { tags } });
+    await response.body?.cancel();
+    assertStringIncludes(response.headers.get("flowmq-warning")!, "field-ignored");
+  }
+  await node.json("POST /v1/queues/jobs/messages", { body: "x" });
+  const body = { dryRun: true };
+  const { status } = await node.json("POST /v1/queues/jobs/messages/0/0:cancel", { body });
+  assertEquals([status, (await node.json("GET /v1/queues/jobs"))["ready"]], [400, 1]);
+});
