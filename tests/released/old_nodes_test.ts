@@ -41,7 +41,8 @@ async function useFallbacks(client: Client, release: Release): Promise<void> {
   assertEquals((await jobs.redriveDeadLetters({ reason: "expired" })).moved, 0);
   assertEquals((await jobs.redriveDeadLetters({ reason: "rejected" })).moved, 1);
   await until("the message is back", async () => (await jobs.info()).ready === 1);
-  assertEquals((await jobs.incoming()).count, 0);
+  // The source removes the message from its outbox one commit after the target has stored it.
+  await until("nothing is in transit", async () => (await jobs.incoming()).count === 0);
   assertEquals((await client.queues()).map(({ name }) => name), ["jobs", "jobs.dead"]);
   assert(Array.isArray(await client.trend()));
   assertEquals((await client.nodes()).length, isAtLeast(release, "0.3.0") ? 1 : 0);
