@@ -41,6 +41,9 @@ const warned = keysByCommand({
   "backup": "queue",
 });
 
+/** Flags that a command lacks, but that a user may expect to limit it as they do a related one. */
+const lacking = keysByCommand({ "queue dlq purge": "reason limit" });
+
 /** Commands that delete, replace, consume and revoke nothing. All others count as destructive. */
 export const nonDestructiveCommands: ReadonlySet<string> = new Set(
   `serve, dev, demo, pub, request, import, export, backup, backup check, config check, config print,
@@ -78,7 +81,7 @@ export function checkIgnoredVariables(
 ): string[] {
   const isDestructive = !nonDestructiveCommands.has(command);
   const warnings: string[] = [];
-  for (const key of new Set([...Object.keys(flags), "dryRun"])) {
+  for (const key of new Set([...Object.keys(flags), "dryRun", ...lacking.get(command) ?? []])) {
     const flag = flags[key];
     if (given.has(key) || given.get(flag?.insteadOf ?? "")?.from === "flag") continue;
     const isSwitch = flag === undefined || flag.kind === "switch";
@@ -95,7 +98,7 @@ export function checkIgnoredVariables(
       : reactionTo(command, key);
     const fix = (name: string): string =>
       flag === undefined
-        ? `it has no dry run. Unset ${name} to run it`
+        ? `it has no ${key === "dryRun" ? "dry run" : flagName(key)}. Unset ${name} to run it`
         : `pass ${flagName(key)}, or unset ${name}`;
 
     if (!isRead && isSet(variable) && reaction !== "none") {

@@ -119,6 +119,15 @@ Deno.test("a misspelled variable stops a destructive command, unless its flag is
     assertEquals((await call("sub jobs --no-wait", withVariables(harmless))).stdout, "a\n");
   }));
 
+Deno.test("the filters of a redrive stop a purge of all dead letters", () =>
+  withNode(async (call) => {
+    for (const [name, value] of [["FLOWMQ_REASON", "expired"], ["FLOWMQ_LIMIT", "1"]] as const) {
+      const { code, stderr } = await call("queue dlq purge jobs", withVariables({ [name]: value }));
+      assertEquals(code, ExitCode.usage, name);
+      assertStringIncludes(stderr.at(-1)!, `Unset ${name} to run it`);
+    }
+  }));
+
 Deno.test("FLOWMQ_DELAY does not configure a queue, and causes a warning", () =>
   withNode(async (call) => {
     const { code, stderr } = await call("queue add jobs", withVariables({ FLOWMQ_DELAY: "10m" }));
