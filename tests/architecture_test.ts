@@ -214,6 +214,17 @@ Deno.test("imports point one way", () => {
   assertEquals(offences, []);
 });
 
+Deno.test("amqp/, http/ and cli/ import the client only through its two entry points", () => {
+  const entryPoints = ["client/mod.ts", "client/internal.ts"];
+  const offences = ["amqp", "http", "cli"].flatMap(sources).flatMap((path) =>
+    importsOf(Deno.readTextFileSync(root + path))
+      .map(({ specifier }) => specifier.replace(/^(\.\.\/)+/, ""))
+      .filter((target) => target.startsWith("client/") && !entryPoints.includes(target))
+      .map((target) => `${path}: ${target}`)
+  );
+  assertEquals(offences, []);
+});
+
 /** The modules listed in ARCHITECTURE.md, from top to bottom, each with its entry file. */
 const modules = new Map(
   [
@@ -269,11 +280,11 @@ Deno.test("the program starts without loading the broker", () => {
   assertEquals(parts.filter((path) => !exists(root + path)), []);
 });
 
-Deno.test("the client does not load the test broker", () => {
+Deno.test("the client loads neither the test broker nor its internal entry point", () => {
   const loaded = new Set(["mod.ts"]);
   for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
   assert(loaded.has("client/client.ts"));
-  const serverOnly = /^(testing|broker|storage|runtime\/memory)\//;
+  const serverOnly = /^(testing|broker|storage|runtime\/memory)\/|^client\/internal\.ts$/;
   assertEquals([...loaded].filter((path) => serverOnly.test(path)), []);
 });
 

@@ -9,7 +9,7 @@
  */
 
 import type { Logger } from "../../broker/mod.ts";
-import type { ClientCore } from "../../client/cluster/core.ts";
+import type { ClientCore } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { Method, MethodKind } from "../codec/methods.ts";

@@ -9,8 +9,7 @@
  */
 
 import type { PortConnection } from "../../broker/mod.ts";
-import { coreOf } from "../../client/client.ts";
-import type { ClientCore } from "../../client/cluster/core.ts";
+import { type ClientCore, coreOf } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
 import type { TimerId } from "../../runtime/runtime.ts";
 import { withTimeout } from "../../runtime/waiting.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
+import { coreOf } from "../../client/internal.ts";
 import { type Client, connect, type ConnectOptions } from "../../client/mod.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import { localDialer } from "../../runtime/local_streams.ts";

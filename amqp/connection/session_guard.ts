@@ -9,8 +9,7 @@
  */
 
 import type { RunningNode } from "../../broker/mod.ts";
-import type { ClientCore } from "../../client/cluster/core.ts";
-import { isForbidden } from "../../client/common/errors.ts";
+import { type ClientCore, isForbidden } from "../../client/internal.ts";
 import { AmqpError } from "../codec/mod.ts";
 import type { Login } from "./login.ts";
 

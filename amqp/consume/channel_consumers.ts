@@ -4,9 +4,13 @@
  * @module
  */
 
-import { ErrorCode, type FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
-import { hasCode } from "../../client/common/errors.ts";
-import type { Delivery } from "../../client/consume/delivery.ts";
+import {
+  type Delivery,
+  ErrorCode,
+  type FlowMQError,
+  QueueNotFoundError,
+} from "../../client/mod.ts";
+import { hasCode } from "../../client/internal.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
 import type { QueueInfo } from "../../wire/mod.ts";
 import type { Method, MethodOf } from "../codec/mod.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Delivery } from "../../client/consume/delivery.ts";
+import type { Delivery } from "../../client/mod.ts";
 import { NO_BYTES } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { CACHED_BYTES_MAX, MessageRenderer, type RenderedMessage } from "../messages/mod.ts";

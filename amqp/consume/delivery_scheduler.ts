@@ -15,7 +15,7 @@
  * @module
  */
 
-import type { Delivery } from "../../client/consume/delivery.ts";
+import type { Delivery } from "../../client/mod.ts";
 import { soon } from "../../runtime/soon.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
 import { prefetchMax } from "../../wire/mod.ts";

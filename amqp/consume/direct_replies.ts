@@ -4,8 +4,7 @@
  * @module
  */
 
-import { randomHex } from "../../client/common/secure_random.ts";
-import { REPLY_QUEUE_SETTINGS, SECRET_BYTES } from "../../client/request/reply_queue.ts";
+import { randomHex, REPLY_QUEUE_SETTINGS, SECRET_BYTES } from "../../client/internal.ts";
 import { type QueueInfo, replyQueueOf } from "../../wire/mod.ts";
 import type { MethodOf } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";

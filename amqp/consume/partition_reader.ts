@@ -10,23 +10,24 @@
  * @module
  */
 
-import type { ClientCore } from "../../client/cluster/core.ts";
-import type { PartitionLocation } from "../../client/cluster/partitions.ts";
-import type { ClientPart } from "../../client/cluster/parts.ts";
 import {
-  ClientClosedError,
-  type FlowMQError,
-  RequestTimeoutError,
-} from "../../client/common/errors.ts";
-import type { Delivery } from "../../client/consume/delivery.ts";
-import { DeliveryBuffer } from "../../client/consume/delivery_buffer.ts";
-import { LeaseRenewer } from "../../client/consume/lease_renewer.ts";
-import {
+  type ClientCore,
+  type ClientPart,
   type ConsumerChange,
   type ConsumerShare,
+  DeliveryBuffer,
+  LeaseRenewer,
   PartitionConsumer,
-} from "../../client/consume/partition_consumer.ts";
-import type { SettleBatch, SettleOptions } from "../../client/consume/settle_batch.ts";
+  type PartitionLocation,
+  type SettleBatch,
+  type SettleOptions,
+} from "../../client/internal.ts";
+import {
+  ClientClosedError,
+  type Delivery,
+  type FlowMQError,
+  RequestTimeoutError,
+} from "../../client/mod.ts";
 import type { ReplyTo, SettleOperation } from "../../wire/mod.ts";
 import type { PendingSettles } from "./pending_settles.ts";
 

@@ -4,11 +4,13 @@
  * @module
  */
 
-import { ownerChecked } from "../../client/cluster/temporary_queues.ts";
-import { type FlowMQError, QueueNotFoundError } from "../../client/common/errors.ts";
-import { clientLimits } from "../../client/common/options.ts";
-import type { Delivery } from "../../client/consume/delivery.ts";
-import { plainSettle, type SettleOptions } from "../../client/consume/settle_batch.ts";
+import {
+  clientLimits,
+  ownerChecked,
+  plainSettle,
+  type SettleOptions,
+} from "../../client/internal.ts";
+import { type Delivery, type FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
 import { type QueueInfo, SettleOperation } from "../../wire/mod.ts";
 import { declaredArgument, isDeclaredByAmqp } from "../topology/queue_declaration.ts";
 import { PartitionReader, type ReaderHost } from "./partition_reader.ts";

@@ -4,10 +4,14 @@
  * @module
  */
 
-import { type Client, coreOf, hostOf } from "../../client/client.ts";
-import { MessageTooLargeError } from "../../client/mod.ts";
-import { type CheckedMessage, checkMessage } from "../../client/publish/checked_message.ts";
-import type { Completion } from "../../client/publish/completions.ts";
+import {
+  type CheckedMessage,
+  checkMessage,
+  type Completion,
+  coreOf,
+  hostOf,
+} from "../../client/internal.ts";
+import { type Client, MessageTooLargeError } from "../../client/mod.ts";
 import { measureMessage, messageTimeMsMax } from "../../wire/mod.ts";
 import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority } from "../messages/mod.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";

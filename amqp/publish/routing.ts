@@ -9,7 +9,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
+import { coreOf } from "../../client/internal.ts";
 import { QueueNotFoundError, TopicNotFoundError } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import type { ChannelContext } from "../common/context.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasCode, withPermission } from "../../client/common/errors.ts";
+import { coreOf, hasCode, topicRequest, withPermission } from "../../client/internal.ts";
 import { ErrorCode, type TopicInfo, TopicNotFoundError } from "../../client/mod.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { amqpField } from "../../queue/ports/reserved_tags.ts";
@@ -27,8 +27,6 @@ import {
   TYPES,
 } from "./exchange_declaration.ts";
 import { findQueue, queueNameOf } from "./queue_lookup.ts";
-import { coreOf } from "../../client/client.ts";
-import { topicRequest } from "../../client/topics/topic_requests.ts";
 
 /** How long `exchange.delete` waits for pending copies below feature level 4. */
 const DELETE_RETRIES = 20;

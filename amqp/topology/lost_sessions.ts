@@ -8,7 +8,7 @@
  * @module
  */
 
-import { requestEachShard } from "../../client/cluster/partitions.ts";
+import { requestEachShard } from "../../client/internal.ts";
 import { Backoff } from "../../runtime/waiting.ts";
 import type { QueueInfo } from "../../wire/mod.ts";
 import type { ChannelContext, ConnectionContext } from "../common/context.ts";

@@ -4,8 +4,7 @@
  * @module
  */
 
-import { ownsQueue } from "../../client/cluster/temporary_queues.ts";
-import { hasCode } from "../../client/common/errors.ts";
+import { hasCode, ownsQueue } from "../../client/internal.ts";
 import { ErrorCode, type QueueInfo, type ReplyTo } from "../../wire/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";

@@ -7,10 +7,12 @@
  * @module
  */
 
-import { invalidateQueue } from "../../client/client.ts";
-import { deleteQueueIf } from "../../client/cluster/queue_deletion.ts";
-import { createTemporaryQueue } from "../../client/cluster/temporary_queues.ts";
-import { hasCode } from "../../client/common/errors.ts";
+import {
+  createTemporaryQueue,
+  deleteQueueIf,
+  hasCode,
+  invalidateQueue,
+} from "../../client/internal.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";

@@ -7,10 +7,8 @@
  * @module
  */
 
-import type { ClientCore } from "../../client/cluster/core.ts";
-import type { Connection } from "../../client/cluster/connection.ts";
-import { Deadline } from "../../client/common/deadline.ts";
-import { ConnectionLostError, FlowMQError } from "../../client/common/errors.ts";
+import { type ClientCore, type Connection, Deadline } from "../../client/internal.ts";
+import { ConnectionLostError, FlowMQError } from "../../mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep, untilAborted } from "../../runtime/waiting.ts";
 import { ErrorCode, type ReplyTo } from "../../wire/mod.ts";

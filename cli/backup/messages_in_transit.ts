@@ -4,8 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
-import { Restoration } from "../../client/manage/restoration.ts";
+import { coreOf, Restoration } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { replacedMembersWarnings } from "./batch_warnings.ts";

@@ -7,9 +7,7 @@
  */
 
 import type { Restorer } from "../../broker/restore/restoration.ts";
-import { coreOf } from "../../client/client.ts";
-import { hasCode } from "../../client/common/errors.ts";
-import { Restoration } from "../../client/manage/restoration.ts";
+import { coreOf, hasCode, Restoration } from "../../client/internal.ts";
 import type { Client, QueueInfo } from "../../mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { sleep } from "../../runtime/waiting.ts";

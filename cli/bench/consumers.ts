@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { Consumer, Delivery } from "../../mod.ts";
-import { LeaseExpiredError } from "../../client/common/errors.ts";
+import { type Consumer, type Delivery, LeaseExpiredError } from "../../mod.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { formatMs } from "../terminal/format.ts";
 import { sleep } from "../terminal/waiting.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { parseServer } from "../../client/cluster/servers.ts";
+import { parseServer } from "../../client/internal.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../runtime/runtime.ts";

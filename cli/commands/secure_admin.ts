@@ -4,7 +4,7 @@
  * @module
  */
 
-import { makeToken } from "../../client/manage/users.ts";
+import { makeToken } from "../../client/internal.ts";
 import { hashToken } from "../../wire/format/token_hash.ts";
 import { adminRequestPath, writeAdminRequest } from "../node/admin_file.ts";
 import { defineCommand } from "../flags/command.ts";

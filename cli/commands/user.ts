@@ -4,7 +4,7 @@
  * @module
  */
 
-import { tokenHashOf } from "../../client/manage/users.ts";
+import { tokenHashOf } from "../../client/internal.ts";
 import { tokenId, tokenJson, userJson } from "../../http/common/json_forms.ts";
 import type { TokenRecord, UserRecord, Users, UserWithToken } from "../../mod.ts";
 import { adminLockoutWarning, patternWarnings } from "../messages/access_warnings.ts";

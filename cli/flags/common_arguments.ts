@@ -20,7 +20,7 @@ import {
   textFlag,
 } from "./flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
-import { parseJobId } from "../../client/common/job_id.ts";
+import { parseJobId } from "../../client/internal.ts";
 
 /** The default client address of a node. */
 export const defaultClientAddress = "127.0.0.1:7400";

@@ -4,12 +4,15 @@
  * @module
  */
 
-import { type Client, connect, type ConnectOptions, type TlsSettings } from "../../mod.ts";
 import {
+  type Client,
+  connect,
   ConnectionLostError,
+  type ConnectOptions,
   FlowMQError,
   RequestTimeoutError,
-} from "../../client/common/errors.ts";
+  type TlsSettings,
+} from "../../mod.ts";
 import { denoClientRuntime, denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { TlsError } from "../../runtime/tls_failure.ts";
 import { ErrorCode, MalformedFrameError } from "../../wire/mod.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Client, ClusterNode } from "../../mod.ts";
+import { type Client, type ClusterNode, RequestTimeoutError } from "../../mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ProgressLine } from "../terminal/progress.ts";
@@ -15,9 +15,7 @@ import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { formatMs } from "../terminal/format.ts";
 import { JOIN_TIMEOUT_MS } from "../../broker/common/member_rules.ts";
-import { coreOf } from "../../client/client.ts";
-import { RequestTimeoutError } from "../../client/common/errors.ts";
-import { clusterNode, memberList } from "../../client/manage/members.ts";
+import { clusterNode, coreOf, memberList } from "../../client/internal.ts";
 import { healthOf, leaderOf, type NodeView } from "../../health/cluster_health.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { describeUpgradeBlockers, lostNodeAdvice, versionsOf } from "./cluster_versions.ts";

@@ -4,8 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
-import { hasCode } from "../../client/common/errors.ts";
+import { coreOf, hasCode } from "../../client/internal.ts";
 import {
   type Client,
   ErrorCode,

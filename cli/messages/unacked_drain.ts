@@ -7,7 +7,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
+import { coreOf } from "../../client/internal.ts";
 import type { Client } from "../../mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";

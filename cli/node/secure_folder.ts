@@ -5,7 +5,7 @@
  * @module
  */
 
-import { makeToken } from "../../client/manage/users.ts";
+import { makeToken } from "../../client/internal.ts";
 import { hashToken } from "../../wire/format/token_hash.ts";
 import {
   type Certificate,

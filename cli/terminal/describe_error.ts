@@ -4,15 +4,14 @@
  * @module
  */
 
-import { asTopicError } from "../../client/topics/routing_key.ts";
+import { asTopicError, isUpgradeDeferred } from "../../client/internal.ts";
 import { ErrorCode, isArgumentError } from "../../wire/mod.ts";
 import {
   FlowMQError,
   MessageTooLargeError,
   QueueNotFoundError,
-} from "../../client/common/errors.ts";
-import { isUpgradeDeferred } from "../../client/common/upgrade_error.ts";
-import { TopicNotFoundError } from "../../client/topics/topic_requests.ts";
+  TopicNotFoundError,
+} from "../../mod.ts";
 import {
   CorruptFileError,
   CorruptRecordError,

@@ -6,7 +6,7 @@
  */
 
 import { type Client, ErrorCode } from "../../mod.ts";
-import { hasCode } from "../../client/common/errors.ts";
+import { hasCode } from "../../client/internal.ts";
 import { type Overview, Overviews } from "../../http/common/overview.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import type { Key, Screen, ScreenEvents } from "../terminal/screen.ts";

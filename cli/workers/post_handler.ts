@@ -6,8 +6,7 @@
  */
 
 import { type Client, UnrecoverableError } from "../../mod.ts";
-import { coreOf } from "../../client/client.ts";
-import { reasonOf } from "../../client/consume/failure_reason.ts";
+import { coreOf, reasonOf } from "../../client/internal.ts";
 import { forwardAborts } from "../../runtime/abort_signals.ts";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import type { Clock } from "../../runtime/runtime.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { JSON_TYPE } from "../../client/consume/reply.ts";
+import { JSON_TYPE } from "../../client/internal.ts";
 import { parseLossless } from "../../text/lossless_json.ts";
 import { concat } from "../terminal/std.ts";
 import type { JobOutput } from "./job_output.ts";

@@ -4,8 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
-import { batchMembers } from "../../client/jobs/batch_members.ts";
+import { batchMembers, coreOf } from "../../client/internal.ts";
 import { parseLossless } from "../../text/lossless_json.ts";
 import { batchMemberShape, jobJson } from "../common/job_json.ts";
 import { type BatchStatus, RequestTimeoutError } from "../../client/mod.ts";

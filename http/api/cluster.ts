@@ -5,9 +5,7 @@
  */
 
 import type { Client, NodeInfo, WaitOptions } from "../../client/mod.ts";
-import { coreOf } from "../../client/client.ts";
-import { hasCode } from "../../client/common/errors.ts";
-import { memberList } from "../../client/manage/members.ts";
+import { coreOf, hasCode, memberList } from "../../client/internal.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { RequestError } from "../common/problem.ts";

@@ -13,20 +13,20 @@ import {
   QueueNotFoundError,
   type WaitOptions,
 } from "../../client/mod.ts";
-import { coreOf } from "../../client/client.ts";
-import { hasCode } from "../../client/common/errors.ts";
 import {
+  asPublished,
+  coreOf,
   deleteDeadLetters,
+  hasCode,
   locateDeadLetters,
   peekDeadLetters,
   purgeDeadLetters,
+  redriveDeadLetters,
   type ScanCursor,
   scanDeadLetters,
-} from "../../client/manage/dead_letters.ts";
-import { redriveDeadLetters } from "../../client/manage/redrive.ts";
+} from "../../client/internal.ts";
 import { DEATH_REASONS, deathReason } from "../../wire/messages/redrive_messages.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
-import { asPublished } from "../../client/manage/incoming.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { describeProblem, RequestError } from "../common/problem.ts";

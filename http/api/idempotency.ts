@@ -14,15 +14,13 @@
  */
 
 import { createHash } from "node:crypto";
-import { coreOf } from "../../client/client.ts";
-import { hasCode } from "../../client/common/errors.ts";
+import { coreOf, hasCode, hasDedupWindow } from "../../client/internal.ts";
 import {
   type Client,
   ErrorCode,
   type PublishMessageOptions,
   type Receipt,
 } from "../../client/mod.ts";
-import { hasDedupWindow } from "../../client/publish/find_dedup_window.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";

@@ -4,8 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
-import { jobStatus } from "../../client/jobs/job_status.ts";
+import { cancelJob, coreOf, jobStatus, type JobTarget, jobTarget } from "../../client/internal.ts";
 import { parseLossless } from "../../text/lossless_json.ts";
 import { anyJson, jobJson, jobShape } from "../common/job_json.ts";
 import { annotate, text } from "../common/json_schema.ts";
@@ -21,8 +20,6 @@ import {
 } from "./operation.ts";
 import { duration } from "./parameters.ts";
 import { lostLeaseResponse } from "./receiving.ts";
-import { type JobTarget, jobTarget } from "../../client/common/job_id.ts";
-import { cancelJob } from "../../client/manage/cancel_job.ts";
 import { customIdProblem } from "../../queue/format/job_record.ts";
 import { RequestError } from "../common/problem.ts";
 

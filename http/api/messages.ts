@@ -4,10 +4,14 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
-import { cancelJob } from "../../client/manage/cancel_job.ts";
-import { messagePlace, promoteMessage, removeMessage } from "../../client/manage/message_by_id.ts";
-import { peekQueue } from "../../client/manage/peek.ts";
+import {
+  cancelJob,
+  coreOf,
+  messagePlace,
+  peekQueue,
+  promoteMessage,
+  removeMessage,
+} from "../../client/internal.ts";
 import { type Client, formatMessageId, type WaitOptions } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";

@@ -6,7 +6,7 @@
  */
 
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
-import { invalidateQueue } from "../../client/client.ts";
+import { invalidateQueue } from "../../client/internal.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { isArgumentError } from "../../wire/format/argument_errors.ts";

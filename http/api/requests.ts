@@ -4,7 +4,7 @@
  * @module
  */
 
-import { RequestTimeoutError } from "../../client/common/errors.ts";
+import { RequestTimeoutError } from "../../client/mod.ts";
 import { ReplyHeader, RequestHeader } from "../../wire/commands/request_headers.ts";
 import { priorityMax } from "../../wire/format/limits.ts";
 import { rejectionResponse } from "../common/problem.ts";

@@ -16,8 +16,7 @@ import {
   type WaitOptions,
 } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, topicNameOf } from "../../queue/format/topic.ts";
-import { coreOf } from "../../client/client.ts";
-import { ignoredTags } from "../../client/common/reserved_tags.ts";
+import { coreOf, ignoredTags } from "../../client/internal.ts";
 import type { GivenSettings } from "../../queue/format/settings.ts";
 import type { Tags } from "../../queue/format/tags.ts";
 

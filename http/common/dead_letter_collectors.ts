@@ -8,7 +8,7 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
+import { coreOf } from "../../client/internal.ts";
 import { type Client, FlowMQError, type QueueReport } from "../../client/mod.ts";
 import { consumersOf } from "../../health/queue_health.ts";
 import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";

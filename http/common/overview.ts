@@ -9,7 +9,7 @@
  */
 
 import type { Client, ClusterNode, NodeInfo, NodeStatus, QueueReport } from "../../client/mod.ts";
-import type { LiveReports } from "../../client/manage/live_reports.ts";
+import type { LiveReports } from "../../client/internal.ts";
 import { healthOf } from "../../health/cluster_health.ts";
 import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
 import { conditionOf, consumersOf, isFull } from "../../health/queue_health.ts";

@@ -11,9 +11,8 @@ import type {
   MessageProperties,
   PublishMessageOptions,
 } from "../../client/mod.ts";
-import { routedHeaders } from "../../client/topics/routing_key.ts";
+import { jobIdProblem, routedHeaders } from "../../client/internal.ts";
 import type { Delivery } from "./shapes.ts";
-import { jobIdProblem } from "../../client/common/job_id.ts";
 
 /** A message before it is published. */
 export interface SourceMessage {

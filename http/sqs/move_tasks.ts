@@ -5,15 +5,19 @@
  * @module
  */
 
-import { coreOf } from "../../client/client.ts";
+import {
+  cancelRedrive,
+  coreOf,
+  hasCode,
+  listRedrives,
+  startRedrive,
+} from "../../client/internal.ts";
 import {
   ErrorCode,
   type QueueInfo,
   type RedriveInfo,
   type RedriveState,
 } from "../../client/mod.ts";
-import { hasCode } from "../../client/common/errors.ts";
-import { cancelRedrive, listRedrives, startRedrive } from "../../client/manage/redrive.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import type { Verb } from "../../queue/mod.ts";
 import type { Call, Operations } from "./protocol/call.ts";

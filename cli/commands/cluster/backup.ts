@@ -4,9 +4,8 @@
  * @module
  */
 
-import type { Client } from "../../../mod.ts";
-import { coreOf } from "../../../client/client.ts";
-import { FlowMQError } from "../../../client/common/errors.ts";
+import { type Client, FlowMQError } from "../../../mod.ts";
+import { coreOf } from "../../../client/internal.ts";
 import { messageOf } from "../../../runtime/thrown.ts";
 import { isRetryable } from "../../../wire/mod.ts";
 import { ClusterCapture } from "../../backup/cluster_capture.ts";

@@ -23,7 +23,7 @@ import { CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
-import { coreOf } from "../../../client/client.ts";
+import { coreOf } from "../../../client/internal.ts";
 import type { CommandResult } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
 import { formatNodeIds } from "../../../text/node_names.ts";

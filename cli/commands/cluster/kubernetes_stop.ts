@@ -9,7 +9,7 @@
 
 import { type Client, ErrorCode } from "../../../mod.ts";
 import { peerToken } from "../../../broker/common/peer_login.ts";
-import { hasCode } from "../../../client/common/errors.ts";
+import { hasCode } from "../../../client/internal.ts";
 import { type ClientFlagValues, withClient } from "../../messages/cluster_client.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";

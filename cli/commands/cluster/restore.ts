@@ -6,9 +6,7 @@
 
 import type { Restorer } from "../../../broker/restore/restoration.ts";
 import type { RestoreChoice } from "../../../broker/restore/restore_plan.ts";
-import { coreOf } from "../../../client/client.ts";
-import { Restoration } from "../../../client/manage/restoration.ts";
-import { hasCode } from "../../../client/common/errors.ts";
+import { coreOf, hasCode, Restoration } from "../../../client/internal.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../wire/mod.ts";
 import { RESTORE_LEASE_MS } from "../../../wire/messages/restore_messages.ts";

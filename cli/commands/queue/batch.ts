@@ -4,17 +4,17 @@
  * @module
  */
 
-import { coreOf } from "../../../client/client.ts";
-import { type BatchMember, batchMembers } from "../../../client/jobs/batch_members.ts";
-import { jobJson } from "../../../http/common/job_json.ts";
-import { withTimestamps } from "../../../http/common/json_schema.ts";
+import { batchMembers, coreOf } from "../../../client/internal.ts";
 import {
+  type BatchMember,
   type BatchStatus,
   type Client,
   FlowMQError,
   parseMessageId,
   RequestTimeoutError,
 } from "../../../mod.ts";
+import { jobJson } from "../../../http/common/job_json.ts";
+import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { cancelsMembers, isFinished, parseTicket } from "../../../queue/format/job_batch.ts";
 import { parseLossless } from "../../../text/lossless_json.ts";
 import { COMMAND_BOUNDS } from "../../../wire/format/limits.ts";

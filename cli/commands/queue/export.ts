@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withPermission } from "../../../client/common/errors.ts";
+import { withPermission } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { exportedLine } from "../../messages/exported_message.ts";

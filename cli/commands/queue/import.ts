@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withPermission } from "../../../client/common/errors.ts";
+import { withPermission } from "../../../client/internal.ts";
 import {
   type PublishMessageOptions,
   type Queue,

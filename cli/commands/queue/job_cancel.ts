@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasCode } from "../../../client/common/errors.ts";
+import { hasCode } from "../../../client/internal.ts";
 import { type Cancellation, type Client, ErrorCode } from "../../../mod.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

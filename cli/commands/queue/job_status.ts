@@ -4,10 +4,9 @@
  * @module
  */
 
-import { coreOf } from "../../../client/client.ts";
-import { failureOf, finishedJob, jobStatus } from "../../../client/jobs/job_status.ts";
+import { coreOf, failureOf, finishedJob, jobStatus, jobTarget } from "../../../client/internal.ts";
 import { jobJson } from "../../../http/common/job_json.ts";
-import { type JobStatus, RequestTimeoutError } from "../../../mod.ts";
+import { type JobStatus, parseMessageId, RequestTimeoutError } from "../../../mod.ts";
 import { parseLossless } from "../../../text/lossless_json.ts";
 import { checkJobId, jobIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag } from "../../flags/flags.ts";
@@ -16,8 +15,6 @@ import { heldJobLines } from "./batch.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatCount, formatTable } from "../../terminal/format.ts";
-import { jobTarget } from "../../../client/common/job_id.ts";
-import { parseMessageId } from "../../../client/common/message_id.ts";
 
 const encoder = new TextEncoder();
 

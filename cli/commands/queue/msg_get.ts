@@ -4,7 +4,7 @@
  * @module
  */
 
-import { explainGone } from "../../../client/manage/explanation.ts";
+import { explainGone } from "../../../client/internal.ts";
 import type { MessageReport, PeekedMessage } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import {

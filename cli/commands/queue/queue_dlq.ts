@@ -19,13 +19,13 @@ import {
 import {
   type DeadLetterLocation,
   deadLetterLocationVia,
-} from "../../../client/manage/dead_letter_location.ts";
-import { redriveFailure } from "../../../client/manage/redrive_tally.ts";
+  hasCode,
+  redriveFailure,
+} from "../../../client/internal.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
 import { deadLetterInfoJson, deadLetterJson } from "../../../http/common/json_forms.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
-import { hasCode } from "../../../client/common/errors.ts";
 import { DEATH_REASONS, ErrorCode } from "../../../wire/mod.ts";
 import { clusterCommand, type WithCluster } from "../../messages/cluster_command.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";

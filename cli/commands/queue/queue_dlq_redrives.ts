@@ -6,7 +6,7 @@
  */
 
 import type { Client, RedriveInfo } from "../../../mod.ts";
-import { deadLetterLocationVia } from "../../../client/manage/dead_letter_location.ts";
+import { deadLetterLocationVia } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";

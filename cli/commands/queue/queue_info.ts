@@ -10,7 +10,7 @@ import type {
   PartitionStorageReport,
   QueueReport,
 } from "../../../mod.ts";
-import { deadLetterLocationVia } from "../../../client/manage/dead_letter_location.ts";
+import { deadLetterLocationVia } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { formatBytes, formatCount, formatMs, formatTable, right } from "../../terminal/format.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ReceivedMessage } from "../../../client/consume/received_message.ts";
+import type { ReceivedMessage } from "../../../mod.ts";
 import { bodyOf } from "../../../http/common/json_forms.ts";
 import { jsonLine } from "../../terminal/command_output.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";

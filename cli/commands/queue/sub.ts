@@ -5,10 +5,14 @@
  */
 
 import { deliveryJson } from "../../../http/common/json_forms.ts";
-import type { Client, Delivery, Queue } from "../../../mod.ts";
-import { LeaseExpiredError, withPermission } from "../../../client/common/errors.ts";
-import { JobCanceledError } from "../../../client/common/job_canceled.ts";
-import { graceMsDefault } from "../../../client/worker/work_options.ts";
+import {
+  type Client,
+  type Delivery,
+  JobCanceledError,
+  LeaseExpiredError,
+  type Queue,
+} from "../../../mod.ts";
+import { graceMsDefault, withPermission } from "../../../client/internal.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
 import { writeDuration } from "../../../text/times.ts";
 import { utf8Length } from "../../../wire/format/bytes.ts";

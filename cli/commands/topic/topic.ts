@@ -19,7 +19,7 @@ import { describeOptions, subscriptionTable } from "../../messages/topic_report.
 import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { topicArgument, topicName } from "./topic_arguments.ts";
-import { blockedLines, topicCountsLine } from "../../../client/topics/topic_explanation.ts";
+import { blockedLines, topicCountsLine } from "../../../client/internal.ts";
 
 const optionFlags = {
   fallback: textFlag({

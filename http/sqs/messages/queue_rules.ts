@@ -5,7 +5,7 @@
  */
 
 import { httpLimits } from "../../common/limits.ts";
-import { withPermission } from "../../../client/common/errors.ts";
+import { withPermission } from "../../../client/internal.ts";
 import type { QueueInfo } from "../../../client/mod.ts";
 import { sqsAttribute } from "../../../queue/ports/reserved_tags.ts";
 import type { HttpHost } from "../../common/host.ts";

@@ -6,7 +6,7 @@
 
 import { hash } from "node:crypto";
 import type { LeasedMessage, MessageHeaders } from "../../../client/mod.ts";
-import { parseLeaseId } from "../../../client/receive/lease_id.ts";
+import { parseLeaseId } from "../../../client/internal.ts";
 import {
   type DeathNote,
   parseDeadLetterHeaders,

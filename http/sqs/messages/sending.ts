@@ -4,7 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../../client/client.ts";
+import { coreOf } from "../../../client/internal.ts";
 import { httpLimits } from "../../common/limits.ts";
 import { batchWithOtherRequests } from "../../common/request_batching.ts";
 import type { Call, Operations } from "../protocol/call.ts";

@@ -5,8 +5,7 @@
  */
 
 import { ErrorCode, type LeaseSettle, type Queue, type SettleResult } from "../../../client/mod.ts";
-import { hasCode } from "../../../client/common/errors.ts";
-import { parseLeaseId } from "../../../client/receive/lease_id.ts";
+import { hasCode, parseLeaseId } from "../../../client/internal.ts";
 import { httpLimits } from "../../common/limits.ts";
 import { batchWithOtherRequests } from "../../common/request_batching.ts";
 import type { Operations } from "../protocol/call.ts";

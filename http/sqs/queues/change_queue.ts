@@ -4,7 +4,7 @@
  * @module
  */
 
-import { coreOf, invalidateQueue } from "../../../client/client.ts";
+import { coreOf, invalidateQueue } from "../../../client/internal.ts";
 import type { QueueInfo, QueueSettings, TagChanges } from "../../../client/mod.ts";
 import { asPortTags } from "../../../queue/ports/reserved_tags.ts";
 import { hasClusterFeature } from "../../common/host.ts";

@@ -9,9 +9,14 @@
  * @module
  */
 
-import { coreOf } from "../../../client/client.ts";
-import type { Client, QueueInfo, QueueSettings, WaitOptions } from "../../../client/mod.ts";
-import { QueueNotFoundError } from "../../../client/mod.ts";
+import { coreOf } from "../../../client/internal.ts";
+import {
+  type Client,
+  type QueueInfo,
+  QueueNotFoundError,
+  type QueueSettings,
+  type WaitOptions,
+} from "../../../client/mod.ts";
 import { sqsAttribute } from "../../../queue/ports/reserved_tags.ts";
 import { withTimeout } from "../../../runtime/waiting.ts";
 

@@ -4,8 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../../client/client.ts";
-import { hasCode } from "../../../client/common/errors.ts";
+import { coreOf, hasCode } from "../../../client/internal.ts";
 import { ErrorCode, type QueueInfo, QueueNotFoundError } from "../../../client/mod.ts";
 import type { Verb } from "../../../queue/mod.ts";
 import type { ReplyTo } from "../../../wire/mod.ts";

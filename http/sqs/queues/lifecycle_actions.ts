@@ -4,7 +4,7 @@
  * @module
  */
 
-import { coreOf } from "../../../client/client.ts";
+import { coreOf } from "../../../client/internal.ts";
 import { ErrorCode, FlowMQError, type QueueInfo } from "../../../client/mod.ts";
 import { nonDefaultSettings } from "../../../queue/format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
