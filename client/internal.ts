@@ -13,6 +13,7 @@ export type { ClientCore } from "./cluster/core.ts";
 export { type PartitionLocation, requestEachShard } from "./cluster/partitions.ts";
 export type { ClientPart } from "./cluster/parts.ts";
 export { deleteQueueIf } from "./cluster/queue_deletion.ts";
+export { QueueWatch } from "./cluster/queue_watch.ts";
 export { parseServer } from "./cluster/servers.ts";
 export { createTemporaryQueue, ownerChecked, ownsQueue } from "./cluster/temporary_queues.ts";
 export { Deadline } from "./common/deadline.ts";

@@ -5,12 +5,12 @@
  */
 
 import {
-  clientLimits,
   ownerChecked,
   plainSettle,
+  QueueWatch,
   type SettleOptions,
 } from "../../client/internal.ts";
-import { type Delivery, type FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
+import type { Delivery, FlowMQError } from "../../client/mod.ts";
 import { type QueueInfo, SettleOperation } from "../../wire/mod.ts";
 import { declaredArgument, isDeclaredByAmqp } from "../topology/queue_declaration.ts";
 import { PartitionReader, type ReaderHost } from "./partition_reader.ts";
@@ -48,12 +48,10 @@ export class QueueReader {
   readonly onAbandon: Settlement;
   readonly #host: ReaderHost;
   readonly #options: QueueReaderOptions;
-  readonly #queueId: number;
+  readonly #watch: QueueWatch;
   readonly #reportsCount: boolean;
   readonly #isTemporary: boolean;
   #isStopped = false;
-  #partitionCount = 0;
-  #isEnded = false;
   #error: FlowMQError | undefined;
 
   constructor(host: ReaderHost, queue: QueueInfo, options: QueueReaderOptions) {
@@ -61,7 +59,6 @@ export class QueueReader {
     this.name = queue.name;
     this.#host = host;
     this.#options = options;
-    this.#queueId = queue.id;
     this.#isTemporary = queue.owner !== undefined;
     // `x-delivery-limit` counts every requeue. A queue that was created in another way keeps its
     // own rules: a nack is retried with backoff, and a closed consumer is not a failure.
@@ -70,7 +67,11 @@ export class QueueReader {
     this.onNack = isDeclared ? NACK : NACK_WITH_BACKOFF;
     this.onAbandon = hasLimit ? NACK : RELEASE;
     this.#reportsCount = hasLimit || declaredArgument(settings, "x-queue-type") === "quorum";
-    this.#addPartitions(queue);
+    // Only growth is followed: in AMQP, deleting a queue cancels its consumers.
+    this.#watch = new QueueWatch(host.core, queue.name, {
+      found: (info) => this.#addPartitions(info),
+    });
+    this.#watch.accept(queue);
   }
 
   /** The value of the header `x-delivery-count`, if the message gets one. */
@@ -87,14 +88,14 @@ export class QueueReader {
 
   /** Stops receiving. Messages that were sent can still be settled. */
   async stop(): Promise<void> {
-    this.#isEnded = this.#isStopped = true;
+    this.#isStopped = true;
+    this.#watch.stop();
     await Promise.all(this.partitions.map((partition) => partition.stop()));
   }
 
   #addPartitions({ partitions }: QueueInfo): void {
     const { exclusive, stopped, prefetch, added } = this.#options;
     const partitionCount = partitions.length;
-    this.#partitionCount = Math.max(this.#partitionCount, partitionCount);
     for (const { id: partitionId, number, shard } of partitions.slice(this.partitions.length)) {
       const location = { queue: this.name, partitionId, number, shard };
       const share = { prefetch: prefetch(), partitionCount, stopped };
@@ -105,7 +106,7 @@ export class QueueReader {
         {
           buffered: () => onBuffered?.(),
           failed: (error) => this.#fail(error),
-          grown: (count) => void this.#grow(count),
+          grown: (count) => this.#watch.grown(count),
         },
       );
       const onBuffered = added?.(partition);
@@ -113,27 +114,9 @@ export class QueueReader {
     }
   }
 
-  async #grow(partitionCount: number): Promise<void> {
-    if (partitionCount <= this.#partitionCount) return;
-    this.#partitionCount = partitionCount;
-    const { core } = this.#host;
-    while (!this.#isEnded && !core.isClosed) {
-      try {
-        const queue = await core.queues.refresh(this.name, {}, "consume");
-        if (queue.id !== this.#queueId || this.#isEnded) return;
-        this.#addPartitions(queue);
-        if (this.partitions.length >= partitionCount) return;
-      } catch (error) {
-        // The partitions report a deletion. Other errors are retried.
-        if (error instanceof QueueNotFoundError) return;
-      }
-      await core.pause(clientLimits.backoff.msMax, core.cluster.closed).catch(() => {});
-    }
-  }
-
   #fail(error: FlowMQError): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
+    if (this.#isStopped || this.#error !== undefined) return;
+    this.#watch.stop();
     this.#error = error;
     if (!this.#isTemporary) return this.#options.failed(error);
     // If the queue was deleted because its session expired in shard 0, the connection must close.

@@ -7,7 +7,7 @@
 import { showValue } from "../../runtime/realms.ts";
 import { argumentRangeError, type QueueInfo } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
-import { sleep, withTimeout } from "../../runtime/waiting.ts";
+import { withTimeout } from "../../runtime/waiting.ts";
 import {
   checkConsumeOptions,
   type CheckedConsumeOptions,
@@ -27,17 +27,20 @@ import {
   RequestTimeoutError,
 } from "../common/errors.ts";
 import { LeaseRenewer } from "./lease_renewer.ts";
-import { clientLimits, type WaitOptions } from "../common/options.ts";
 import {
   type LeaseEnd,
   PartitionConsumer,
   type PartitionConsumerEvents,
 } from "./partition_consumer.ts";
 import { partitionOf } from "../cluster/partitions.ts";
+import { QueueWatch } from "../cluster/queue_watch.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { jobSettingsOf } from "../../queue/format/job_status.ts";
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
+
+/** The delay before a lookup of a deleted queue that timed out is retried. */
+const RETRY_MS = 250;
 
 const CLOSED: LeaseEnd = { detail: "its consumer was closed" };
 const LOOP_EXITED: LeaseEnd = { detail: "exiting a consume loop closed its consumer" };
@@ -80,6 +83,7 @@ export class Consumer<Value = unknown>
   readonly #options: CheckedConsumeOptions;
   readonly #schema: MessageSchema<Value> | undefined;
   readonly #resultSchema: MessageSchema<unknown> | undefined;
+  readonly #watch: QueueWatch;
   readonly #onAbort = () => {
     const { reason } = this.#options.signal!;
     this.#end(reason, { detail: "its consumer's signal was aborted", cause: reason });
@@ -89,7 +93,9 @@ export class Consumer<Value = unknown>
     drained: (partition) => this.#drained(partition),
     returned: (partition) => this.#notDrained.add(partition),
     failed: (partition, error) => this.#failed(partition, error),
-    grown: (partitionCount) => void this.#grow(partitionCount),
+    grown: (partitionCount) => {
+      if (this.#options.partitions === undefined) this.#watch.grown(partitionCount);
+    },
     attached: () => this.#consumeRest(),
     settling: () => this.#core.parts.wake(this.#part),
     idle: () => this.#part.isDormant ||= this.#partitions.length === 1,
@@ -117,15 +123,11 @@ export class Consumer<Value = unknown>
   readonly #lost = new Set<PartitionConsumer>();
   /** The loop state for direct calls to `next()`. */
   readonly #directLoop: LoopState = {};
-  #queueId = 0;
   /** Set while an exclusive consumer waits for its first partition. */
   #contended: QueueInfo | undefined;
   #prefetch: number;
   /** The queue's `maxDeliveries`; 0 means unlimited. */
   #maxDeliveries = 0;
-  /** The last known partition count. */
-  #partitionCount = 0;
-  #isAttached = false;
   #isEnded = false;
   #isStopped = false;
   /**
@@ -153,11 +155,22 @@ export class Consumer<Value = unknown>
     if (core.isClosed) throw new ClientClosedError();
     this.#core = core;
     this.queue = queue;
-    const { signal } = this.#options;
+    const { create, signal } = this.#options;
+    this.#watch = new QueueWatch(core, queue, {
+      create,
+      ifDeleted: create ? "create" : "fail",
+      // A timeout of the first lookup is reported.
+      retryDelayMs: (error) =>
+        error instanceof RequestTimeoutError && this.#watch.info !== undefined
+          ? RETRY_MS
+          : undefined,
+      found: (info) => this.#consumePartitions(info),
+      failed: (error) => this.#fail(error),
+    });
     core.parts.add(this.#part);
     if (signal?.aborted) this.#onAbort();
     else addAbortCallback(signal, this.#onAbort);
-    if (!this.#isEnded) this.#attach({ signal }).catch((error) => this.#fail(error));
+    this.#watch.refresh(signal);
   }
 
   /**
@@ -350,7 +363,7 @@ export class Consumer<Value = unknown>
    * @ignore
    */
   allow(prefetch: number): void {
-    const share = { prefetch, partitionCount: this.#partitionCount };
+    const share = { prefetch, partitionCount: this.#watch.partitionCount };
     for (const partition of this.#partitions) partition.setShare(share);
   }
 
@@ -403,74 +416,19 @@ export class Consumer<Value = unknown>
     if (!(error instanceof QueueNotFoundError)) return this.#fail(error);
     this.#lost.add(partition);
     // A deleted queue's partitions fail in quick succession, so wait until all of them have.
-    if (this.#lost.size === this.#partitions.length) void this.#awaitRecreation(error);
-  }
-
-  /** Waits for a deleted queue to be re-created, and attaches to the new one. */
-  async #awaitRecreation(error: QueueNotFoundError): Promise<void> {
-    this.#isAttached = false;
+    if (this.#lost.size !== this.#partitions.length) return;
     this.#partitions = [];
-    this.#partitionCount = 0;
     this.#lost.clear();
     this.#notDrained.clear();
-    const { runtime: { clock }, cluster: { closed } } = this.#core;
-    const { backoff, recreateWaitMs: removedPatienceMs } = clientLimits;
-    const untilMs = this.#core.nowMs + removedPatienceMs;
-    while (!this.#isEnded) {
-      try {
-        return await this.#attach({});
-      } catch (thrown) {
-        const isMissing = thrown instanceof QueueNotFoundError;
-        if (isMissing && this.#core.nowMs >= untilMs) return this.#fail(error);
-        // Timeouts are retried. Any other error ends the consumer.
-        if (!isMissing && !(thrown instanceof RequestTimeoutError)) return this.#fail(thrown);
-      }
-      await sleep(clock, backoff.msMax / 2, closed).catch(() => {});
-    }
+    this.#watch.deleted(error);
   }
 
   get #isDrained(): boolean {
     const { drain, partitions: wanted } = this.#options;
+    const attached = this.#partitions.length;
     // Partitions that the consumer has not attached to yet may have messages.
-    const hasAll = wanted !== undefined || this.#partitions.length >= this.#partitionCount;
-    return drain && this.#isAttached && hasAll && this.#contended === undefined &&
-      this.#notDrained.size === 0;
-  }
-
-  async #attach(wait: WaitOptions): Promise<void> {
-    const info = await this.#findQueue(wait);
-    if (this.#isEnded) return;
-    this.#consumePartitions(info);
-    this.#isAttached = true;
-  }
-
-  async #findQueue(wait: WaitOptions): Promise<QueueInfo> {
-    try {
-      return await this.#core.queues.refresh(this.queue, wait, "consume");
-    } catch (error) {
-      if (!this.#options.create || !(error instanceof QueueNotFoundError)) throw error;
-      return await this.#core.queues.findOrCreate(this.queue, wait, "consume");
-    }
-  }
-
-  /** Attaches to partitions that were added to the queue. */
-  async #grow(partitionCount: number): Promise<void> {
-    if (this.#options.partitions !== undefined || partitionCount <= this.#partitionCount) return;
-    this.#partitionCount = partitionCount;
-    const { runtime: { clock }, cluster: { closed } } = this.#core;
-    while (!this.#isEnded) {
-      try {
-        const info = await this.#core.queues.refresh(this.queue, {}, "consume");
-        if (info.id !== this.#queueId) return;
-        if (!this.#isEnded) this.#consumePartitions(info);
-      } catch (error) {
-        // If the queue was deleted, stop: its partition consumers report that. Other errors are
-        // retried.
-        if (error instanceof QueueNotFoundError) return;
-      }
-      if (this.#partitions.length >= partitionCount) return;
-      await sleep(clock, clientLimits.backoff.msMax, closed).catch(() => {});
-    }
+    const hasAll = attached > 0 && attached >= (wanted?.length ?? this.#watch.partitionCount);
+    return drain && hasAll && this.#notDrained.size === 0;
   }
 
   /** Attaches to any new partitions, and divides the prefetch among all of them. */
@@ -480,13 +438,11 @@ export class Consumer<Value = unknown>
     const partitions = wanted === undefined
       ? info.partitions
       : wanted.map((number) => partitionOf(info, number, "consume from"));
-    this.#queueId = info.id;
     this.#maxDeliveries = info.settings.maxDeliveries;
     const known = this.#partitions.length;
     const partitionCount = info.partitions.length;
     const prefetch = this.#prefetchOfEach(partitions.length);
     const share = { prefetch, partitionCount };
-    this.#partitionCount = Math.max(this.#partitionCount, partitionCount);
     if (partitions.length > known) { for (const one of this.#partitions) one.setShare(share); }
     // The first partition decides between exclusive consumers. If they attached to all at once, each
     // could win in another shard, and all would fail.
@@ -520,6 +476,7 @@ export class Consumer<Value = unknown>
   /** Ends the iteration. The application keeps the messages that it has taken until they are settled. */
   #linger(): void {
     this.#isEnded = true;
+    this.#watch.stop();
     removeAbortCallback(this.#options.signal, this.#onAbort);
     const lingering = this.#partitions.map((partition) => partition.linger());
     void Promise.all(lingering).then(() => this.#unregister());
@@ -534,6 +491,7 @@ export class Consumer<Value = unknown>
   #end(reason: unknown, end: LeaseEnd): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    this.#watch.stop();
     removeAbortCallback(this.#options.signal, this.#onAbort);
     this.#buffer.empty();
     this.#closing = this.#close(end);

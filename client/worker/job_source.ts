@@ -16,6 +16,7 @@ import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts
 import type { TimerId } from "../../runtime/runtime.ts";
 import { NO_LONGER_NEEDED, sleep } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { QueueWatch } from "../cluster/queue_watch.ts";
 import {
   asFlowMQError,
   FlowMQError,
@@ -24,8 +25,6 @@ import {
   QueueNotFoundError,
 } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
-import { clientLimits } from "../common/options.ts";
-import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { LeaseRenewer } from "../consume/lease_renewer.ts";
 import {
@@ -39,7 +38,7 @@ import type { CheckedWorkOptions } from "./work_options.ts";
 import { jobSettingsOf } from "../../queue/format/job_status.ts";
 
 /** The long-poll duration. */
-const WATCH_MS = 60_000;
+const POLL_MS = 60_000;
 
 /**
  * The timeout of the initial poll, which collects a response from every shard. After it, the long
@@ -76,9 +75,11 @@ export class JobSource {
   readonly #queue: string;
   readonly #options: CheckedWorkOptions;
   readonly #events: JobSourceEvents;
+  readonly #watch: QueueWatch;
   readonly #ending = new AbortController();
   #slots: Slots;
-  #info: QueueInfo | undefined;
+  /** The id of the queue that `#partitions` belong to. */
+  #queueId: number | undefined;
   /** The queue's partitions, by id. */
   #partitions: ReadonlyMap<number, PartitionInfo> = new Map();
   /** The incarnation of the cluster in which those ids are valid. */
@@ -87,10 +88,9 @@ export class JobSource {
   readonly #consumers = new Map<number, PartitionConsumer>();
   /** `#consumers`, plus retired consumers that have not closed yet. */
   readonly #all = new Set<PartitionConsumer>();
-  #isRefreshing = false;
   /** The pending long poll for partitions that need slots. */
-  #watch: { readonly partitions: ReadonlySet<number>; readonly over: AbortController } | undefined;
-  #watchAgainMs = 0;
+  #poll: { readonly partitions: ReadonlySet<number>; readonly over: AbortController } | undefined;
+  #pollAgainMs = 0;
   /** Partitions that have sent no message since one of their jobs ended; see `REFILL_MS`. */
   readonly #unfilled = new Set<number>();
   #refillTimer: TimerId | undefined;
@@ -111,6 +111,13 @@ export class JobSource {
     this.#options = options;
     this.#events = events;
     this.#slots = new Slots(options.concurrency);
+    this.#watch = new QueueWatch(core, queue, {
+      create: options.create,
+      ifDeleted: options.create ? "wait" : "fail",
+      retryDelayMs: (error) => isTransient(error) ? PAUSE_MS : undefined,
+      found: (info) => this.#consume(info),
+      failed: (error) => events.failed(error),
+    });
   }
 
   /** Whether a settle is awaiting its response. */
@@ -124,23 +131,8 @@ export class JobSource {
   }
 
   /** Looks up the queue and starts consuming. Called again when the queue changes. */
-  async refresh(): Promise<void> {
-    if (this.#isRefreshing) return;
-    this.#isRefreshing = true;
-    const { runtime: { clock } } = this.#core;
-    const { signal } = this.#ending;
-    while (!signal.aborted) {
-      try {
-        const info = await this.#findQueue();
-        this.#isRefreshing = false;
-        if (!signal.aborted) this.#consume(info);
-        return;
-      } catch (error) {
-        if (signal.aborted) return;
-        if (!isTransient(error)) return this.#events.failed(error);
-      }
-      await sleep(clock, PAUSE_MS, signal).catch(() => {});
-    }
+  refresh(): void {
+    this.#watch.refresh(this.#ending.signal);
   }
 
   /**
@@ -150,7 +142,7 @@ export class JobSource {
    */
   async isEmpty(): Promise<boolean> {
     // A consumer that is detaching may requeue a message that the worker has not seen.
-    if (this.#info === undefined || this.#all.size > this.#consumers.size) return false;
+    if (this.#queueId === undefined || this.#all.size > this.#consumers.size) return false;
     const retiredCount = this.#retiredCount;
     const { queues, shards } = this.#core;
     const wait = { signal: this.#ending.signal };
@@ -209,8 +201,9 @@ export class JobSource {
   /** Stops receiving messages. Each consumer closes once its leased messages are settled. */
   end(): void {
     if (this.#ending.signal.aborted) return;
+    this.#watch.stop();
     this.#ending.abort(NO_LONGER_NEEDED);
-    this.#watch?.over.abort(NO_LONGER_NEEDED);
+    this.#poll?.over.abort(NO_LONGER_NEEDED);
     if (this.#refillTimer !== undefined) this.#core.runtime.clock.clearTimeout(this.#refillTimer);
     for (const id of this.#consumers.keys()) this.#retire(id);
   }
@@ -236,37 +229,9 @@ export class JobSource {
     for (const consumer of this.#all) consumer.abandon();
   }
 
-  async #findQueue(): Promise<QueueInfo> {
-    const { queues, runtime: { clock } } = this.#core;
-    const { signal } = this.#ending;
-    const wait = { signal };
-    // A deleted queue is often re-created right away, so wait briefly before reporting it.
-    const recreateWaitMs = this.#info === undefined ? 0 : clientLimits.recreateWaitMs;
-    const untilMs = this.#core.nowMs + recreateWaitMs;
-    for (;;) {
-      try {
-        return await queues.refresh(this.#queue, wait, "consume");
-      } catch (error) {
-        if (!(error instanceof QueueNotFoundError)) throw error;
-        if (this.#core.nowMs >= untilMs) {
-          if (!this.#options.create) throw error;
-          if (this.#info === undefined) {
-            return await queues.findOrCreate(this.#queue, wait, "consume");
-          }
-          const queue = JSON.stringify(this.#queue);
-          warnOnce(
-            `deleted ${queue}`,
-            `found that queue ${queue} was deleted. Its worker waits until it is created again.`,
-          );
-        }
-      }
-      await sleep(clock, clientLimits.backoff.msMax / 2, signal);
-    }
-  }
-
   /** Consumes from all partitions that have slots, including new partitions. */
   #consume(info: QueueInfo): void {
-    if (info.id !== this.#info?.id || this.#isClusterReplaced) this.#forgetPartitions();
+    if (info.id !== this.#queueId || this.#isClusterReplaced) this.#forgetPartitions();
     this.#incarnation = this.#core.cluster.incarnation;
     const ids = info.partitions.slice(this.#partitions.size).map(({ id }) => id);
     // Start at a random partition, to spread workers out.
@@ -274,7 +239,7 @@ export class JobSource {
     if (ids.length > 0) {
       this.#slots.add([...ids.slice(first), ...ids.slice(0, first)], this.#core.nowMs);
     }
-    this.#info = info;
+    this.#queueId = info.id;
     this.#events.active();
     this.#partitions = new Map(info.partitions.map((partition) => [partition.id, partition]));
     for (const partition of info.partitions) this.#follow(partition);
@@ -293,8 +258,8 @@ export class JobSource {
     for (const id of this.#consumers.keys()) this.#retire(id);
     this.#partitions = new Map();
     this.#slots = new Slots(this.#options.concurrency);
-    this.#watch?.over.abort(NO_LONGER_NEEDED);
-    this.#watch = undefined;
+    this.#poll?.over.abort(NO_LONGER_NEEDED);
+    this.#poll = undefined;
   }
 
   /**
@@ -304,11 +269,11 @@ export class JobSource {
   #follow({ id, number, shard }: PartitionInfo): void {
     const prefetch = this.#slots.of(id);
     const consumer = this.#consumers.get(id);
-    const partitionCount = this.#info!.partitions.length;
+    const { partitions: { length: partitionCount }, settings } = this.#watch.info!;
     const share = { prefetch, partitionCount };
     if (prefetch === 0) return this.#retire(id);
     if (consumer !== undefined) return consumer.setShare(share);
-    const { leaseMs = this.#info!.settings.leaseMs } = this.#options;
+    const { leaseMs = settings.leaseMs } = this.#options;
     // A lease is extended for as long as its job runs.
     const renewer = new LeaseRenewer(leaseMs, Number.MAX_VALUE);
     const created = new PartitionConsumer(
@@ -319,7 +284,7 @@ export class JobSource {
         drain: partitionCount > 1,
         leaseMs,
         renewer,
-        jobSettings: jobSettingsOf(this.#queue, this.#info!.settings),
+        jobSettings: jobSettingsOf(this.#queue, settings),
         resultSchema: this.#options.resultSchema,
       },
       this.#eventsOf(id),
@@ -351,7 +316,9 @@ export class JobSource {
         this.#failed(error);
       },
       grown: (partitionCount) => {
-        if (partitionCount > (this.#info?.partitions.length ?? 0)) void this.refresh();
+        // One lookup is enough: `#consume()` reattaches, and a count that is still too low is
+        // announced again.
+        if (partitionCount > this.#watch.info!.partitions.length) this.refresh();
       },
     };
   }
@@ -375,17 +342,17 @@ export class JobSource {
     if (this.#ending.signal.aborted) return;
     if (this.#isClusterReplaced && this.#partitions.size > 0) {
       this.#forgetPartitions();
-      void this.refresh();
+      this.refresh();
     }
     const nowMs = this.#core.nowMs;
     const candidates = this.#slots.candidates(nowMs);
-    const polled = this.#watch?.partitions;
+    const polled = this.#poll?.partitions;
     if (candidates.length > 0 && candidates.every((id) => polled?.has(id))) return;
-    this.#watch?.over.abort(NO_LONGER_NEEDED);
-    this.#watch = undefined;
-    if (candidates.length === 0 || nowMs < this.#watchAgainMs) return;
-    this.#watch = { partitions: new Set(candidates), over: new AbortController() };
-    void this.#awaitAndGrant(candidates, this.#watch.over.signal);
+    this.#poll?.over.abort(NO_LONGER_NEEDED);
+    this.#poll = undefined;
+    if (candidates.length === 0 || nowMs < this.#pollAgainMs) return;
+    this.#poll = { partitions: new Set(candidates), over: new AbortController() };
+    void this.#awaitAndGrant(candidates, this.#poll.over.signal);
   }
 
   /** Waits until one of these partitions has messages to lease, and gives it slots. */
@@ -402,11 +369,11 @@ export class JobSource {
       // each a turn.
       nonEmpty = error.code === ErrorCode.unknownRequest ? candidates : [];
       // A partition has moved, or the queue was deleted, so look the queue up again.
-      if (error.code === ErrorCode.partitionNotFound) void this.refresh();
+      if (error.code === ErrorCode.partitionNotFound) this.refresh();
     }
     if (signal.aborted) return;
     if (this.#isClusterReplaced) return this.#rebalance();
-    this.#watch = undefined;
+    this.#poll = undefined;
     const nowMs = this.#core.nowMs;
     const changed = this.#slots.grant(nonEmpty, nowMs);
     if (changed.length === 0 && nonEmpty.length > 0) {
@@ -415,7 +382,7 @@ export class JobSource {
       const still = new Set(this.#slots.candidates(nowMs));
       if (candidates.every((id) => still.has(id))) pauseMs = PAUSE_MS;
     }
-    this.#watchAgainMs = nowMs + pauseMs;
+    this.#pollAgainMs = nowMs + pauseMs;
     for (const id of changed) this.#follow(this.#partitions.get(id)!);
     this.#rebalance();
   }
@@ -432,7 +399,7 @@ export class JobSource {
     });
     return nonEmpty.length > 0
       ? nonEmpty
-      : await poll(WATCH_MS, this.#core.settings.requestTimeoutMs);
+      : await poll(POLL_MS, this.#core.settings.requestTimeoutMs);
   }
 }
 

@@ -214,7 +214,7 @@ class Worker implements ClientPart, JobHost {
     addAbortCallback(signal, onAbort);
     this.#core.parts.add(this);
     try {
-      void this.#source.refresh();
+      this.#source.refresh();
       await this.#stopping.promise;
       await this.#endJobs();
       await this.#detach();
