@@ -137,6 +137,8 @@ export class QueueWatch {
     } catch (error) {
       const creates = this.#info === undefined ? create : ifDeleted === "create";
       if (!creates || !(error instanceof QueueNotFoundError)) throw error;
+      // The cache may still have a deleted queue of this name.
+      queues.evict(this.#name);
       return await queues.findOrCreate(this.#name, wait, "consume");
     }
   }

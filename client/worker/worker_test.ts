@@ -329,6 +329,20 @@ Deno.test("a worker with concurrency 1 leases one message, whichever partitions 
   await client.close();
 });
 
+Deno.test("a new worker creates a queue that another client deleted after this one used it", async () => {
+  const { network, server, client, queue } = await startClient();
+  await queue.publish("cached");
+  network.queues.delete("orders");
+  const stop = new AbortController();
+  const work = queue.work(() => {}, { signal: stop.signal });
+  await runMicrotasks();
+  const attached = server.requestsOf("attachConsumer").map(({ partitionId }) => partitionId);
+  stop.abort();
+  await work;
+  await client.close();
+  assertEquals(attached, [200]);
+});
+
 Deno.test("a worker does not use its partition ids in a cluster that has replaced its own", async () => {
   await captureWarnings(async () => {
     const { network, clock, server, client, end } = await startWorker(() => {}, {}, 3);
