@@ -158,10 +158,11 @@ export class QueueWatch {
 
   /** Retries every error. It leaves a deletion to the partition consumers, which report it. */
   async #findPartitions(count: number): Promise<void> {
+    const queueId = this.#info?.id;
     while (this.#isActive) {
       try {
         const info = await this.#core.queues.refresh(this.#name, {}, "consume");
-        if (info.id !== this.#info?.id) return;
+        if (info.id !== queueId) return;
         this.accept(info);
       } catch (error) {
         if (error instanceof QueueNotFoundError) return;

@@ -141,6 +141,17 @@ for (const state of ["deleted", "re-created"]) {
   });
 }
 
+Deno.test("a watch does not expect the partitions of a deleted queue in its successor", async () => {
+  await using rig = await startWatch({ ifDeleted: "create" });
+  rig.watch.grown(2);
+  await runMicrotasks();
+  rig.deleteQueue();
+  await rig.clock.advance(1_000);
+  const lookups = rig.lookups();
+  await rig.clock.advance(5_000);
+  assertEquals([rig.watch.info?.id, rig.lookups()], [2, lookups]);
+});
+
 Deno.test("a watch follows a queue that is re-created in time, and its growth", async () => {
   await using rig = await startWatch();
   rig.network.growQueue("orders", 4);
