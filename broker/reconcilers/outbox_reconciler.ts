@@ -16,7 +16,6 @@
 
 import {
   deadLetterQueueOf,
-  declarationOf,
   hasFeature,
   isReplyQueue,
   laneKey,
@@ -29,43 +28,21 @@ import {
 } from "../../queue/mod.ts";
 import {
   COMMAND_BOUNDS,
-  commandPartitionId,
-  commandTimestampMs,
-  decodeCommand,
   decodeMessage,
-  encodeHeaders,
-  encodeMessageOptions,
   encodeTransfer,
-  findBody,
-  forwardedBatchHeaders,
-  mayHaveMemberHeader,
   type MessageBounds,
-  type MessageOptions,
-  movedPublishTime,
-  parseDeadLetterHeaders,
   parseRequestHeaders,
   PublishArena,
   PublishBatch,
-  redrivenHeaders,
-  withDeadLetterHeaders,
-  withoutJobId,
-  withoutRequestHeaders,
-  withReplayHeader,
 } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader } from "../common/message_reader.ts";
-import type { LogDates } from "../common/running_shard.ts";
-import { TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { LaneScheduler } from "./lane_scheduler.ts";
 import { Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { sleep } from "../../runtime/waiting.ts";
-import {
-  type Diversion,
-  diversionOf,
-  mayBeDiverted,
-  withRouteHeaders,
-} from "./routed_dead_letters.ts";
+import { type Diversion, diversionOf, mayBeDiverted } from "./routed_dead_letters.ts";
+import { addTransferred, isReturn } from "./transferred_message.ts";
 
 interface PartitionLocation {
   readonly partitionId: number;
@@ -339,12 +316,10 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const replyQueues = new Map<number, string>();
     const mayReply = hasFeature(this.shard.machine.level, "replies");
     let [reads, lastIndex] = [0, 0];
-    let comesBack = false;
+    const areReturns = isReturn(transfers[0]!);
     for (const transfer of transfers) {
       const { id, entryIndex } = transfer;
-      if (messages.bytes >= BATCH_BYTES_MAX) break;
-      if (ids.length === 0) comesBack = isReturn(transfer);
-      else if (comesBack !== isReturn(transfer)) break;
+      if (messages.bytes >= BATCH_BYTES_MAX || isReturn(transfer) !== areReturns) break;
       if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
       lastIndex = entryIndex;
       const data = this.#readMessage(reader, transfer);
@@ -359,7 +334,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       firstId: ids[0]!,
       lastId: ids.at(-1)!,
       // Older versions ignore this flag, and have no fan-out.
-      comesBack: comesBack && hasFeature(this.shard.machine.level, "fanOut"),
+      comesBack: areReturns && hasFeature(this.shard.machine.level, "fanOut"),
     };
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
   }
@@ -426,123 +401,6 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     }
     return newQueue;
   }
-}
-
-/** Whether a message is returning to a queue, in which case it is not fanned out again. */
-export function isReturn({ replayOf, as }: Transfer): boolean {
-  return replayOf !== undefined || as === "return" || as === "redrive";
-}
-
-/**
- * Adds a message to a batch in the form that its target stores. A message published with an ack is
- * unchanged, and a fan-out copy only loses its deduplication key and gains the name of its topic.
- * Other messages keep only the
- * priority option; a replayed one also gets its full TTL again. A redriven message loses its
- * dead-letter headers.
- *
- * A request gets one reply, from the queue that it was sent to. Copies, dead letters and replayed
- * messages are therefore not requests. Likewise, only a message that an ack has added to a job batch
- * keeps its member header.
- *
- * @param source The shard that the message comes from.
- * @param firstPartitionId The id of the target queue's partition 0; see `redrivenHeaders()`.
- */
-export function addTransferred(
-  messages: PublishBatch,
-  source: LogDates,
-  transfer: Transfer,
-  data: Uint8Array,
-  { start, end }: MessageBounds,
-  firstPartitionId = 0,
-): void {
-  const { target, death, replayOf, as, position, topic } = transfer;
-  if (as === "redrive") {
-    return addRedriven(messages, target.queue, firstPartitionId, data, { start, end });
-  }
-  const isUnchanged = death === undefined && replayOf === undefined;
-  if (as === "member") messages.markBatchMembers();
-  else if (isUnchanged && as !== "copy" && addWithoutBatch(messages, data, start, end)) return;
-  if (isUnchanged && as !== "copy") {
-    return void messages.addRecord(data.subarray(start, end), scheduledUniqueTime(data));
-  }
-  const { key, headers: given, options: all, body } = decodeMessage(data, start, end);
-  const unanswered = isReplyQueue(target.queue) ? given : withoutRequestHeaders(given);
-  const forwarded = forwardedBatchHeaders(unanswered, death ?? replayOf);
-  const isLabeled = topic === undefined || forwarded[TOPIC_HEADER] === topic;
-  const headers = isLabeled ? forwarded : { ...forwarded, [TOPIC_HEADER]: topic };
-  // A request's TTL is its reply timeout. Drop it, or a redriven dead letter would soon expire.
-  const { ttlMs: _waitMs, ...lasting } = all;
-  const options: MessageOptions = unanswered === given ? all : lasting;
-  if (isUnchanged) {
-    if (options.unique === undefined && headers === given) {
-      return void messages.addRecord(data.subarray(start, end));
-    }
-    // An earlier copy with the same deduplication key may still be there, but this is a different
-    // message.
-    const { unique: _, ...others } = options;
-    const own = Object.keys(headers).length === 0 ? undefined : encodeHeaders(headers);
-    return void messages.add(body, key, own, encodeMessageOptions(others));
-  }
-  const { ttlMs, unique, priority = 0 } = options;
-  if (death !== undefined) {
-    const was = {
-      ttlMs,
-      publishedAtMs: movedPublishTime(data, position) ?? source.dateOf(commandTimestampMs(data)),
-      unique,
-      // A reply that bypassed the outbox is in its request's ack, which names another partition.
-      partitionId: data[0] === declarationOf("settleAndPublish").code
-        ? undefined
-        : commandPartitionId(data),
-    };
-    const noted = withDeadLetterHeaders(headers, death, was);
-    const annotated = encodeHeaders(withRouteHeaders(noted, transfer, headers, ttlMs));
-    messages.add(body, key, annotated, encodeMessageOptions({ priority }));
-  } else {
-    const annotated = encodeHeaders(withReplayHeader(withoutJobId(headers), replayOf!));
-    const ttl = ttlMs === undefined ? {} : { ttlMs };
-    messages.add(body, key, annotated, encodeMessageOptions({ priority, ...ttl }));
-  }
-}
-
-/** Adds a message without its member header. Returns `false`, and adds nothing, if it has none. */
-function addWithoutBatch(
-  messages: PublishBatch,
-  data: Uint8Array,
-  start: number,
-  end: number,
-): boolean {
-  if (!mayHaveMemberHeader(data, start, findBody(data, start, end))) return false;
-  const { key, headers, options, body } = decodeMessage(data, start, end);
-  const own = encodeHeaders(forwardedBatchHeaders(headers, undefined));
-  messages.add(body, key, own, encodeMessageOptions(options), scheduledUniqueTime(data));
-  return true;
-}
-
-/** The `uniqueUntil` of a scheduled message, which is stored outside its record. */
-function scheduledUniqueTime(data: Uint8Array): { uniqueUntil: "delivery" } | undefined {
-  if (data[0] !== declarationOf("fireSchedule").code) return undefined;
-  const command = decodeCommand(data);
-  const uniqueUntil = command.kind === "fireSchedule" && command.details?.at(0).uniqueUntil;
-  return uniqueUntil ? { uniqueUntil } : undefined;
-}
-
-/** Adds a dead letter in its original form. */
-function addRedriven(
-  messages: PublishBatch,
-  queue: string,
-  firstPartitionId: number,
-  data: Uint8Array,
-  { start, end }: MessageBounds,
-): void {
-  const { key, headers, options: { priority = 0 }, body } = decodeMessage(data, start, end);
-  const own = redrivenHeaders(headers, queue, firstPartitionId);
-  const ttlMs = parseDeadLetterHeaders(headers)?.ttlMs;
-  messages.add(
-    body,
-    key,
-    Object.keys(own).length === 0 ? undefined : encodeHeaders(own),
-    encodeMessageOptions({ priority, ...(ttlMs === undefined ? {} : { ttlMs }) }),
-  );
 }
 
 function locationIn(

@@ -23,7 +23,8 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { until } from "../../tests/waiting.ts";
 import type { ClusterClient, TransferResponse } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
-import { addTransferred, OutboxReconciler } from "./outbox_reconciler.ts";
+import { OutboxReconciler } from "./outbox_reconciler.ts";
+import { addTransferred } from "./transferred_message.ts";
 
 /** A source shard whose cluster clock is one second ahead of log time. */
 const source = { dateOf: (logMs: number) => logMs + 1_000 };

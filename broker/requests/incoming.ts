@@ -16,7 +16,7 @@ import {
 } from "../../wire/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { Shard } from "../shard/shard.ts";
-import { addTransferred } from "../reconcilers/outbox_reconciler.ts";
+import { addTransferred } from "../reconcilers/transferred_message.ts";
 import { Slices } from "../common/slices.ts";
 
 /** A page ends when it reaches either limit. */

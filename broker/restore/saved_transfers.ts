@@ -28,7 +28,7 @@ import {
   PublishBatch,
   readMessageDetails,
 } from "../../wire/mod.ts";
-import { addTransferred, isReturn } from "../reconcilers/outbox_reconciler.ts";
+import { addTransferred, isReturn } from "../reconcilers/transferred_message.ts";
 import { PendingCopies, UNSENT_ID } from "../backup/pending_copies.ts";
 import { completeTasks } from "./catalog_tasks.ts";
 import { unrestorableError } from "./scratch_cluster.ts";

@@ -10,7 +10,10 @@ export interface TransferTarget {
   readonly partition: number;
 }
 
-/** A message in transit to another queue. */
+/**
+ * A message in transit to another queue, as snapshots store it. The state hash covers its fields and
+ * their order. At most one of `death`, `replayOf` and `as` is set; {@linkcode originOf} decodes them.
+ */
 export interface Transfer {
   /** Unique and increasing within the source shard. */
   readonly id: number;
@@ -23,14 +26,44 @@ export interface Transfer {
   readonly death?: Omit<DeadLetterRecord, "entryIndex" | "position">;
   /** For a replayed message: its original location. */
   readonly replayOf?: TransferTarget & { readonly offset: number };
-  /**
-   * `copy`: a fan-out copy. `return`: a dead letter that a client republished. `redrive`: a dead
-   * letter that the cluster redrives, which keeps its dead-letter information. Otherwise absent.
-   * Requires feature level 2. `member`: an ack added it to a job batch. Requires feature level 3.
-   */
+  /** The kind of any other transfer but `publish`. Requires feature level 2; `member`, level 3. */
   readonly as?: "copy" | "return" | "redrive" | "member";
   /** For a copy from a topic: the topic's name, which becomes a header. Requires feature level 3. */
   readonly topic?: string;
+}
+
+/** Why a message is in transit. */
+export type TransferOrigin =
+  /** Published with an ack, or by a schedule. */
+  | { readonly kind: "publish" }
+  /** Published with an ack, which added it to a job batch. */
+  | { readonly kind: "member" }
+  /** A fan-out copy, from a topic or from a queue's `feeds`. */
+  | { readonly kind: "copy"; readonly topic?: string }
+  | { readonly kind: "deadLetter"; readonly from: NonNullable<Transfer["death"]> }
+  /** A dead letter that a client republished. */
+  | { readonly kind: "return" }
+  /** A dead letter that the cluster redrives. */
+  | { readonly kind: "redrive" }
+  /** An acked message that is replayed. */
+  | { readonly kind: "replay"; readonly from: NonNullable<Transfer["replayOf"]> };
+
+export type TransferKind = TransferOrigin["kind"];
+
+/** Shared, so that decoding these kinds allocates nothing. */
+const PLAIN_ORIGINS = {
+  publish: { kind: "publish" },
+  member: { kind: "member" },
+  copy: { kind: "copy" },
+  return: { kind: "return" },
+  redrive: { kind: "redrive" },
+} as const;
+
+/** Decodes the kind of a stored transfer. */
+export function originOf({ death, replayOf, as, topic }: Transfer): TransferOrigin {
+  if (death !== undefined) return { kind: "deadLetter", from: death };
+  if (replayOf !== undefined) return { kind: "replay", from: replayOf };
+  return topic === undefined ? PLAIN_ORIGINS[as ?? "publish"] : { kind: "copy", topic };
 }
 
 /** Why a message was dead-lettered. It is the value of the header `flowmq-dead-reason`. */
