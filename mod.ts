@@ -68,7 +68,9 @@
  * - **Dead letters**: `Queue.deadLetters`, `Queue.redriveDeadLetters`
  * - **Inspection**: `Queue.info`, `Queue.peek`, `Client.messageHistory`, and `Client.explain`,
  *   which reports why a message is not being delivered
- * - **Administration**: `Client.ensureQueue` with `QueueSettings`, `Queue.pause`, `Client.users`
+ * - **Fan-out and batches**: `Client.topic`, `Client.topics`, `Client.batches`
+ * - **Administration**: `Client.ensureQueue` with `QueueSettings`, `Queue.pause`, `Client.users`,
+ *   `Client.cluster`
  *
  * @module
  */

@@ -4,31 +4,45 @@
  * @module
  */
 
+import type { TopicInfo } from "../queue/format/topic.ts";
 import {
   argumentTypeError,
   type ClusterMetadata,
-  ErrorCode,
   type NodeStatus,
   type QueueInfo,
   type TrendMinute,
 } from "../wire/mod.ts";
-import type { GivenSettings } from "../queue/format/settings.ts";
-import { untilAborted } from "../runtime/waiting.ts";
-import { compareReplicas, type ShardComparison } from "./manage/comparison.ts";
+import { type JobBatches, type JobBatchMethods, jobBatchMethods } from "./batch_admin.ts";
+import type {
+  BatchStatus,
+  CreateBatchOptions,
+  ListBatchesOptions,
+} from "./batches/batch_requests.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import type { ListQueuesOptions } from "./cluster/queue_cache.ts";
+import type { DeleteQueueOptions } from "./cluster/queue_deletion.ts";
+import { jobTarget } from "./common/job_id.ts";
+import type { MessagePlace } from "./common/message_id.ts";
+import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
+import type { WaitOptions } from "./common/options.ts";
+import type { JobBatch } from "./job_batch.ts";
 import {
-  checkDeleteQueueOptions,
-  deleteQueue,
-  deleteQueueIf,
-  type DeleteQueueOptions,
-} from "./cluster/queue_deletion.ts";
-import { createTemporaryQueue, deleteTemporaryQueues } from "./cluster/temporary_queues.ts";
-import { Deadline } from "./common/deadline.ts";
-import { hasCode, QueueNotFoundError } from "./common/errors.ts";
+  type JobStatus,
+  jobStatus,
+  waitForJob,
+  type WaitForJobOptions,
+} from "./jobs/job_status.ts";
+import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
+import {
+  ClusterAdmin,
+  type ClusterNode,
+  type DrainOptions,
+  type EditClusterOptions,
+} from "./manage/cluster_admin.ts";
+import type { ShardComparison } from "./manage/comparison.ts";
 import { explain } from "./manage/explain.ts";
 import type { Explanation } from "./manage/explanation.ts";
-import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
+import { LiveReports } from "./manage/live_reports.ts";
 import {
   findMessage,
   messageHistory,
@@ -40,63 +54,35 @@ import {
   type Removal,
   removeMessage,
 } from "./manage/message_by_id.ts";
-import {
-  type ClusterNode,
-  clusterNodes,
-  drainNode,
-  type DrainOptions,
-  editCluster,
-  type EditClusterOptions,
-  removeNode,
-} from "./manage/members.ts";
-import type { MessagePlace } from "./common/message_id.ts";
-import { type MovedPartition, spreadQueues } from "./manage/move_queue.ts";
-import { clusterMetadata, nodeStatus, type WhoAmI, whoAmI } from "./manage/nodes.ts";
-import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
-import { waitOf, type WaitOptions } from "./common/options.ts";
-import { warnOnce } from "./common/warnings.ts";
+import type { MovedPartition } from "./manage/move_queue.ts";
+import { type WhoAmI, whoAmI } from "./manage/nodes.ts";
+import { type QueueReport, queueReports } from "./manage/queue_report.ts";
+import { trend } from "./manage/trend.ts";
+import { Users } from "./manage/users.ts";
 import { startRelay } from "./outbox/relay.ts";
 import type { Relay, RelayOptions } from "./outbox/relay_options.ts";
 import { Queue } from "./queue.ts";
+import {
+  createQueue,
+  type CreateQueueOptions,
+  deleteQueue,
+  editQueue,
+  type EditQueueOptions,
+  ensureQueue,
+} from "./queue_admin.ts";
 import { QueueHost } from "./queue_host.ts";
-import { type QueueReport, queueReports } from "./manage/queue_report.ts";
-import { LiveReports } from "./manage/live_reports.ts";
-import { trend } from "./manage/trend.ts";
+import { type CloseOptions, Shutdown } from "./shutdown.ts";
+import { Topic } from "./topic.ts";
+import { Topics } from "./topic_admin.ts";
+import type {
+  CreateTopicOptions,
+  DeleteTopicOptions,
+  EditTopicOptions,
+  ListTopicsOptions,
+} from "./topics/topic_requests.ts";
 import type { MessageBody } from "./typed/message_body.ts";
 import { MessageSchema } from "./typed/message_schema.ts";
 import type { StandardSchema } from "./typed/standard_schema.ts";
-import { Users } from "./manage/users.ts";
-import { type BatchMember, batchMembers, type BatchMembersOptions } from "./jobs/batch_members.ts";
-import { JobBatch } from "./job_batch.ts";
-import {
-  type BatchStatus,
-  cancelBatch,
-  createBatch,
-  type CreateBatchOptions,
-  findBatch,
-  listBatches,
-  type ListBatchesOptions,
-  waitForBatch,
-} from "./batches/batch_requests.ts";
-import {
-  type JobStatus,
-  jobStatus,
-  waitForJob,
-  type WaitForJobOptions,
-} from "./jobs/job_status.ts";
-import { type TopicInfo, topicTarget } from "../queue/format/topic.ts";
-import { Topic } from "./topic.ts";
-import {
-  checkBareTopicName,
-  type CreateTopicOptions,
-  deleteTopic,
-  type DeleteTopicOptions,
-  type EditTopicOptions,
-  listTopics,
-  type ListTopicsOptions,
-  putTopic,
-} from "./topics/topic_requests.ts";
-import { jobTarget } from "./common/job_id.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
@@ -116,57 +102,9 @@ export interface JobQueueOptions<Value, Body, Result> {
   readonly resultSchema: StandardSchema<unknown, Result>;
 }
 
-/** A subset of a queue's settings, and changes to its tags. */
-export type SomeQueueSettings = {
-  readonly [Name in keyof GivenSettings]?: GivenSettings[Name] | undefined;
-};
-
-/** Options for `createQueue()`: queue settings, timeout and abort signal. */
-export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {
-  /**
-   * Deletes the queue when this client closes or its session expires. A failover does not delete
-   * it. Backups do not restore it.
-   *
-   * @default {false}
-   */
-  readonly temporary?: boolean | undefined;
-  /** If the queue exists, return it unchanged, whatever its settings. @default {false} */
-  readonly acceptExisting?: boolean | undefined;
-}
-
-/** Options for `editQueue()`: the settings to change, timeout and abort signal. */
-export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {}
-
-/** Options for `close()`. */
-export interface CloseOptions {
-  /**
-   * The time limit for the whole call. Jobs that still run shortly before it are aborted and released.
-   * @default {the time that the workers need to shut down, plus the client's requestTimeoutMs}
-   */
-  readonly timeoutMs?: number | undefined;
-}
-
 type AnyQueueOptions = Partial<JobQueueOptions<unknown, unknown, unknown>>;
 
 const queueOptionNames: OptionNames<AnyQueueOptions> = ["schema", "resultSchema"];
-
-/** Extracts the queue settings that the caller specified. */
-function settingsOf(options: CreateQueueOptions): GivenSettings {
-  const {
-    signal: _signal,
-    timeoutMs: _timeoutMs,
-    temporary: _temporary,
-    acceptExisting: _accepts,
-    ...settings
-  } = options;
-  checkBareTopicName("deadLetterTopic", options.deadLetterTopic);
-  for (const tags of [options.tags, options.changeTags]) {
-    // Fail here, because nodes reject the whole frame if it contains the key `__proto__`.
-    if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
-    throw argumentTypeError("Cannot use __proto__ as a tag name: it is reserved");
-  }
-  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
-}
 
 /**
  * Returns the schema, if any. Ignores a non-object, because earlier versions ignored the second
@@ -193,23 +131,31 @@ export let invalidateQueue: (client: Client, name: string) => void;
 
 /** A connection to a cluster. Create one with {@linkcode connect}. */
 export class Client implements AsyncDisposable {
+  /** Topic management: create, edit, delete and list. */
+  readonly topics: Topics;
+  /** Job batches: groups of jobs with a completion job. */
+  readonly batches: JobBatches;
+  /** Cluster administration: nodes, shards and upgrades. */
+  readonly cluster: ClusterAdmin;
   /** User and token management. Requires the admin permission. */
   readonly users: Users;
   readonly #core: ClientCore;
   readonly #queues: QueueHost;
-  #closing: Promise<void> | undefined;
-  /**
-   * Aborted when the timeout of a second `close()` call expires, which cuts the first one short.
-   */
-  readonly #closeOverdue = new AbortController();
+  readonly #batches: JobBatchMethods;
+  readonly #shutdown: Shutdown;
 
   static {
     coreOf = (client) => client.#core;
     hostOf = (client) => client.#queues;
-    invalidateQueue = (client, name) => {
-      client.#core.queues.evict(name);
-      client.#queues.deleted(name);
-    };
+    invalidateQueue = (client, name) => client.#queues.invalidate(name);
+    // `batches()` was a method in 0.4.0, so tests may spy on it through the prototype.
+    Object.defineProperty(this.prototype, "batches", {
+      configurable: true,
+      writable: true,
+      value(this: Client, queue: string, options?: ListBatchesOptions) {
+        return this.#batches.list(queue, options);
+      },
+    });
   }
 
   /**
@@ -220,6 +166,14 @@ export class Client implements AsyncDisposable {
   constructor(core: ClientCore) {
     this.#core = core;
     this.#queues = new QueueHost(core);
+    this.#batches = jobBatchMethods(core, (name) => this.queue(name));
+    this.#shutdown = new Shutdown(core);
+    this.topics = new Topics(this.#queues);
+    this.batches = Object.assign(
+      (...args: Parameters<JobBatches>) => Client.prototype.batches.apply(this, args),
+      this.#batches,
+    );
+    this.cluster = new ClusterAdmin(core);
     this.users = new Users(core);
   }
 
@@ -296,20 +250,8 @@ export class Client implements AsyncDisposable {
    *   `queueNameInvalid` or `settingsInvalid` when the name or a setting is invalid.
    * @throws {RequestTimeoutError} when the request times out.
    */
-  async createQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
-    if (options.temporary) {
-      return await createTemporaryQueue(this.#core, name, settingsOf(options), waitOf(options));
-    }
-    const { acceptExisting = false } = options;
-    const create = (accepts: boolean) =>
-      this.#core.queues.create(name, settingsOf(options), accepts, waitOf(options));
-    try {
-      return await create(acceptExisting);
-    } catch (error) {
-      // Without settings, the request looks like a publisher's first use, which a node may disallow.
-      if (!acceptExisting || !hasCode(error, ErrorCode.queueNotFound)) throw error;
-      return await create(false);
-    }
+  createQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
+    return createQueue(this.#core, name, options);
   }
 
   /**
@@ -329,41 +271,8 @@ export class Client implements AsyncDisposable {
    * await client.ensureQueue("mails", { leaseMs: 60_000, maxDeliveries: 10 });
    * ```
    */
-  async ensureQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
-    for (;;) {
-      try {
-        return await this.createQueue(name, options);
-      } catch (error) {
-        if (!hasCode(error, ErrorCode.queueExists)) throw error;
-      }
-      try {
-        const info = await this.editQueue(name, await this.#withoutShrinking(name, options));
-        if (info.settings.forDeadLetters && !options.forDeadLetters && options.maxDeliveries) {
-          warnOnce(
-            `maxDeliveries of ${name}`,
-            `ignores maxDeliveries of queue ${JSON.stringify(name)} and drops its rejected ` +
-              "messages, because it is a dead-letter queue (forDeadLetters). " +
-              "Set its deadLetterQueue to make it a work queue.",
-          );
-        }
-        return info;
-      } catch (error) {
-        // If the queue was deleted between the create and the edit, loop to create it again.
-        if (!(error instanceof QueueNotFoundError)) throw error;
-      }
-    }
-  }
-
-  /**
-   * Omits `partitions` from the options if the queue already has more, because an edit cannot
-   * remove partitions.
-   */
-  async #withoutShrinking(name: string, options: CreateQueueOptions): Promise<CreateQueueOptions> {
-    if (options.partitions === undefined) return options;
-    const { settings } = await this.#core.queues.refresh(name, waitOf(options));
-    return options.partitions < settings.partitions
-      ? { ...options, partitions: undefined }
-      : options;
+  ensureQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
+    return ensureQueue(this.#core, name, options);
   }
 
   /**
@@ -377,9 +286,8 @@ export class Client implements AsyncDisposable {
    *   immutable.
    * @throws {RequestTimeoutError} when the request times out.
    */
-  async editQueue(name: string, options: EditQueueOptions): Promise<QueueInfo> {
-    const settings = settingsOf(options);
-    return await this.#core.queues.edit(name, { settings }, waitOf(options));
+  editQueue(name: string, options: EditQueueOptions): Promise<QueueInfo> {
+    return editQueue(this.#core, name, options);
   }
 
   /**
@@ -405,22 +313,8 @@ export class Client implements AsyncDisposable {
    * @throws {RequestTimeoutError} when the request times out.
    */
   deleteQueue(name: string, options?: DeleteQueueOptions): Promise<void>;
-  async deleteQueue(name: string, options: DeleteQueueOptions = {}): Promise<number | void> {
-    checkDeleteQueueOptions(options);
-    const { ifEmpty, ifUnused, ...wait } = options;
-    let isKept = false;
-    try {
-      if (ifEmpty === undefined && ifUnused === undefined) {
-        return await deleteQueue(this.#core, name, wait);
-      }
-      const queue = await this.#core.queues.refresh(name, wait, "manage");
-      return await deleteQueueIf(this.#core, queue, options);
-    } catch (error) {
-      isKept = hasCode(error, ErrorCode.queueNotEmpty, ErrorCode.queueInUse);
-      throw error;
-    } finally {
-      if (!isKept) invalidateQueue(this, name);
-    }
+  deleteQueue(name: string, options: DeleteQueueOptions = {}): Promise<number | void> {
+    return deleteQueue(this.#queues, name, options);
   }
 
   /**
@@ -463,73 +357,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a topic. Creating it again with the same options does nothing.
-   *
-   * @param name Up to 249 bytes of UTF-8 without control characters.
-   * @param options Options of the topic, timeout and abort signal.
-   * @returns The topic.
-   * @throws {FlowMQError} with code `topicExists` when the topic exists with other options, or a
-   *   queue is named `topic:NAME`.
-   */
-  async createTopic(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo> {
-    checkBareTopicName("a topic name", name);
-    return await putTopic(this.#core, "create", name, options);
-  }
-
-  /**
-   * Creates a topic, or changes the options of one that exists. Options that you do not name stay
-   * as they are.
-   *
-   * @param name Up to 249 bytes of UTF-8 without control characters.
-   * @param options Options of the topic, timeout and abort signal.
-   * @returns The topic.
-   * @throws {FlowMQError} with code `topicExists` when a queue is named `topic:NAME`.
-   */
-  async ensureTopic(name: string, options: EditTopicOptions = {}): Promise<TopicInfo> {
-    checkBareTopicName("a topic name", name);
-    return await putTopic(this.#core, "ensure", name, options);
-  }
-
-  /**
-   * Changes options of a topic. Options that you do not name stay as they are.
-   *
-   * @param name The topic name.
-   * @param options The options to change, timeout and abort signal.
-   * @returns The topic.
-   * @throws {TopicNotFoundError} when the topic does not exist.
-   */
-  async editTopic(name: string, options: EditTopicOptions): Promise<TopicInfo> {
-    return await putTopic(this.#core, "edit", name, options);
-  }
-
-  /**
-   * Deletes a topic, and the subscriptions from and to it.
-   *
-   * @param name The topic name.
-   * @param options Conditions, timeout and abort signal.
-   * @throws {TopicNotFoundError} when the topic does not exist.
-   * @throws {FlowMQError} with code `topicInUse` when copies still wait for their queues, unless
-   *   `force` is set; with `ifUnused`, also when the topic has subscriptions.
-   */
-  async deleteTopic(name: string, options: DeleteTopicOptions = {}): Promise<void> {
-    try {
-      await deleteTopic(this.#core, name, options);
-    } finally {
-      invalidateQueue(this, topicTarget(name));
-    }
-  }
-
-  /**
-   * Lists the topics of the cluster, with their counts.
-   *
-   * @param options A filter, and the timeout for each page of results.
-   * @returns The topics, sorted by name.
-   */
-  async listTopics(options: ListTopicsOptions = {}): Promise<TopicInfo[]> {
-    return await listTopics(this.#core, options);
-  }
-
-  /**
    * Returns reports on all queues for callers that poll, such as dashboards.
    *
    * @ignore
@@ -563,124 +390,6 @@ export class Client implements AsyncDisposable {
    */
   async whoAmI(options: WaitOptions = {}): Promise<WhoAmI> {
     return await whoAmI(this.#core, options);
-  }
-
-  /**
-   * Rebalances all queues across the shards while they are in use, for example after adding shards.
-   * Partitions move from the shards with the most partitions to those with the fewest, as with
-   * {@linkcode Queue.move}. Queues that are adding partitions are skipped.
-   *
-   * @param options The timeout for each request. Aborting `signal` only stops waiting: moves that
-   *   have started continue, and another call waits for the remaining ones.
-   * @returns The partitions that have moved.
-   * @throws {RequestTimeoutError} when the request times out.
-   */
-  async spreadQueues(options: WaitOptions = {}): Promise<MovedPartition[]> {
-    return await spreadQueues(this.#core, options);
-  }
-
-  /**
-   * Returns the cluster topology: the nodes, and the leader of each shard.
-   *
-   * @param options Timeout and abort signal.
-   * @returns The topology as seen by one node.
-   * @throws {ConnectionLostError} when no node responds.
-   */
-  async metadata(options: WaitOptions = {}): Promise<ClusterMetadata> {
-    return await clusterMetadata(this.#core, options);
-  }
-
-  /**
-   * Adds shards to a running cluster. New queues and new partitions are distributed across all
-   * shards.
-   *
-   * @param options The target number of shards, timeout and abort signal.
-   * @returns Resolves when the new shards are available. Does nothing if the cluster already has
-   *   that many.
-   * @throws {FlowMQError} with code `invalidArgument` when the cluster already has more shards,
-   *   `unknownRequest` when a node is too old to support this.
-   * @throws {RequestTimeoutError} when the shards are not available in time, or a node is
-   *   unreachable.
-   */
-  async editCluster(options: EditClusterOptions): Promise<void> {
-    await editCluster(this.#core, options);
-  }
-
-  /**
-   * Finalizes a rolling upgrade that was deferred with `--hold-upgrade`, which enables the features
-   * of the version that all nodes now run. After this, no node can be downgraded. Idempotent.
-   *
-   * @param options Timeout and abort signal.
-   * @returns Resolves when the change is committed.
-   * @throws {FlowMQError} with code `unknownRequest` when the node that handles the request is too
-   *   old.
-   * @throws {RequestTimeoutError} when another node stays unreachable or runs an older version; see
-   *   `cause`.
-   */
-  async finishUpgrade(options: WaitOptions = {}): Promise<void> {
-    const request = { kind: "finishUpgrade" } as const;
-    await this.#core.shards.request("finish the upgrade", request, options);
-  }
-
-  /**
-   * Lists the cluster's members, including nodes that are joining or leaving. For their health, see
-   * {@linkcode nodeStatus}.
-   *
-   * @param options Timeout and abort signal.
-   * @returns The nodes, sorted by id. Empty until all nodes run FlowMQ 0.3.0 or later.
-   * @throws {RequestTimeoutError} when the request times out.
-   */
-  async nodes(options: WaitOptions = {}): Promise<ClusterNode[]> {
-    return await clusterNodes(this.#core, options);
-  }
-
-  /**
-   * Permanently removes a node from the cluster. The node transfers its leaderships, its replicas
-   * are removed, and its process exits. Idempotent.
-   *
-   * @param nodeId The node id. The node may already be down.
-   * @param options Timeout and abort signal.
-   * @returns Resolves when the removal is committed. {@linkcode nodes} shows the progress, and
-   *   lists the node until it has left.
-   * @throws {FlowMQError} with code `invalidArgument` when a majority of the other nodes is not
-   *   reachable.
-   * @throws {RequestTimeoutError} when the request times out.
-   */
-  async removeNode(nodeId: number, options: WaitOptions = {}): Promise<void> {
-    await removeNode(this.#core, nodeId, options);
-  }
-
-  /**
-   * Moves all leaderships off a node, so that it can be stopped without disruption. The node
-   * remains a voting member.
-   *
-   * @param nodeId The node id.
-   * @param options Timeout and abort signal. Set `end` to let the node lead again.
-   * @returns Resolves when the change is committed. {@linkcode metadata} shows the leader of each
-   *   shard.
-   * @throws {FlowMQError} with code `invalidArgument` when the node does not exist, or no other
-   *   node can lead.
-   * @throws {RequestTimeoutError} when the request times out.
-   */
-  async drainNode(nodeId: number, options: DrainOptions = {}): Promise<void> {
-    await drainNode(this.#core, nodeId, options);
-  }
-
-  /**
-   * Returns a node's status, including its replicas, memory usage and uptime.
-   *
-   * @param address The node's client address. If omitted, any node responds.
-   * @param options Timeout and abort signal. With `nodeId`, the contacted node forwards the request
-   *   to that node.
-   * @returns The status.
-   * @throws {ConnectionLostError} when the node does not respond.
-   * @throws {TypeError} when the address is invalid.
-   */
-  async nodeStatus(
-    address?: string,
-    options: WaitOptions & { readonly nodeId?: number | undefined } = {},
-  ): Promise<NodeStatus> {
-    return await nodeStatus(this.#core, address, options);
   }
 
   /**
@@ -834,114 +543,6 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Creates a job batch: a group of jobs, and a completion job that runs once when they have all
-   * finished.
-   *
-   * @param options The completion job, deduplication key, rule for failed members, and expiry.
-   * @returns The batch. Unless it is a `duplicate`, add its members, and then seal it.
-   * @throws {FlowMQError} with code `limitReached` when the shard has too many batches.
-   * @throws {RequestTimeoutError} when the request times out. If the batch was created, it expires,
-   *   unless a retry with the same `unique` key replaces it.
-   *
-   * @example Usage
-   * ```ts ignore
-   * const batch = await client.createBatch({ completion: { queue: "albums", body: { album: 7 } } });
-   * await Promise.all(photos.map((photo) => batch.add("thumbnails", photo)));
-   * await batch.seal();
-   * ```
-   */
-  async createBatch(options: CreateBatchOptions): Promise<JobBatch> {
-    const created = await createBatch(this.#core, options);
-    return new JobBatch(this.#core, (name) => this.queue(name), created, true);
-  }
-
-  /**
-   * Returns a handle for a batch that another process has created, without contacting the cluster.
-   *
-   * @param ticket The `ticket` of the batch.
-   * @returns The batch. Its `seal()` needs the total `count`.
-   * @throws {TypeError} when the string is not a ticket.
-   */
-  openBatch(ticket: string): JobBatch {
-    return new JobBatch(this.#core, (name) => this.queue(name), { ticket }, false);
-  }
-
-  /**
-   * Returns the state and counts of a job batch. In a handler: `client.batch(job.batchId!)`.
-   *
-   * @param id The batch id, or its ticket, whose secret is then checked.
-   * @param options Timeout and abort signal.
-   * @returns The status.
-   * @throws {FlowMQError} with code `batchNotFound` when there is no such batch, or no longer.
-   * @throws {QueueNotFoundError} when the completion queue does not exist.
-   */
-  async batch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
-    return await findBatch(this.#core, id, options);
-  }
-
-  /**
-   * Pages through the members of a job batch, with their states, results and errors. Their queues
-   * need a `resultTtlMs`. Members that were deduplicated on arrival are not listed.
-   *
-   * @param id The batch id, or its ticket, whose secret is then checked.
-   * @param options A queue, a starting point, a limit, and the timeout and abort signal.
-   * @returns The members, ordered by queue, partition and offset.
-   * @throws {FlowMQError} with code `batchNotFound`. On reaching a queue: with code `noJobRecords`
-   *   if it keeps none, `jobRecordExpired` if it no longer has those of the batch, or
-   *   `permissionDenied` if the user may not read its jobs.
-   *
-   * @example Usage
-   * ```ts ignore
-   * for await (const { id, state, result, error } of client.batchMembers(job.batchId!)) {
-   *   console.log(id, state === "completed" ? result : error);
-   * }
-   * ```
-   */
-  batchMembers(
-    id: string,
-    options: BatchMembersOptions = {},
-  ): AsyncGenerator<BatchMember, void, undefined> {
-    return batchMembers(this.#core, id, options);
-  }
-
-  /**
-   * Lists the job batches of a completion queue.
-   *
-   * @param queue The queue of their completion jobs.
-   * @param options A filter, and the timeout for each request.
-   * @returns The batches, oldest first.
-   * @throws {QueueNotFoundError} when the queue does not exist.
-   */
-  async batches(queue: string, options: ListBatchesOptions = {}): Promise<BatchStatus[]> {
-    return await listBatches(this.#core, queue, options);
-  }
-
-  /**
-   * Waits until a job batch has finished, in whichever state. Its completion job may still run.
-   *
-   * @param id The batch id, or its ticket, whose secret is then checked.
-   * @param options An abort signal, and a timeout for the whole wait. There is none by default.
-   * @returns The final status.
-   * @throws The same errors as {@linkcode batch}.
-   */
-  async waitForBatch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
-    return await waitForBatch(this.#core, id, options);
-  }
-
-  /**
-   * Cancels a job batch. Its completion job becomes ready, and the cluster cancels its waiting and
-   * running members shortly afterward. Idempotent.
-   *
-   * @param id The batch id, or its ticket, whose secret is then checked.
-   * @param options Timeout and abort signal.
-   * @returns The status: `canceled`, unless the batch had finished in another state.
-   * @throws The same errors as {@linkcode batch}.
-   */
-  async cancelBatch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
-    return await cancelBatch(this.#core, id, options);
-  }
-
-  /**
    * Explains in one sentence why a message is not being delivered. For a queue, it explains the
    * next message of each partition. Also works while shards have no leader, as long as any node
    * responds.
@@ -955,18 +556,6 @@ export class Client implements AsyncDisposable {
    */
   async explain(target: string, options: WaitOptions = {}): Promise<Explanation[]> {
     return await explain(this.#core, target, options);
-  }
-
-  /**
-   * Checks that the replicas of every shard are consistent. Each node hashes its state at the same
-   * log index.
-   *
-   * @param options How long to wait for unresponsive nodes.
-   * @returns The hashes of all nodes, by shard.
-   * @throws {RequestTimeoutError} when a shard has no leader.
-   */
-  async compareReplicas(options: WaitOptions = {}): Promise<ShardComparison[]> {
-    return await this.#core.keepAlive.during(() => compareReplicas(this.#core, options));
   }
 
   /**
@@ -996,15 +585,7 @@ export class Client implements AsyncDisposable {
    * @param options How long to wait. A repeated call can shorten the wait, but not extend it.
    */
   close(options: CloseOptions = {}): Promise<void> {
-    checkOptionNames<CloseOptions>("close a client", options, ["timeoutMs"]);
-    const { timeoutMs } = options;
-    if (this.#closing !== undefined && timeoutMs !== undefined) {
-      const { parts, runtime: { clock } } = this.#core;
-      for (const part of [...parts]) void part.shutDown?.(timeoutMs);
-      const timer = clock.setTimeout(() => this.#closeOverdue.abort(), timeoutMs);
-      return this.#closing.finally(() => clock.clearTimeout(timer));
-    }
-    return this.#closing ??= this.#core.keepAlive.during(() => this.#close(timeoutMs));
+    return this.#shutdown.close(options);
   }
 
   /** Closes the client at the end of an `await using` block. */
@@ -1012,27 +593,103 @@ export class Client implements AsyncDisposable {
     return this.close();
   }
 
-  async #close(timeoutMs: number | undefined): Promise<void> {
-    const { parts, runtime: { clock }, settings: { requestTimeoutMs } } = this.#core;
-    const overdue = this.#closeOverdue.signal;
-    const deadline = (ms: number) => new Deadline(clock, ms, undefined, overdue);
-    let closeDeadline = timeoutMs === undefined ? undefined : deadline(timeoutMs);
-    this.#core.isShuttingDown = true;
-    const workers = [...parts].flatMap((part) => part.shutDown?.(timeoutMs ?? Infinity) ?? []);
-    if (workers.length > 0) {
-      await untilAborted(Promise.all(workers), closeDeadline?.signal ?? overdue).catch(() => {});
-    }
-    this.#core.isClosing = true;
-    closeDeadline ??= deadline(requestTimeoutMs);
-    try {
-      const work = Promise.all([...parts].map((part) => part.finish()));
-      await untilAborted(work, closeDeadline.signal).catch(() => {});
-      await deleteTemporaryQueues(this.#core, closeDeadline.signal);
-      await this.#core.sessions.close(closeDeadline.signal);
-    } finally {
-      closeDeadline.end();
-    }
-    for (const part of [...parts]) part.abandon();
-    this.#core.close();
+  // Deprecated aliases. Those for batches use `#batches`, because a spy may have replaced `batches`.
+
+  /** @deprecated Use `client.cluster.metadata()`. */
+  metadata(options?: WaitOptions): Promise<ClusterMetadata> {
+    return this.cluster.metadata(options);
+  }
+
+  /** @deprecated Use `client.cluster.nodes()`. */
+  nodes(options?: WaitOptions): Promise<ClusterNode[]> {
+    return this.cluster.nodes(options);
+  }
+
+  /** @deprecated Use `client.cluster.nodeStatus()`. */
+  nodeStatus(
+    address?: string,
+    options?: WaitOptions & { readonly nodeId?: number | undefined },
+  ): Promise<NodeStatus> {
+    return this.cluster.nodeStatus(address, options);
+  }
+
+  /** @deprecated Use `client.cluster.edit()`. */
+  editCluster(options: EditClusterOptions): Promise<void> {
+    return this.cluster.edit(options);
+  }
+
+  /** @deprecated Use `client.cluster.drainNode()`. */
+  drainNode(nodeId: number, options?: DrainOptions): Promise<void> {
+    return this.cluster.drainNode(nodeId, options);
+  }
+
+  /** @deprecated Use `client.cluster.removeNode()`. */
+  removeNode(nodeId: number, options?: WaitOptions): Promise<void> {
+    return this.cluster.removeNode(nodeId, options);
+  }
+
+  /** @deprecated Use `client.cluster.finishUpgrade()`. */
+  finishUpgrade(options?: WaitOptions): Promise<void> {
+    return this.cluster.finishUpgrade(options);
+  }
+
+  /** @deprecated Use `client.cluster.spreadQueues()`. */
+  spreadQueues(options?: WaitOptions): Promise<MovedPartition[]> {
+    return this.cluster.spreadQueues(options);
+  }
+
+  /** @deprecated Use `client.cluster.compareReplicas()`. */
+  compareReplicas(options?: WaitOptions): Promise<ShardComparison[]> {
+    return this.cluster.compareReplicas(options);
+  }
+
+  /** @deprecated Use `client.topics.create()`. */
+  createTopic(name: string, options?: CreateTopicOptions): Promise<TopicInfo> {
+    return this.topics.create(name, options);
+  }
+
+  /** @deprecated Use `client.topics.ensure()`. */
+  ensureTopic(name: string, options?: EditTopicOptions): Promise<TopicInfo> {
+    return this.topics.ensure(name, options);
+  }
+
+  /** @deprecated Use `client.topics.edit()`. */
+  editTopic(name: string, options: EditTopicOptions): Promise<TopicInfo> {
+    return this.topics.edit(name, options);
+  }
+
+  /** @deprecated Use `client.topics.delete()`. */
+  deleteTopic(name: string, options?: DeleteTopicOptions): Promise<void> {
+    return this.topics.delete(name, options);
+  }
+
+  /** @deprecated Use `client.topics.list()`. */
+  listTopics(options?: ListTopicsOptions): Promise<TopicInfo[]> {
+    return this.topics.list(options);
+  }
+
+  /** @deprecated Use `client.batches.create()`. */
+  createBatch(options: CreateBatchOptions): Promise<JobBatch> {
+    return this.#batches.create(options);
+  }
+
+  /** @deprecated Use `client.batches.open()`. */
+  openBatch(ticket: string): JobBatch {
+    return this.#batches.open(ticket);
+  }
+
+  /** @deprecated Use `client.batches.status()`. */
+  batch(id: string, options?: WaitOptions): Promise<BatchStatus> {
+    return this.#batches.status(id, options);
+  }
+
+  /** @deprecated Use `client.batches.wait()`. */
+  waitForBatch(id: string, options?: WaitOptions): Promise<BatchStatus> {
+    return this.#batches.wait(id, options);
+  }
+
+  /** @deprecated Use `client.batches.cancel()`. */
+  cancelBatch(id: string, options?: WaitOptions): Promise<BatchStatus> {
+    return this.#batches.cancel(id, options);
   }
 }

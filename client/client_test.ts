@@ -131,7 +131,7 @@ Deno.test("a node of another cluster is not used", async () => {
   const client = await network.connect();
   network.clusterId = "cluster-2";
   await assertRejects(
-    () => client.nodeStatus("10.0.0.2:7400"),
+    () => client.cluster.nodeStatus("10.0.0.2:7400"),
     ConnectionLostError,
     "another cluster",
   );
@@ -197,7 +197,7 @@ Deno.test("a silent connection is pinged, then closed", async () => {
   server!.isPaused = true;
   await network.clock.advance(3_500);
   server!.isPaused = false;
-  await client.metadata();
+  await client.cluster.metadata();
   assertEquals(network.dials.length, 2);
   await client.close();
 });
@@ -206,7 +206,7 @@ Deno.test("close() leaks no connection, whenever a dial completes", async () => 
   for (let turns = 0; turns < 20; turns++) {
     const network = new FakeNetwork(2);
     const client = await network.connect();
-    const status = client.nodeStatus("10.0.0.2:7400").catch(() => {});
+    const status = client.cluster.nodeStatus("10.0.0.2:7400").catch(() => {});
     for (let i = 0; i < turns; i++) await Promise.resolve();
     await client.close();
     await status;
@@ -222,7 +222,7 @@ Deno.test("an abandoned metadata() stops dialing", async () => {
   const client = await network.connect();
   network.servers[0]!.stop();
   await runMicrotasks();
-  const outcome = outcomeOf(client.metadata({ timeoutMs: 1_000 }));
+  const outcome = outcomeOf(client.cluster.metadata({ timeoutMs: 1_000 }));
   await network.clock.advance(1_100);
   assertInstanceOf(outcome.error, RequestTimeoutError);
   const { length } = network.dials;
@@ -459,7 +459,7 @@ Deno.test("queues() is sorted by name, and metadata() and nodeStatus() respond",
   for (const name of ["b", "a", "c"]) network.addQueue(name);
   const client = await network.connect();
   assertEquals((await client.queues()).map(({ name }) => name), ["a", "b", "c"]);
-  const map = await client.metadata();
+  const map = await client.cluster.metadata();
   assertEquals([map.nodes.length, map.shards], [1, [{ id: 0, leader: 1, term: 1 }]]);
   await client[Symbol.asyncDispose]();
 });

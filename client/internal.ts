@@ -48,7 +48,7 @@ export {
 export { explainGone } from "./manage/explanation.ts";
 export { asPublished } from "./manage/incoming.ts";
 export type { LiveReports } from "./manage/live_reports.ts";
-export { clusterNode, memberList } from "./manage/members.ts";
+export { clusterNode, memberList } from "./manage/cluster_admin.ts";
 export { messagePlace, promoteMessage, removeMessage } from "./manage/message_by_id.ts";
 export { isMoving } from "./manage/move_queue.ts";
 export { peekQueue } from "./manage/peek.ts";

@@ -28,18 +28,18 @@ import type { MessageBody } from "./typed/message_body.ts";
 export interface SealOptions extends WaitOptions {
   /**
    * The number of members that all processes have published, without those added by acks. Required
-   * for a handle from `openBatch()`.
+   * for a handle from `client.batches.open()`.
    * @default {the number of successful calls of add()}
    */
   readonly count?: number | undefined;
 }
 
-/** A job batch that accepts members. Create one with `Client.createBatch()`. */
+/** A job batch that accepts members. Create one with `client.batches.create()`. */
 export class JobBatch {
   /** The id of the batch, and of its completion job. */
   readonly id: string;
   /**
-   * Whether `createBatch()` found a sealed or finished batch with its `unique` key, and created
+   * Whether `client.batches.create()` found a sealed or finished batch with its `unique` key, and created
    * nothing. Such a batch accepts no members, and has no ticket.
    */
   readonly duplicate: boolean;
@@ -57,7 +57,7 @@ export class JobBatch {
   #lateFailure: { readonly error: unknown } | undefined;
 
   /**
-   * Use `Client.createBatch()` or `Client.openBatch()`.
+   * Use `client.batches.create()` or `client.batches.open()`.
    *
    * @ignore
    */

@@ -4,15 +4,11 @@
  * @module
  */
 
-export {
-  Client,
-  type CloseOptions,
-  type CreateQueueOptions,
-  type EditQueueOptions,
-  type JobQueueOptions,
-  type QueueOptions,
-  type SomeQueueSettings,
-} from "./client.ts";
+export { Client, type JobQueueOptions, type QueueOptions } from "./client.ts";
+export type { CreateQueueOptions, EditQueueOptions, SomeQueueSettings } from "./queue_admin.ts";
+export { Topics } from "./topic_admin.ts";
+export type { JobBatches } from "./batch_admin.ts";
+export type { CloseOptions } from "./shutdown.ts";
 export { connect } from "./connect.ts";
 export type { ReplicaHash, ShardComparison } from "./manage/comparison.ts";
 export type { Receipt } from "./publish/completions.ts";
@@ -52,7 +48,12 @@ export type {
   Promotion,
   Removal,
 } from "./manage/message_by_id.ts";
-export type { ClusterNode, DrainOptions, EditClusterOptions } from "./manage/members.ts";
+export {
+  ClusterAdmin,
+  type ClusterNode,
+  type DrainOptions,
+  type EditClusterOptions,
+} from "./manage/cluster_admin.ts";
 export { formatMessageId, type MessagePlace, parseMessageId } from "./common/message_id.ts";
 export type { ConnectOptions, WaitOptions } from "./common/options.ts";
 export type {

@@ -535,6 +535,7 @@ export class Queue<
    * @throws {TypeError} when a dead letter has no source queue and `to` is not given.
    * @throws {FlowMQError} when the target queue is full, or one of `ids` is not found.
    * @throws {RequestTimeoutError} when the request times out.
+   * @deprecated Use {@linkcode redriveDeadLetters}, which returns the dead letters that stayed.
    */
   async redrive(options: RedriveOptions = {}): Promise<number> {
     const report = await this.redriveDeadLetters(options);
@@ -670,7 +671,7 @@ export class Queue<
   /**
    * Moves the queue to other shards while it is in use, preserving order, leases and counts.
    * {@linkcode info} reports the progress. To rebalance all queues, use
-   * {@linkcode Client.spreadQueues}.
+   * `client.cluster.spreadQueues()`.
    *
    * @param options The target, and the timeout for each request. The move lasts until all messages
    *   are copied. Aborting `signal` only stops waiting: the move continues.

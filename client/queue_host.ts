@@ -66,6 +66,12 @@ export class QueueHost {
     );
   }
 
+  /** Drops the cached location of a queue that was changed or deleted, and ends its idle publisher. */
+  invalidate(queue: string): void {
+    this.core.queues.evict(queue);
+    this.deleted(queue);
+  }
+
   /**
    * Ends the queue's publisher, if it is idle, after the queue was deleted. Later messages then go
    * to the next queue with this name.

@@ -52,7 +52,7 @@ const strictNames = propertyNames.filter((name) => name !== "jobId");
  *
  * @example Usage
  * ```ts ignore
- * await client.ensureTopic("orders");
+ * await client.topics.ensure("orders");
  * await client.ensureQueue("invoices");
  * const orders = client.topic("orders");
  * await orders.subscribe("invoices", { pattern: "order.paid.*" });

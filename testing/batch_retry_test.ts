@@ -23,7 +23,10 @@ for (const [crash, states] of Object.entries(STATES_AFTER_CRASH)) {
       void client.queue("albums").work(() => void events.push("done"));
     };
     const attempt = async (failAt?: string): Promise<void> => {
-      const batch = await client.createBatch({ completion: { queue: "albums" }, unique: "trip" });
+      const batch = await client.batches.create({
+        completion: { queue: "albums" },
+        unique: "trip",
+      });
       if (batch.duplicate || failAt === "after create") return;
       await batch.add("photos", "a");
       if (failAt === "amid the adds") return;
@@ -40,7 +43,7 @@ for (const [crash, states] of Object.entries(STATES_AFTER_CRASH)) {
     if (!runsEarly) startWorkers();
     await broker.idle();
     assertEquals(events, ["a", "b", "done"]);
-    assertEquals((await client.batches("albums")).map(({ state }) => state), states);
+    assertEquals((await client.batches.list("albums")).map(({ state }) => state), states);
 
     // A replaced completion job does not run at its expiry date either.
     await broker.advance(8 * 86_400_000);

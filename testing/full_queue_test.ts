@@ -79,7 +79,10 @@ for (const name of ["a publisher", "a fan-out"]) {
 Deno.test("idle() resumes createBatch() when a worker drains its completion queue", async () => {
   await using broker = await startTestBroker();
   const client = await block(broker, (client) => {
-    client.createBatch({ completion: { queue: "full" } }).then((batch) => batch.seal(), () => {});
+    client.batches.create({ completion: { queue: "full" } }).then(
+      (batch) => batch.seal(),
+      () => {},
+    );
   });
   let count = 0;
   void client.queue("full").work(() => void count++);

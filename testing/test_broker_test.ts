@@ -199,7 +199,7 @@ test("idle() includes a cancellation, and advance() expires a batch", async () =
   const client = await broker.connect();
   const states: string[] = [];
   void client.queue("done").work(async (job) => {
-    states.push((await client.batch(job.batchId!)).state);
+    states.push((await client.batches.status(job.batchId!)).state);
   });
   const started = Promise.withResolvers<string>();
   void client.queue("jobs").work(async (job, signal) => {
@@ -208,7 +208,7 @@ test("idle() includes a cancellation, and advance() expires a batch", async () =
     states.push("aborted");
   });
   const completion = { queue: "done", body: "x" };
-  const batch = await client.createBatch({ completion, expiresInMs: DAY });
+  const batch = await client.batches.create({ completion, expiresInMs: DAY });
   await batch.add("jobs", "x");
   await client.cancelJob(await started.promise);
   await broker.idle();
@@ -279,7 +279,7 @@ Deno.test("idle() waits for the completion job of a batch", async () => {
   void client.queue("parts").work(() => {});
   void client.queue("done").work(() => void completions++);
   for (let round = 1; round <= 10; round++) {
-    const batch = await client.createBatch({ completion: { queue: "done", body: "" } });
+    const batch = await client.batches.create({ completion: { queue: "done", body: "" } });
     await Promise.all([1, 2, 3].map((part) => batch.add("parts", part)));
     await batch.seal();
     await broker.idle();
@@ -294,11 +294,11 @@ test("advance() reports a batch's outcomes before it moves on", async () => {
   const ends: [string, number][] = [];
   void client.queue("parts").work(() => {});
   void client.queue("done").work(async (job) => {
-    const { state } = await client.batch(job.batchId!);
+    const { state } = await client.batches.status(job.batchId!);
     ends.push([state, Math.round((broker.now() - startMs) / HOUR)]);
   });
   const completion = { queue: "done", body: "x" };
-  const batch = await client.createBatch({ completion, expiresInMs: 25 * HOUR });
+  const batch = await client.batches.create({ completion, expiresInMs: 25 * HOUR });
   for (const part of [1, 2, 3]) await batch.add("parts", part, { delayMs: DAY });
   await batch.seal();
   await broker.advance(2 * DAY);
@@ -443,11 +443,11 @@ test("waitForBatch() resolves before the clock moves far past the end of the bat
   await using broker = await startTestBroker();
   const client = await broker.connect();
   void client.queue("members").work(() => {});
-  const batch = await client.createBatch({ completion: { queue: "done", body: "x" } });
+  const batch = await client.batches.create({ completion: { queue: "done", body: "x" } });
   await batch.add("members", "x", { delayMs: 10 * HOUR });
   await batch.seal();
   const startMs = broker.now();
-  const finishedMs = client.waitForBatch(batch.id).then(() => broker.now());
+  const finishedMs = client.batches.wait(batch.id).then(() => broker.now());
   await broker.advance(DAY, { jobWaitMs: 30_000 });
   assertAlmostEquals(await finishedMs - startMs, 10 * HOUR, 5 * MINUTE);
 });

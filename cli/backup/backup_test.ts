@@ -121,7 +121,7 @@ Deno.test("log entries that a backup needs are retained until they are read, and
     await Promise.all(all.map((text) => queue.publish(text)));
     for await (const delivery of queue.consume({ drain: true })) await delivery.ack();
   };
-  const logBytes = async () => (await client.nodeStatus()).shards[0]!.logBytes;
+  const logBytes = async () => (await client.cluster.nodeStatus()).shards[0]!.logBytes;
   await Promise.all(all.map((text) => queue.publish(text)));
   const useUp = async () => {
     for (let i = 0; i < 8; i++) await churn();

@@ -30,7 +30,7 @@ class Fixture {
     const { source, target } = this;
     await this.#client.createQueue(target, { maxMessages: 1 });
     if (source.startsWith("topic:")) {
-      await this.#client.createTopic(source.slice(6));
+      await this.#client.topics.create(source.slice(6));
       await this.#client.topic(source.slice(6)).subscribe(target);
     } else await this.#client.createQueue(source, { feeds: [{ queue: target }], feedsOnly: true });
     await this.#client.queue(target).publish("first");
@@ -162,8 +162,8 @@ Deno.test("backups and restores account for messages in transit", (t) =>
 
       await t.step("a topic restored with --as delivers to no saved target", async () => {
         const f = await (await fixture("topic", "f")).fill();
-        await client.ensureTopic("f", { fallback: f.target });
-        await client.createTopic("live");
+        await client.topics.ensure("f", { fallback: f.target });
+        await client.topics.create("live");
         await client.createQueue("own");
         await client.topic("live").subscribe("own", { routingKey: "own" });
         const { topics, inTransit } = await f.backup(f.source);
@@ -189,7 +189,7 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         await f.backup(f.target);
         const notes = async () => (await f.restore("--replace --dry-run")).notes;
         assertMatch(await notes(), /dead-letter topic "g" not found: dead letters are dropped/);
-        await client.createTopic("g");
+        await client.topics.create("g");
         assertMatch(await notes(), /sends dead letters to topic "g", which is not part/);
       });
 

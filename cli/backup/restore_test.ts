@@ -59,7 +59,7 @@ Deno.test("flowmq restore restores queues, and users only into an empty cluster"
     const { ms: _, ...done } = JSON.parse(stdout);
     assertEquals(done, { queues: ["jobs"], messages: 4, users: 2 });
     // The restore created users, so the cluster now requires authentication.
-    const [server] = (await open.metadata()).nodes.map(({ address }) => address!);
+    const [server] = (await open.cluster.metadata()).nodes.map(({ address }) => address!);
     await using client = await connect(server, { token: adminToken });
     assertEquals(await textsIn(client, "jobs"), texts);
     await client.users.remove("shop");
@@ -341,7 +341,7 @@ Deno.test("a cluster that defers its upgrade rejects a newer backup before it ch
       await client.createQueue("setting", { maxReady: 5 });
       await client.createQueue("routed", { deadLetterTopic: "events" });
       await client.queue("priority").publish("urgent", { priority: 15 });
-      await client.createTopic("events");
+      await client.topics.create("events");
       await client.topic("events").subscribe("priority");
       await call(["backup", newer]);
     }, { shards: 1 });
@@ -401,7 +401,7 @@ Deno.test("backup check and a dry run fail on an intact file that a cluster reje
 
 Deno.test("a restore warns of batches that it separates from their members", () =>
   withBackup(async (call, client, path) => {
-    const batch = await client.createBatch({ completion: { queue: "done" } });
+    const batch = await client.batches.create({ completion: { queue: "done" } });
     for (const body of ["a", "b"]) await batch.add("members", body);
     await call(["backup", `${path}.2`]);
     const warnings = async (flags: string) =>
@@ -424,7 +424,7 @@ Deno.test("a restore warns of batches that it separates from their members", () 
 Deno.test("a restore warns of a fallback that is neither restored nor in the cluster", () =>
   withBackup(async (call, client, path) => {
     await client.createQueue("rest");
-    await client.createTopic("events", { fallback: "rest" });
+    await client.topics.create("events", { fallback: "rest" });
     await call(["backup", `${path}.2`]);
     const warnings = async (flags: string) =>
       (await call(`restore ${path}.2 --dry-run --replace${flags}`)).stderr.join();

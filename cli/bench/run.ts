@@ -142,7 +142,7 @@ async function electAll(
 /** Finds the processes of an existing cluster, provided that all its nodes run on this machine. */
 async function findNodes(context: BenchContext): Promise<() => number[]> {
   await using _ = context;
-  const { nodes } = await (await context.connect("watcher")).metadata();
+  const { nodes } = await (await context.connect("watcher")).cluster.metadata();
   const addresses = nodes.flatMap(({ address }) => address ?? []);
   // Usage figures for only some nodes would be mistaken for the total.
   const pids = addresses.length < nodes.length ? [] : processesListeningOn(addresses) ?? [];

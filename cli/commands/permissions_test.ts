@@ -119,7 +119,7 @@ function withUsers(
 
 /** Creates a topic, and subscribes the queue of the same name to it. */
 async function makeTopic(admin: Client, name: string): Promise<void> {
-  await admin.createTopic(name);
+  await admin.topics.create(name);
   await admin.topic(name).subscribe(name);
 }
 

@@ -45,7 +45,7 @@ Deno.test("a join token allows only joining, for an hour, and expired ones are c
     const token = unpackJoinToken(`${directory}/token`, `${directory}/data/secure`)!;
     const tlsSettings = { caCerts: [Deno.readTextFileSync(tlsCa)] };
     await using client = await connect(server, { token, tls: tlsSettings });
-    const rejection = await client.nodes().catch(({ message }) => message);
+    const rejection = await client.cluster.nodes().catch(({ message }) => message);
     assertMatch(rejection, /^User join-\w+ is not allowed to see the cluster/);
 
     const soon = await call("secure join-token e.example --uses 3 --ends 10m --json");

@@ -46,7 +46,7 @@ export const top = clusterCommand({
       return withCluster((client) => sampleOnce(client, timeoutMs, terminal));
     }
     return withCluster(async (client) => {
-      const { clusterId } = await client.metadata();
+      const { clusterId } = await client.cluster.metadata();
       const view = new Top(client, clusterId, terminal.stdout.paint);
       const screen = await openScreen(view);
       try {
@@ -64,7 +64,7 @@ async function sampleOnce(
   timeoutMs: number | undefined,
   { stdout, interrupted, clock }: Terminal,
 ): Promise<CommandOutput> {
-  const { clusterId } = await client.metadata();
+  const { clusterId } = await client.cluster.metadata();
   const overviews = new Overviews(client);
   try {
     const first = await overviews.get(undefined, timeoutMs);

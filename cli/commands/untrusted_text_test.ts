@@ -105,7 +105,7 @@ Deno.test("every command escapes user-controlled text", async () => {
         for (const name of ["get", "wait", "cancel"]) await tellBoth(`job ${name}`, id);
       }
       await tellBoth("batch create", jobs, body);
-      const { ticket } = await client.createBatch({ completion: { queue: jobs, body } });
+      const { ticket } = await client.batches.create({ completion: { queue: jobs, body } });
       await tellBoth("batch seal", ticket, "--count", "1");
       await tellBoth("batch ls", jobs);
       for (const name of ["get", "cancel", "wait", "members"]) {

@@ -140,7 +140,7 @@ export const verify = clusterCommand({
   },
 
   async answer(_, withCluster, { interrupted: signal, stdout: { paint } }) {
-    const comparisons = await withCluster((client) => client.compareReplicas({ signal }));
+    const comparisons = await withCluster((client) => client.cluster.compareReplicas({ signal }));
     const verdicts = comparisons.flatMap(({ replicas }) => verdictsOf(replicas));
     const allMatch = verdicts.every((verdict) => verdict === "same");
     return {

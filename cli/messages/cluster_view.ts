@@ -17,7 +17,7 @@ const statusTimeoutMs = 1_000;
 /** Returns the status of the node at an address, or `undefined` if it does not respond. */
 export async function statusOf(client: Client, address: string): Promise<NodeStatus | undefined> {
   try {
-    return await client.nodeStatus(address, { timeoutMs: statusTimeoutMs });
+    return await client.cluster.nodeStatus(address, { timeoutMs: statusTimeoutMs });
   } catch (error) {
     return treatAsDown(error);
   }
@@ -54,7 +54,7 @@ export async function viewNodes(
     if (address === null || queried.has(address)) return;
     queried.add(address);
     try {
-      const status = await client.nodeStatus(address, { timeoutMs: statusTimeoutMs });
+      const status = await client.cluster.nodeStatus(address, { timeoutMs: statusTimeoutMs });
       statuses.set(status.nodeId, status);
       nodeAt.set(address, status.nodeId);
       addresses.set(status.nodeId, status.address);
@@ -74,7 +74,10 @@ export async function viewNodes(
   await Promise.all(
     unresponsive.flatMap(({ id: nodeId }) =>
       Array.from(nodeAt.keys(), async (address) => {
-        const status = await client.nodeStatus(address, { nodeId, timeoutMs: statusTimeoutMs })
+        const status = await client.cluster.nodeStatus(address, {
+          nodeId,
+          timeoutMs: statusTimeoutMs,
+        })
           .catch(
             treatAsDown,
           );

@@ -104,7 +104,7 @@ export class MemberChanges {
 
   /** The status of each node, as the node itself reports it. */
   async views(): Promise<NodeView[]> {
-    const { nodes } = await this.#client.metadata();
+    const { nodes } = await this.#client.cluster.metadata();
     return await viewNodes(this.#client, nodes, []);
   }
 
@@ -140,7 +140,7 @@ export class MemberChanges {
 
   /** Removes a node, and waits until it has left every shard. */
   async remove(nodeId: number): Promise<void> {
-    await this.#client.removeNode(nodeId);
+    await this.#client.cluster.removeNode(nodeId);
     await this.#follow(async () => {
       const list = await this.list();
       const node = list.nodes.find(({ id }) => id === nodeId);
@@ -150,9 +150,9 @@ export class MemberChanges {
 
   /** Drains a node, and waits until other nodes lead all shards. */
   async drain(nodeId: number): Promise<void> {
-    await this.#client.drainNode(nodeId);
+    await this.#client.cluster.drainNode(nodeId);
     await this.#follow(async () => {
-      const { shards } = await this.#client.metadata();
+      const { shards } = await this.#client.cluster.metadata();
       return drainLine(nodeId, shards.length, await this.views());
     });
   }

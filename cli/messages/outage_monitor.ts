@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Client } from "../../mod.ts";
+import type { ClusterAdmin } from "../../mod.ts";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { formatMs } from "../terminal/format.ts";
@@ -19,7 +19,7 @@ const reportAfterMs = 2_000;
 
 /** Polls the cluster's metadata and reports outages. */
 export class OutageMonitor implements Disposable {
-  readonly #client: Pick<Client, "metadata">;
+  readonly #cluster: Pick<ClusterAdmin, "metadata">;
   readonly #output: Pick<Output, "line">;
   readonly #outageTimeoutMs: number;
   readonly #clock: Clock;
@@ -35,12 +35,12 @@ export class OutageMonitor implements Disposable {
 
   /** Starts polling. `timedOut` resolves if an outage lasts for `outageTimeoutMs`. */
   constructor(
-    client: Pick<Client, "metadata">,
+    cluster: Pick<ClusterAdmin, "metadata">,
     output: Pick<Output, "line">,
     outageTimeoutMs = Infinity,
     clock: Clock = denoClock,
   ) {
-    this.#client = client;
+    this.#cluster = cluster;
     this.#output = output;
     this.#outageTimeoutMs = outageTimeoutMs;
     this.#clock = clock;
@@ -100,7 +100,7 @@ export class OutageMonitor implements Disposable {
   async #findProblem(): Promise<string> {
     const { signal } = this.#ended;
     try {
-      const { shards } = await this.#client.metadata({ signal, timeoutMs: intervalMs });
+      const { shards } = await this.#cluster.metadata({ signal, timeoutMs: intervalMs });
       return shards.every(({ leader }) => leader === 0) ? "the cluster has no leader" : "";
     } catch {
       return "no node is reachable";

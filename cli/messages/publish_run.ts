@@ -69,7 +69,7 @@ export class PublishRun {
     this.#receipts = receiptPrinter(terminal);
     this.#progress = new ProgressLine(terminal.stderr);
     this.#watch = new OutageMonitor(
-      settings.client,
+      settings.client.cluster,
       {
         line: (text) => {
           this.#progress.clear();

@@ -45,7 +45,7 @@ export async function runQueueWorker(
   const { stderr, interrupted, clock } = terminal;
   const stop = new AbortController();
   const grace = writeDuration(options.graceMs);
-  using watch = new OutageMonitor(client, stderr, outageTimeoutMs, clock);
+  using watch = new OutageMonitor(client.cluster, stderr, outageTimeoutMs, clock);
   let started = 0;
   let running = 0;
   let terminated = 0;

@@ -52,7 +52,7 @@ export interface BatchCompletion {
   readonly priority?: number | undefined;
 }
 
-/** Options for `createBatch()`. */
+/** Options for `client.batches.create()`. */
 export interface CreateBatchOptions extends WaitOptions {
   /** The job that runs once when the batch has completed, failed, expired or was canceled. */
   readonly completion: BatchCompletion;
@@ -90,7 +90,7 @@ export interface BatchStatus extends Omit<JobBatchInfo, "offset"> {
   readonly id: string;
 }
 
-/** The result of `createBatch()`. A duplicate has no ticket, because it accepts no members. */
+/** The result of `client.batches.create()`. A duplicate has no ticket, because it accepts no members. */
 export type CreatedBatch =
   | { readonly ticket: string }
   | { readonly duplicateOf: string };

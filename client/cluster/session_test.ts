@@ -48,7 +48,7 @@ Deno.test("a relayed session moves to the new leader as soon as it is known", as
   second!.isReachable = true;
   const leader = relay === first ? 3 : 1;
   network.elect(leader);
-  await client.metadata();
+  await client.cluster.metadata();
   await network.clock.advance(100);
   await queue.publish("direct");
   assertEquals(network.servers[leader - 1]!.publishes.map(({ bodies }) => bodies), [["direct"]]);
@@ -173,7 +173,7 @@ Deno.test("a denied session fails calls immediately, and recovers when there is 
 
 Deno.test("an idle connection is pinged without a leader lookup", async () => {
   const { network, servers: [first, second], client, queue } = await startClient({ servers: 2 });
-  await client.nodeStatus("10.0.0.2:7400").catch(() => {});
+  await client.cluster.nodeStatus("10.0.0.2:7400").catch(() => {});
   await queue.publish("zero");
   assertEquals(second!.connections.length, 1);
   const asked = () => first!.requestsOf("metadata").length + second!.requestsOf("metadata").length;
@@ -189,7 +189,7 @@ for (const [silent, leader] of [[2, 3], [3, 2]] as const) {
     network.addQueue("orders");
     const client = await network.connect();
     const queue = client.queue("orders");
-    for (const id of [2, 3]) await client.nodeStatus(`10.0.0.${id}:7400`).catch(() => {});
+    for (const id of [2, 3]) await client.cluster.nodeStatus(`10.0.0.${id}:7400`).catch(() => {});
     await queue.publish("zero");
     network.servers[0]!.isPaused = true;
     network.servers[silent - 1]!.isPaused = true;

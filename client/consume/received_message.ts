@@ -110,7 +110,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
 
   /**
    * The id of the job batch of which the message is a member or the completion job, if any. Pass it
-   * to `Client.batch()`.
+   * to `client.batches.status()`.
    */
   get batchId(): string | undefined {
     return batchIdOf(this);

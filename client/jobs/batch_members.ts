@@ -23,7 +23,7 @@ export interface BatchMember extends Omit<JobStatus, "state"> {
   readonly state: JobState | "unrecorded";
 }
 
-/** Options for `batchMembers()`. The timeout applies to each page. */
+/** Options for `client.batches.members()`. The timeout applies to each page. */
 export interface BatchMembersOptions extends WaitOptions {
   /** Only the members in this queue. @default {all queues} */
   readonly queue?: string | undefined;
@@ -36,7 +36,7 @@ export interface BatchMembersOptions extends WaitOptions {
 const PAGE_COUNT = 1_000;
 
 /**
- * See `Client.batchMembers()`.
+ * See `client.batches.members()`.
  *
  * @param parse Parses the JSON of results and progress.
  */

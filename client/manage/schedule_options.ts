@@ -45,7 +45,11 @@ export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions
   readonly cron?: string | undefined;
   /** The time zone of `cron`, such as `Europe/Berlin`. @default {"UTC"} */
   readonly timeZone?: string | undefined;
-  /** An alias for `timeZone`, matching the flag of `flowmq queue schedule add`. */
+  /**
+   * An alias for `timeZone`.
+   *
+   * @deprecated Use `timeZone`.
+   */
   readonly tz?: string | undefined;
   /**
    * The interval in milliseconds, at least 1,000. The first message is published after one

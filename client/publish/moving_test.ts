@@ -180,7 +180,7 @@ Deno.test("spreadQueues() moves partitions off overloaded shards, and waits for 
     network.queues.set(request.name, { ...rest, partitions: told });
     return { kind: "queueReply", queue: network.queues.get(request.name)!, created: false };
   };
-  const spread = outcomeOf(client.spreadQueues());
+  const spread = outcomeOf(client.cluster.spreadQueues());
   await network.clock.advance(1_000);
   assertEquals([asked, spread], [["growing", "mails", "orders"], {}]);
   for (const [name, { partitions, ...rest }] of network.queues) {
@@ -197,7 +197,7 @@ Deno.test("spreadQueues() moves partitions off overloaded shards, and waits for 
     { queue: "orders", partition: 3, from: 0, to: 2 },
   ]);
   // No shard has two partitions more than another now, so nothing moves.
-  assertEquals(await client.spreadQueues(), []);
+  assertEquals(await client.cluster.spreadQueues(), []);
   assertEquals(asked.length, 3);
   await client.close();
 });

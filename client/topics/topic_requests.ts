@@ -50,7 +50,7 @@ export class TopicNotFoundError extends FlowMQError {
   }
 }
 
-/** Options for `ensureTopic()` and `editTopic()`: the topic's options, timeout and abort signal. */
+/** Options for `client.topics.ensure()` and `client.topics.edit()`: the topic's options, timeout and abort signal. */
 export interface EditTopicOptions extends WaitOptions {
   /**
    * The target for messages that match no subscription: a queue name, or `topic:NAME`. If it is
@@ -65,13 +65,13 @@ export interface EditTopicOptions extends WaitOptions {
   readonly changeTags?: TagChanges | undefined;
 }
 
-/** Options for `createTopic()`. */
+/** Options for `client.topics.create()`. */
 export interface CreateTopicOptions extends EditTopicOptions {
   /** If the topic exists, return it unchanged, whatever its options. @default {false} */
   readonly acceptExisting?: boolean | undefined;
 }
 
-/** Options for `deleteTopic()`. */
+/** Options for `client.topics.delete()`. */
 export interface DeleteTopicOptions extends WaitOptions {
   /** Fail if the topic has subscriptions. @default {false} */
   readonly ifUnused?: boolean | undefined;
@@ -79,7 +79,7 @@ export interface DeleteTopicOptions extends WaitOptions {
   readonly force?: boolean | undefined;
 }
 
-/** Options for `listTopics()`. */
+/** Options for `client.topics.list()`. */
 export interface ListTopicsOptions extends WaitOptions {
   /** Only topics that have all of these tags. */
   readonly tags?: Tags | undefined;

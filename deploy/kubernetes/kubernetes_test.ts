@@ -184,7 +184,7 @@ Deno.test("a stopping pod removes its node only on a scale-down, and not on a sc
       new Set(["/apis/apps/v1/namespaces/shop/statefulsets/mq/scale Bearer secret"]),
     );
     await using client = await cluster.connect();
-    assertEquals((await client.nodes()).map(({ nodeId }) => nodeId), [1, 2, 3]);
+    assertEquals((await client.cluster.nodes()).map(({ nodeId }) => nodeId), [1, 2, 3]);
   }));
 
 Deno.test("the certificate that the manifest describes covers the pods and both Services", () =>

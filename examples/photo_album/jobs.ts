@@ -50,7 +50,7 @@ export class Jobs {
     await this.#client.queue("uploads", { schema: AlbumJob }).work(async (job, signal) => {
       const { album } = job.value;
       // A retry replaces the batch of an attempt that failed before seal().
-      const batch = await this.#client.createBatch({
+      const batch = await this.#client.batches.create({
         completion: { queue: "albums", body: { album } },
         unique: `album-${album}`,
         expiresInMs: HOUR_MS,
@@ -101,7 +101,7 @@ export class Jobs {
   async finishAlbums(): Promise<void> {
     const store = this.#store;
     await this.#client.queue("albums", { schema: AlbumJob }).work(async (job) => {
-      const { state, succeeded, failed } = await this.#client.batch(job.batchId!);
+      const { state, succeeded, failed } = await this.#client.batches.status(job.batchId!);
       const [album] = store.sql<Album>`UPDATE albums SET state = ${state}
         WHERE id = ${job.value.album} AND state <> 'canceled' RETURNING *`;
       if (!album) return; // The user canceled the album.
@@ -136,7 +136,7 @@ export class Jobs {
   async cancel(album: number): Promise<void> {
     const [row] = this.#store.sql<Album>`UPDATE albums SET state = 'canceled'
       WHERE id = ${album} AND state IN ('processing', 'canceled') RETURNING *`;
-    if (row?.batch) await this.#client.cancelBatch(row.batch);
+    if (row?.batch) await this.#client.batches.cancel(row.batch);
   }
 
   /** Describes a photo by the result, error, progress or state of its job. */
@@ -150,7 +150,7 @@ export class Jobs {
   /** The percentage of an album's jobs that have finished. */
   async percent(album: Album): Promise<number> {
     if (album.batch === null) return 0;
-    const { total, pending } = await this.#client.batch(album.batch);
+    const { total, pending } = await this.#client.batches.status(album.batch);
     return total === 0 ? 0 : Math.round(100 * (total - pending) / total);
   }
 }

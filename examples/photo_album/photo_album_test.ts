@@ -42,7 +42,7 @@ async function startApp() {
       return status;
     },
     gallery: async () => await (await web.request("/gallery")).text(),
-    batchStates: async () => (await client.batches("albums")).map(({ state }) => state).sort(),
+    batchStates: async () => (await client.batches.list("albums")).map(({ state }) => state).sort(),
     async notifications(): Promise<unknown[]> {
       await client.ensureQueue("notifications");
       const messages = await client.queue("notifications").receive({ max: 10, waitMs: 0 });

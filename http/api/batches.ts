@@ -101,7 +101,7 @@ export const batchOperations = [
     async handle({ client, path: { queue }, body, wait, warn }) {
       const { unique, onFailure, expiresInMs, ...job } = withDecodedBody(body, warn);
       const options = { completion: { queue, ...job }, unique, onFailure, expiresInMs, ...wait };
-      const created = await client.createBatch(options);
+      const created = await client.batches.create(options);
       const { id, duplicate } = created;
       return duplicate ? json({ id, duplicate }) : json({ id, ticket: created.ticket }, 201);
     },
@@ -118,7 +118,7 @@ export const batchOperations = [
     },
     answers: { 200: jsonResponseSpec("The batches, oldest first", { batches: [batch] }) },
     async handle({ client, path, query: { unfinished, limit }, wait }) {
-      const batches = await client.batches(path.queue, { unfinished, limit, ...wait });
+      const batches = await client.batches.list(path.queue, { unfinished, limit, ...wait });
       return json({ batches: withTimestamps(batches) });
     },
   }),
@@ -135,11 +135,11 @@ export const batchOperations = [
     async handle({ client, path, query: { wait: timeoutMs }, wait }) {
       let status: BatchStatus | undefined;
       try {
-        if (timeoutMs) status = await client.waitForBatch(idOf(path), { ...wait, timeoutMs });
+        if (timeoutMs) status = await client.batches.wait(idOf(path), { ...wait, timeoutMs });
       } catch (error) {
         if (!(error instanceof RequestTimeoutError)) throw error;
       }
-      return json(withTimestamps(status ?? await client.batch(idOf(path), wait)));
+      return json(withTimestamps(status ?? await client.batches.status(idOf(path), wait)));
     },
   }),
   operation({
@@ -195,7 +195,7 @@ export const batchOperations = [
     }),
     answers: { 200: jsonResponseSpec("The batch", batch) },
     async handle({ client, path, body: { ticket, count }, wait }) {
-      const opened = client.openBatch(ticket);
+      const opened = client.batches.open(ticket);
       if (opened.id !== idOf(path)) {
         throw new RequestError(`The ticket is for batch ${opened.id}, not ${idOf(path)}`);
       }
@@ -211,7 +211,7 @@ export const batchOperations = [
     summary: "Cancel a job batch, and its waiting and running members",
     answers: { 200: jsonResponseSpec("The batch: canceled, unless it had finished", batch) },
     async handle({ client, path, wait }) {
-      return json(withTimestamps(await client.cancelBatch(idOf(path), wait)));
+      return json(withTimestamps(await client.batches.cancel(idOf(path), wait)));
     },
   }),
 ];

@@ -26,7 +26,7 @@ async function nodesJson(
 ): Promise<shapes.Node[]> {
   const wait = { timeoutMs: Math.min(timeoutMs, STATUS_TIMEOUT_MS), signal };
   // Membership is omitted if it cannot be fetched, as when there is no quorum.
-  const members = client.nodes(wait).catch(() => []);
+  const members = client.cluster.nodes(wait).catch(() => []);
   return await Promise.all(nodes.map(async (node) => {
     const object = await nodeJson(client, node, wait);
     const member = (await members).find(({ nodeId }) => nodeId === node.id);
@@ -43,7 +43,7 @@ async function nodeJson(
   wait: WaitOptions,
 ): Promise<shapes.Node> {
   try {
-    return withTimestamps(await client.nodeStatus(undefined, { nodeId, ...wait }));
+    return withTimestamps(await client.cluster.nodeStatus(undefined, { nodeId, ...wait }));
   } catch (error) {
     return { nodeId, address, obstacle: messageOf(error) };
   }
@@ -60,7 +60,7 @@ export const clusterOperations = [
       200: jsonResponseSpec("The cluster, as seen by the responding node", shapes.cluster),
     },
     async handle({ client, wait }) {
-      return json(await client.metadata(wait));
+      return json(await client.cluster.metadata(wait));
     },
   }),
   operation({
@@ -74,8 +74,8 @@ export const clusterOperations = [
       200: jsonResponseSpec("The cluster, once the new shards are available", shapes.cluster),
     },
     async handle({ client, body: { shards }, wait }) {
-      await client.editCluster({ shards, ...wait });
-      return json(await client.metadata(wait));
+      await client.cluster.edit({ shards, ...wait });
+      return json(await client.cluster.metadata(wait));
     },
   }),
   operation({
@@ -87,7 +87,7 @@ export const clusterOperations = [
     description: "Responds when the moves are complete. They continue if the client disconnects.",
     answers: { 200: jsonResponseSpec("The moved partitions", shapes.moves) },
     async handle({ client, wait }) {
-      return json({ moved: await client.spreadQueues(wait) });
+      return json({ moved: await client.cluster.spreadQueues(wait) });
     },
   }),
   operation({
@@ -98,7 +98,7 @@ export const clusterOperations = [
     summary: "List nodes with their status: memory, disk and replicas",
     answers: { 200: jsonResponseSpec("The nodes", { nodes: [shapes.node] }) },
     async handle({ client, wait }) {
-      const { nodes } = await client.metadata(wait);
+      const { nodes } = await client.cluster.metadata(wait);
       return json({ nodes: await nodesJson(client, nodes, wait) });
     },
   }),
@@ -123,7 +123,7 @@ export const clusterOperations = [
     answers: { 200: jsonResponseSpec("The node, once the change is committed", shapes.node) },
     async handle({ client, path, body: { isDrained }, wait }) {
       const node = numberOf(path.node);
-      await client.drainNode(node, { end: !isDrained, ...wait })
+      await client.cluster.drainNode(node, { end: !isDrained, ...wait })
         .catch((error) => rethrowForNode(client, node, error, wait));
       return json(await oneNode(client, path.node, wait));
     },
@@ -139,7 +139,7 @@ export const clusterOperations = [
     answers: { 204: { description: "The node is leaving, or has left" } },
     async handle({ client, path, wait }) {
       const node = numberOf(path.node);
-      await client.removeNode(node, wait).catch((error) =>
+      await client.cluster.removeNode(node, wait).catch((error) =>
         rethrowForNode(client, node, error, wait)
       );
       return noContent();
@@ -148,7 +148,7 @@ export const clusterOperations = [
 ];
 
 async function oneNode(client: Client, number: string, wait: WaitOptions): Promise<shapes.Node> {
-  const { nodes } = await client.metadata(wait);
+  const { nodes } = await client.cluster.metadata(wait);
   const node = nodes.find(({ id }) => String(id) === number);
   if (node === undefined) {
     const known = nodes.map(({ id }) => id).join(", ");

@@ -27,7 +27,7 @@ export const topicOperations = [
     query: { tag: tags("Only topics with this tag, such as team=mail.") },
     answers: { 200: jsonResponseSpec("The topics, sorted by name", { topics: [shapes.topic] }) },
     async handle({ client, query: { tag }, wait }) {
-      return json({ topics: await client.listTopics({ tags: tag, ...wait }) });
+      return json({ topics: await client.topics.list({ tags: tag, ...wait }) });
     },
   }),
   operation({
@@ -40,7 +40,7 @@ export const topicOperations = [
     json: jsonBody({ name: string, ...shapes.options }),
     answers: { 201: topicResponse },
     async handle({ client, body: { name, ...options }, wait }) {
-      return json(await client.createTopic(name, { ...options, ...wait }), 201);
+      return json(await client.topics.create(name, { ...options, ...wait }), 201);
     },
   }),
   operation({
@@ -65,7 +65,7 @@ export const topicOperations = [
     isBodyOptional: true,
     answers: { 200: topicResponse },
     async handle({ client, path, body, wait }) {
-      return json(await client.ensureTopic(path.topic, { ...body, ...wait }));
+      return json(await client.topics.ensure(path.topic, { ...body, ...wait }));
     },
   }),
   operation({
@@ -77,7 +77,7 @@ export const topicOperations = [
     json: changes,
     answers: { 200: topicResponse },
     async handle({ client, path, body, wait }) {
-      return json(await client.editTopic(path.topic, { ...body, ...wait }));
+      return json(await client.topics.edit(path.topic, { ...body, ...wait }));
     },
   }),
   operation({
@@ -94,7 +94,7 @@ export const topicOperations = [
     },
     answers: { 204: { description: "The topic was deleted" } },
     async handle({ client, path, query: { "if-unused": ifUnused, force }, wait }) {
-      await client.deleteTopic(path.topic, { ifUnused, force, ...wait });
+      await client.topics.delete(path.topic, { ifUnused, force, ...wait });
       return noContent();
     },
   }),

@@ -17,8 +17,8 @@ export async function checkJoinable(
   options: WaitOptions,
 ): Promise<void> {
   // Unlike `batch()`, this rejects a plain batch id.
-  const { id } = client.openBatch(ticket);
-  const status = await client.batch(ticket, options).catch((error) => {
+  const { id } = client.batches.open(ticket);
+  const status = await client.batches.status(ticket, options).catch((error) => {
     // Adding members needs no permission on the completion queue.
     if (!(error instanceof FlowMQError && error.code === ErrorCode.permissionDenied)) throw error;
   });

@@ -127,7 +127,7 @@ export class Overviews {
    * even while shards have no leader.
    */
   async cluster(): Promise<LiveClusterStats> {
-    const { nodes, shards } = await this.#client.metadata({ timeoutMs: STATUS_TIMEOUT_MS });
+    const { nodes, shards } = await this.#client.cluster.metadata({ timeoutMs: STATUS_TIMEOUT_MS });
     const nowMs = this.#now();
     const map = JSON.stringify([nodes.map(({ id, connected }) => [id, connected]), shards]);
     if (nowMs - this.#polledAtMs >= NODES_INTERVAL_MS || map !== this.#polledTopology) {
@@ -194,9 +194,11 @@ export class Overviews {
   async #pollNodes(nodes: readonly NodeInfo[]): Promise<void> {
     const options = { timeoutMs: STATUS_TIMEOUT_MS };
     const round = ++this.#rounds.started;
-    const members = this.#client.nodes(options).catch(() => []);
+    const members = this.#client.cluster.nodes(options).catch(() => []);
     const statuses = await Promise.all(nodes.map(({ id: nodeId }) => {
-      return this.#client.nodeStatus(undefined, { nodeId, ...options }).catch(() => undefined);
+      return this.#client.cluster.nodeStatus(undefined, { nodeId, ...options }).catch(() =>
+        undefined
+      );
     }));
     const nodeReports: NodeReports = {
       statuses: new Map(statuses.flatMap((one) => one === undefined ? [] : [[one.nodeId, one]])),

@@ -28,29 +28,31 @@ function setUp() {
         };
       });
     },
-    metadata: () =>
-      Promise.resolve({
-        nodes: [1, 2].map((id) => ({
-          id,
-          address: `127.0.0.${id}:7400`,
-          connected: world.isConnected,
-        })),
-        shards: [{ id: 0, leader: world.leader, term: 1 }, { id: 1, leader: 1, term: 1 }],
-      }),
-    nodes: () => Promise.resolve([{ nodeId: 2, state: "leaving", isDrained: true }]),
-    nodeStatus(_: undefined, { nodeId }: { nodeId: number }) {
-      asked.statuses++;
-      if (nodeId === 2) return Promise.reject(new Error("Node 2 is out of reach"));
-      const shard = { role: "leader", leader: 1, term: 1, commitIndex: 1, appliedIndex: 1 };
-      return Promise.resolve({
-        nodeId,
-        version: "0.3.0",
-        uptimeMs: 1,
-        memoryBytes: 2,
-        diskFreeBytes: null,
-        isDiskLow: true,
-        shards: [{ id: 0, ...shard, followers: [] }, { id: 1, ...shard, followers: [] }],
-      });
+    cluster: {
+      metadata: () =>
+        Promise.resolve({
+          nodes: [1, 2].map((id) => ({
+            id,
+            address: `127.0.0.${id}:7400`,
+            connected: world.isConnected,
+          })),
+          shards: [{ id: 0, leader: world.leader, term: 1 }, { id: 1, leader: 1, term: 1 }],
+        }),
+      nodes: () => Promise.resolve([{ nodeId: 2, state: "leaving", isDrained: true }]),
+      nodeStatus(_: undefined, { nodeId }: { nodeId: number }) {
+        asked.statuses++;
+        if (nodeId === 2) return Promise.reject(new Error("Node 2 is out of reach"));
+        const shard = { role: "leader", leader: 1, term: 1, commitIndex: 1, appliedIndex: 1 };
+        return Promise.resolve({
+          nodeId,
+          version: "0.3.0",
+          uptimeMs: 1,
+          memoryBytes: 2,
+          diskFreeBytes: null,
+          isDiskLow: true,
+          shards: [{ id: 0, ...shard, followers: [] }, { id: 1, ...shard, followers: [] }],
+        });
+      },
     },
   } as unknown as Client;
   return { overviews: new Overviews(client, () => world.nowMs), queues, asked, world };

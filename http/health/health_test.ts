@@ -287,8 +287,8 @@ Deno.test("per-queue counters count each message once when leaders move and retu
     cluster.nodes.values().find((node) => node.status().shards[0]!.role === "leader")?.nodeId;
   const expected = new Map([[1, 0], [2, 0], [3, 0]]);
   for (const next of [1, 2, 1, 3]) {
-    await client.drainNode(next, { end: true });
-    for (const id of open.keys()) if (id !== next) await client.drainNode(id);
+    await client.cluster.drainNode(next, { end: true });
+    for (const id of open.keys()) if (id !== next) await client.cluster.drainNode(id);
     await until(`node ${next} leads`, () => leader() === next);
     await client.queue("jobs").publishBatch([{ body: "a" }, { body: "b" }]);
     expected.set(next, expected.get(next)! + 2);

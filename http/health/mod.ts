@@ -62,7 +62,9 @@ const ENDPOINTS: { readonly [path: string]: Endpoint } = {
   /** The HTTP ports of all nodes, in the format of Prometheus's HTTP service discovery. */
   async "/metrics/targets"(host, request) {
     await checkMayMonitor(host, request);
-    const { nodes } = await (await host.clientFor(request)).metadata({ timeoutMs: TIMEOUT_MS });
+    const { nodes } = await (await host.clientFor(request)).cluster.metadata({
+      timeoutMs: TIMEOUT_MS,
+    });
     return Response.json(nodes.flatMap(({ id, httpPort }) => {
       // Use the advertised address, so that every node returns the same target and Prometheus
       // merges the duplicates.
@@ -132,7 +134,7 @@ async function topicsOf(
   patterns: readonly string[],
 ): Promise<TopicInfo[]> {
   if (patterns.length === 0 || !hasClusterFeature(host, "topics")) return [];
-  const topics = (await client.listTopics({ timeoutMs: TIMEOUT_MS }))
+  const topics = (await client.topics.list({ timeoutMs: TIMEOUT_MS }))
     .filter(({ name }) => patterns.some((pattern) => matches(pattern, name)));
   if (topics.length <= TOPICS_MAX) return topics;
   throw new RequestError(
@@ -190,5 +192,5 @@ async function mayMonitor(host: HttpHost, request: HttpRequest): Promise<boolean
  * @throws {FlowMQError} If the caller lacks permission.
  */
 async function checkMayMonitor(host: HttpHost, request: HttpRequest): Promise<void> {
-  await (await host.clientFor(request)).nodeStatus(undefined, { timeoutMs: TIMEOUT_MS });
+  await (await host.clientFor(request)).cluster.nodeStatus(undefined, { timeoutMs: TIMEOUT_MS });
 }

@@ -62,7 +62,9 @@ for (const which of ["its own", "another"]) {
     const first = which === "its own" ? leader : leader % 3 + 1;
     await using client = await connect(servers[first - 1]!.url);
     await until("all nodes tell their HTTP ports", async () => {
-      return (await client.metadata()).nodes.every(({ httpPort }) => httpPort !== undefined);
+      return (await client.cluster.metadata()).nodes.every(({ httpPort }) =>
+        httpPort !== undefined
+      );
     });
     const queue = client.queue("jobs");
     await queue.publish("first");

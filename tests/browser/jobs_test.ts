@@ -78,7 +78,7 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     assertEquals((await client.job("videos/0/1")).state, "canceled");
   });
 
-  const batch = await client.createBatch({ completion: { queue: "albums", body: "done" } });
+  const batch = await client.batches.create({ completion: { queue: "albums", body: "done" } });
   await t.step("a member links to its batch, and hides the ticket", async () => {
     await batch.add("videos", "a");
     const { id } = await batch.add("videos", "b");
@@ -95,12 +95,14 @@ Deno.test("jobs and batches are shown and canceled, on a phone and behind a path
     await page.getByText(`Canceled batch ${batch.id}`).waitFor();
     await page.getByRole("link", { name: "All batches" }).click();
     await page.getByRole("row", { name: /canceled 2 of 2/ }).waitFor();
-    await client.createBatch({ completion: { queue: "albums", body: "second" } });
-    assertEquals((await client.batches("albums", { limit: 1 })).map(({ id }) => id), [batch.id]);
+    await client.batches.create({ completion: { queue: "albums", body: "second" } });
+    assertEquals((await client.batches.list("albums", { limit: 1 })).map(({ id }) => id), [
+      batch.id,
+    ]);
   });
 
   await t.step("a long list is complete and searchable", async () => {
-    const create = () => client.createBatch({ completion: { queue: "many" } });
+    const create = () => client.batches.create({ completion: { queue: "many" } });
     await Promise.all(Array.from({ length: 100 }, create));
     await open("many/batches");
     const link = (name: string) => page.getByRole("link", { name, exact: true });

@@ -12,7 +12,7 @@ Deno.test("the dashboard survives a failover, and links to other nodes when its 
   stack.use(cluster);
   const client = stack.use(await connect(cluster.servers));
   await client.queue("orders").publish("before");
-  const leaderOf = async () => (await client.metadata()).shards[0]!.leader;
+  const leaderOf = async () => (await client.cluster.metadata()).shards[0]!.leader;
   const first = await leaderOf();
   const own = first === 1 ? 2 : 1;
 

@@ -17,7 +17,7 @@ Deno.test("the dashboard shows where messages wait and where dead letters go", a
   await admin.createQueue("search", { maxMessages: 1 });
   await admin.createQueue("failed");
   for (const [topic, queue] of [["orders", "search"], ["dlx", "failed"]] as const) {
-    await admin.createTopic(topic);
+    await admin.topics.create(topic);
     await admin.topic(topic).subscribe(queue);
   }
   await admin.topic("orders").publish("first");

@@ -46,7 +46,7 @@ Deno.test("a token signs in to one tab, which offers only the actions that its u
   assertEquals(await page.getByRole("button", { name: "New queue" }).count(), 0);
 
   // A topic offers the actions that the user has on it and on each target.
-  await admin.createTopic("events");
+  await admin.topics.create("events");
   await admin.topic("events").subscribe("secrets");
   await Promise.all(
     Array.from(

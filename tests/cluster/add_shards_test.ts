@@ -26,18 +26,22 @@ Deno.test("shards can be added to a running cluster, and connected clients use t
   const { clusterId } = cluster.nodes.get(1)!;
   await using client = await cluster.connect(2);
   assertEquals(await makeSpread(client, "before", 3), [0, 0, 0]);
-  await client.editCluster({ shards: 4 });
+  await client.cluster.edit({ shards: 4 });
   assertEquals(await makeSpread(client, "after", 4), [0, 1, 2, 3]);
   await Promise.all(["before", "after"].map((name) => use(client, name)));
   // Repeating the request changes nothing.
-  await client.editCluster({ shards: 5 });
-  await client.editCluster({ shards: 5 });
-  const refused = await assertRejects(() => client.editCluster({ shards: 2 }), FlowMQError);
+  await client.cluster.edit({ shards: 5 });
+  await client.cluster.edit({ shards: 5 });
+  const refused = await assertRejects(() => client.cluster.edit({ shards: 2 }), FlowMQError);
   assertEquals(refused.code, ErrorCode.invalidArgument);
   assertEquals(refused.message, "The cluster has 5 shards, which cannot be reduced to 2");
-  await assertRejects(() => client.editCluster({ shards: 257 }), FlowMQError, "at most 256 shards");
+  await assertRejects(
+    () => client.cluster.edit({ shards: 257 }),
+    FlowMQError,
+    "at most 256 shards",
+  );
   await use(client, "after");
-  const { shards } = await client.metadata();
+  const { shards } = await client.cluster.metadata();
   assertEquals(shards.map(({ id }) => id), [0, 1, 2, 3, 4]);
   assert(shards.every(({ leader }) => leader > 0));
   assertEquals([...cluster.nodes.values()].map((node) => node.clusterId), Array(3).fill(clusterId));
@@ -49,10 +53,10 @@ Deno.test("new shards wait for an offline node, which then becomes a voter in th
   const [away, other] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
   await using client = await cluster.connect(leader);
   await until("the shard is at level 1", async () => {
-    return await client.editCluster({ shards: 2, timeoutMs: 1_000 }).then(() => true, () => false);
+    return await client.cluster.edit({ shards: 2, timeoutMs: 1_000 }).then(() => true, () => false);
   });
   await cluster.stopNode(away);
-  const growing = client.editCluster({ shards: 4 });
+  const growing = client.cluster.edit({ shards: 4 });
   await makeSpread(client, "early", 2);
   await use(client, "early");
   await cluster.startNode(away);
@@ -61,7 +65,7 @@ Deno.test("new shards wait for an offline node, which then becomes a voter in th
   await use(client, "jobs");
   await using guest = await cluster.connect(away);
   await until("it has a vote everywhere", async () => {
-    const { shards } = await guest.nodeStatus();
+    const { shards } = await guest.cluster.nodeStatus();
     return shards.length === 4 && shards.every(({ role }) => ["follower", "leader"].includes(role));
   });
   // Stop another node, so that the quorum needs the vote of the node that was down.
@@ -73,7 +77,7 @@ Deno.test("a single node adds shards, and keeps them after a restart", async () 
   await using cluster = await TestCluster.start(1, { shards: 1 });
   {
     await using client = await cluster.connect();
-    await client.editCluster({ shards: 3 });
+    await client.cluster.edit({ shards: 3 });
     await makeSpread(client, "jobs", 3);
   }
   await cluster.stopNode(1);
@@ -90,12 +94,12 @@ Deno.test("new shards have the users before they accept clients", async () => {
   const { token } = await anonymous.users.add("ann", ["admin"]);
   await using admin = await connect(cluster.server(), { token });
   const { token: bobs } = await admin.users.add("bob", ["publish=jobs", "consume=jobs"]);
-  await admin.editCluster({ shards: 4 });
+  await admin.cluster.edit({ shards: 4 });
   await makeSpread(admin, "jobs", 4);
   await makeSpread(admin, "secrets", 4);
   await using bob = await connect(cluster.server(2), { token: bobs });
   await use(bob, "jobs");
-  await assertRejects(() => bob.editCluster({ shards: 8 }), FlowMQError, "bob is not allowed to");
+  await assertRejects(() => bob.cluster.edit({ shards: 8 }), FlowMQError, "bob is not allowed to");
   for (const key of ["a", "b", "c", "d", "e"]) {
     const refused = await assertRejects(
       () => bob.queue("secrets").publish("", { key }),

@@ -239,7 +239,7 @@ Deno.test("AMQP publishing", async (t) => {
   });
 
   await t.step("fits a native topic, and deletes an exchange with its last binding", async () => {
-    await client.createTopic("native");
+    await client.topics.create("native");
     await channel.assertExchange("native", "fanout", { durable: false });
     await channel.bindQueue("a", "native", "");
     await client.topic("native").publish("1", { routingKey: "any" });
@@ -249,7 +249,7 @@ Deno.test("AMQP publishing", async (t) => {
     await channel.assertExchange("brief", "direct", { autoDelete: true });
     await channel.bindQueue("a", "brief", "k");
     await channel.unbindQueue("a", "brief", "k");
-    const names = (await client.listTopics()).map(({ name }) => name);
+    const names = (await client.topics.list()).map(({ name }) => name);
     assertEquals(names.filter((name) => name === "brief" || name === "native"), []);
   });
 
@@ -267,7 +267,7 @@ Deno.test("AMQP publishing", async (t) => {
 
   await t.step("keeps the order of an exchange that needs its topic for some keys", async () => {
     await client.createQueue("ours");
-    await client.createTopic("mixed");
+    await client.topics.create("mixed");
     await client.topic("mixed").subscribe("ours");
     await client.topic("mixed").subscribe("b", { routingKey: "both" });
     const { token } = await client.users.add("partial", ["publish=topic:mixed", "publish=ours"]);
@@ -281,7 +281,7 @@ Deno.test("AMQP publishing", async (t) => {
 
   await t.step("reports a full topic, also to a publisher without confirms", async () => {
     await client.createQueue("stuck", { maxMessages: 1 });
-    await client.createTopic("jam");
+    await client.topics.create("jam");
     const jam = client.topic("jam");
     await jam.subscribe("stuck");
     const { token } = await client.users.add("jammer", ["publish=topic:jam"]);

@@ -14,7 +14,7 @@ const completion = { queue: "done" };
 const records = { resultTtlMs: 3_600_000 };
 
 function list(client: Client, id: string, options?: BatchMembersOptions) {
-  return Array.fromAsync(client.batchMembers(id, options));
+  return Array.fromAsync(client.batches.members(id, options));
 }
 
 async function assertCode(promise: Promise<unknown>, code: number): Promise<void> {
@@ -23,13 +23,13 @@ async function assertCode(promise: Promise<unknown>, code: number): Promise<void
 
 /** Runs a batch of one member in each queue, whose result is the name of its queue. */
 async function runBatch(client: Client, ...queues: string[]): Promise<string> {
-  const batch = await client.createBatch({ completion });
+  const batch = await client.batches.create({ completion });
   for (const queue of queues) {
     await batch.add(queue, "");
     await client.queue(queue).work(() => queue, { maxJobs: 1 });
   }
   await batch.seal();
-  return (await client.waitForBatch(batch.id)).id;
+  return (await client.batches.wait(batch.id)).id;
 }
 
 Deno.test("the members of a batch", async (t) => {
@@ -40,7 +40,7 @@ Deno.test("the members of a batch", async (t) => {
   await t.step("have their ids, results and errors, also after a redrive and a move", async () => {
     for (const queue of ["parents", "children"]) await client.createQueue(queue, records);
     const parents = client.queue("parents");
-    const batch = await client.createBatch({ completion });
+    const batch = await client.batches.create({ completion });
     await batch.add("parents", "good", { unique: "u" });
     await batch.add("parents", "duplicate", { unique: "u" });
     await parents.publish("stranger");
@@ -52,7 +52,7 @@ Deno.test("the members of a batch", async (t) => {
       return job.ack({ answer: { size: 7 }, publish });
     }, { maxJobs: 3 });
     await client.queue("children").work(() => "small", { maxJobs: 2 });
-    await client.waitForBatch(batch.id);
+    await client.batches.wait(batch.id);
     await until("it is dead", async () => (await parents.deadLetters()).length === 1);
     await parents.redrive();
     for (const queue of [parents, client.queue("done")]) {
@@ -74,12 +74,15 @@ Deno.test("the members of a batch", async (t) => {
 
   await t.step("span partitions and pages, and count as canceled with their batch", async () => {
     await client.createQueue("many", { ...records, partitions: 2 });
-    const batch = await client.createBatch({ completion });
+    const batch = await client.batches.create({ completion });
     const added = await Promise.all(
       Array.from({ length: 2_100 }, (_, i) => batch.add("many", "", { key: `${i}` })),
     );
-    await until("all are reported", async () => (await client.batch(batch.id)).total === 2_100);
-    const { pending, canceled } = await client.cancelBatch(batch.id);
+    await until(
+      "all are reported",
+      async () => (await client.batches.status(batch.id)).total === 2_100,
+    );
+    const { pending, canceled } = await client.batches.cancel(batch.id);
     assertEquals([pending, canceled], [0, 2_100]);
     await until(
       "all are canceled",
@@ -101,7 +104,7 @@ Deno.test("the members of a batch", async (t) => {
     assertEquals((await list(client, id, { queue: "kept" })).length, 1);
 
     await client.createQueue("brief", { resultTtlMs: 1 });
-    const open = await client.createBatch({ completion });
+    const open = await client.batches.create({ completion });
     await open.add("brief", "");
     await client.queue("brief").work(() => 1, { maxJobs: 1 });
     await cluster.advance(1_100);
@@ -140,11 +143,11 @@ Deno.test("HTTP lists the members of a batch in pages of bounded size", async ()
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   await client.createQueue("parts", { ...records, resultBytesMax: 1 << 20 });
-  const batch = await client.createBatch({ completion });
+  const batch = await client.batches.create({ completion });
   await Promise.all([1, 2, 3].map(() => batch.add("parts", "")));
   await batch.seal();
   await client.queue("parts").work(() => "x".repeat(600_000), { maxJobs: 3 });
-  await client.waitForBatch(batch.id);
+  await client.batches.wait(batch.id);
   const page = async (query: string) => {
     const response = await node.ask(`GET /v1/queues/done/batches/0/0/members${query}`);
     const { members, next } = await response.json();

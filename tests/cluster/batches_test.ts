@@ -22,7 +22,7 @@ function summaryOf(status: BatchStatus): string {
 }
 
 async function finalSummary(client: Client, id: string): Promise<string> {
-  return summaryOf(await client.waitForBatch(id, { timeoutMs: 20_000 }));
+  return summaryOf(await client.batches.wait(id, { timeoutMs: 20_000 }));
 }
 
 async function assertCode(promise: Promise<unknown>, code: number): Promise<void> {
@@ -48,7 +48,7 @@ Deno.test("job batches", async (t) => {
   await t.step("count every ending, and ignore forwarded headers and copies", async () => {
     await client.createQueue("copies");
     await client.createQueue("parts", { feeds: [{ queue: "copies" }] });
-    const batch = await client.createBatch({ completion });
+    const batch = await client.batches.create({ completion });
     for (const body of ["parent", "bad"]) await batch.add("parts", body);
     await batch.add("unread", "late", { ttlMs: 1 });
     await Promise.all([1, 2].map(() => batch.add("purged", "twice", { unique: "u" })));
@@ -70,7 +70,7 @@ Deno.test("job batches", async (t) => {
     }
     await take(client, "children", 2, async (job) => {
       assertEquals(job.batchId, job.text() === "" ? batch.id : undefined);
-      assertEquals((await client.batch(batch.id)).state, "sealed");
+      assertEquals((await client.batches.status(batch.id)).state, "sealed");
       await job.ack();
     });
     const summary = "completed, 2 succeeded, 2 failed, 1 canceled, 1 skipped";
@@ -87,13 +87,13 @@ Deno.test("job batches", async (t) => {
   });
 
   await t.step("a failure cancels waiting, running and late members", async () => {
-    const batch = await client.createBatch({ completion, onFailure: "cancel" });
+    const batch = await client.batches.create({ completion, onFailure: "cancel" });
     await Promise.all(["first", "running", "running"].map((queue) => batch.add(queue, "")));
     await take(client, "running", 1, async (running) => {
       await take(client, "first", 1, (job) => job.reject());
       await until("the running member is canceled", () => running.isCanceled);
     });
-    assertEquals((await client.waitForBatch(batch.id)).state, "failed");
+    assertEquals((await client.batches.wait(batch.id)).state, "failed");
     await batch.add("late", "");
     await until("it is canceled", async () => (await client.queue("late").info()).purged === 1);
     assertEquals((await client.queue("running").info()).purged, 2);
@@ -106,19 +106,19 @@ Deno.test("job batches", async (t) => {
       await client.ensureQueue("slow");
       // Long enough for the member's report, because the counts freeze at the expiry.
       const expiresInMs = 3_000;
-      const batch = await client.createBatch({ completion: { queue: "brief" }, expiresInMs });
+      const batch = await client.batches.create({ completion: { queue: "brief" }, expiresInMs });
       await batch.add("slow", "");
       assertEquals(await finalSummary(client, batch.id), "expired, 1 pending");
       await take(client, "brief", 1, (job) => job.ack());
       await take(client, "slow", 1, (job) => job.ack());
-      assertEquals((await client.batches("brief")).map(summaryOf), ["expired, 1 pending"]);
-      assertEquals(await client.batches("brief", { unfinished: true }), []);
+      assertEquals((await client.batches.list("brief")).map(summaryOf), ["expired, 1 pending"]);
+      assertEquals(await client.batches.list("brief", { unfinished: true }), []);
     },
   );
 
   await t.step("a completion job that fills its queue does not block its members", async () => {
     await client.createQueue("tiny", { maxMessages: 1 });
-    const batch = await client.createBatch({ completion: { queue: "tiny" } });
+    const batch = await client.batches.create({ completion: { queue: "tiny" } });
     await batch.add("tiny", "");
     await batch.seal();
     await take(client, "tiny", 2, (job) => job.ack());
@@ -126,34 +126,34 @@ Deno.test("job batches", async (t) => {
   });
 
   await t.step("a ticket works only for its own batch", async () => {
-    const old = await client.createBatch({ completion: { queue: "again" } });
+    const old = await client.batches.create({ completion: { queue: "again" } });
     await client.deleteQueue("again");
-    const batch = await client.createBatch({ completion: { queue: "again" } });
+    const batch = await client.batches.create({ completion: { queue: "again" } });
     await old.add("shared", "");
     await assertCode(old.seal(), ErrorCode.batchNotFound);
     for (const call of ["batch", "cancelBatch", "waitForBatch"] as const) {
       await assertCode(client[call](old.ticket), ErrorCode.batchNotFound);
     }
     await take(client, "shared", 1, (job) => job.ack());
-    const other = client.openBatch(batch.ticket);
+    const other = client.batches.open(batch.ticket);
     await other.add("shared", "");
     await assertRejects(() => other.seal(), RangeError, "count must be");
     await other.seal({ count: 1 });
     await assertCode(batch.seal(), ErrorCode.batchSealed);
     await assertRejects(
-      () => client.waitForBatch(batch.ticket, { timeoutMs: 50 }),
+      () => client.batches.wait(batch.ticket, { timeoutMs: 50 }),
       RequestTimeoutError,
       `wait for batch ${batch.id} to`,
     );
     await client.removeMessage(batch.id);
     assertEquals(await finalSummary(client, batch.id), "removed, 1 pending");
-    assertThrows(() => client.openBatch(batch.id), TypeError, "Invalid batch ticket");
+    assertThrows(() => client.batches.open(batch.id), TypeError, "Invalid batch ticket");
   });
 
   await t.step("a debounced member is replaced only within its batch", async () => {
     const [first, second] = [
-      await client.createBatch({ completion }),
-      await client.createBatch({ completion }),
+      await client.batches.create({ completion }),
+      await client.batches.create({ completion }),
     ];
     const debounced = { unique: "u", debounceMs: 60_000 };
     await first.add("debounced", "a", debounced);
@@ -163,7 +163,7 @@ Deno.test("job batches", async (t) => {
     await client.promoteMessage(kept.id);
     await take(client, "debounced", 1, (job) => job.ack());
     assertEquals(await finalSummary(client, first.id), "completed, 1 succeeded, 1 skipped");
-    assertEquals(summaryOf(await client.batch(second.id)), "sealed, 1 pending");
+    assertEquals(summaryOf(await client.batches.status(second.id)), "sealed, 1 pending");
     await client.promoteMessage(id);
     await take(client, "debounced", 1, (job) => {
       assertEquals([job.text(), job.batchId], ["c", second.id]);
@@ -173,7 +173,7 @@ Deno.test("job batches", async (t) => {
   });
 
   await t.step("an export keeps the deduplication key of a member", async () => {
-    const batch = await client.createBatch({ completion });
+    const batch = await client.batches.create({ completion });
     await batch.add("exported", "", { unique: "u", uniqueUntil: "delivery" });
     const [member] = await Array.fromAsync(client.queue("exported").peek());
     assertEquals(member!.uniqueTime, { counts: true, uniqueUntil: "delivery" });
@@ -181,7 +181,7 @@ Deno.test("job batches", async (t) => {
 
   await t.step("a member replaces another of its batch in a full queue", async () => {
     await client.createQueue("single", { maxMessages: 1 });
-    const batch = await client.createBatch({ completion });
+    const batch = await client.batches.create({ completion });
     const options = { unique: "u", debounceMs: 60_000, timeoutMs: 10_000 };
     for (const body of ["a", "b"]) await batch.add("single", body, options);
     assertEquals((await client.queue("single").info()).repeated, 1);
@@ -189,7 +189,7 @@ Deno.test("job batches", async (t) => {
 
   await t.step("a completion job does not take the id in its given headers", async () => {
     const headers = { "flowmq-job-id": "renamed/0/7", "flowmq-custom-id": "old", own: "kept" };
-    const batch = await client.createBatch({ completion: { queue: "renamed", headers } });
+    const batch = await client.batches.create({ completion: { queue: "renamed", headers } });
     await batch.seal();
     await take(client, "renamed", 1, (job) => {
       assertEquals([job.jobId, job.headers.own], [batch.id, "kept"]);
@@ -197,7 +197,7 @@ Deno.test("job batches", async (t) => {
   });
 
   await t.step("a batch completes although its queues gain partitions", async () => {
-    const batch = await client.createBatch({ completion: { queue: "grown-done" } });
+    const batch = await client.batches.create({ completion: { queue: "grown-done" } });
     const add = () =>
       Promise.all(Array.from({ length: 12 }, (_, i) => batch.add("grown", "", { key: `${i}` })));
     await add();
@@ -211,7 +211,7 @@ Deno.test("job batches", async (t) => {
   });
 
   await t.step("a key survives added partitions and a move, and reveals no ticket", async () => {
-    const create = () => client.createBatch({ completion: { queue: "keyed" }, unique: "é" });
+    const create = () => client.batches.create({ completion: { queue: "keyed" }, unique: "é" });
     const first = await create();
     await client.editQueue("keyed", { partitions: 8 });
     const second = await create();
@@ -223,19 +223,19 @@ Deno.test("job batches", async (t) => {
     assertThrows(() => third.ticket, FlowMQError, "batch.duplicate");
     await assertCode(third.add("keyed-parts", ""), ErrorCode.batchSealed);
     assertEquals(summaryOf(await third.seal()), "sealed, 1 pending");
-    await assertRejects(() => client.createBatch({ completion, unique: "" }), RangeError);
+    await assertRejects(() => client.batches.create({ completion, unique: "" }), RangeError);
 
     const options = { completion: { queue: "moved" }, unique: "k" };
-    const { id } = await (await client.createBatch(options)).seal();
+    const { id } = await (await client.batches.create(options)).seal();
     const moved = client.queue("moved");
     const { shard } = (await moved.info()).partitions[0]!;
     await moved.move({ shards: [1 - shard] });
     assertEquals((await moved.info()).partitions[0]!.shard, 1 - shard);
-    assertEquals((await client.createBatch(options)).id, id);
+    assertEquals((await client.batches.create(options)).id, id);
   });
 
   await t.step("only readers of members see the ticket", async () => {
-    const batch = await client.createBatch({ completion: { queue: "secret" } });
+    const batch = await client.batches.create({ completion: { queue: "secret" } });
     const token = batch.ticket.split(":")[0]!;
     const { id } = await batch.add("secret", "");
     const queue = client.queue("secret");
@@ -247,19 +247,22 @@ Deno.test("job batches", async (t) => {
     shown.push(
       (await queue.deadLetters())[0]!.headers,
       await peek(),
-      await client.batches("secret"),
+      await client.batches.list("secret"),
     );
     assertEquals(JSON.stringify(shown).includes(token), false);
   });
 
   await t.step("joining needs no permission on the completion queue", async () => {
-    const { ticket } = await client.createBatch({ completion });
+    const { ticket } = await client.batches.create({ completion });
     await client.users.add("admin", ["admin"]);
     const { token } = await client.users.add("producer", ["publish=parts"]);
     await using producer = await connect(cluster.server(), { token });
-    await assertCode(producer.batch(ticket), ErrorCode.permissionDenied);
+    await assertCode(producer.batches.status(ticket), ErrorCode.permissionDenied);
     await checkJoinable(producer, ticket, {});
-    await assertCode(producer.createBatch({ completion, unique: "k" }), ErrorCode.permissionDenied);
+    await assertCode(
+      producer.batches.create({ completion, unique: "k" }),
+      ErrorCode.permissionDenied,
+    );
   });
 });
 
@@ -302,11 +305,11 @@ Deno.test("the job features name the required version until the upgrade is final
   const wait = { timeoutMs: 500 };
   // Concurrently, because some are retried until their timeout.
   await Promise.all([
-    () => client.createBatch({ completion: { queue: "jobs" } }),
-    () => client.openBatch(batchTicket).seal({ count: 0 }),
-    () => client.batch("jobs/0/0"),
-    () => client.batches("jobs"),
-    () => client.cancelBatch(batchTicket),
+    () => client.batches.create({ completion: { queue: "jobs" } }),
+    () => client.batches.open(batchTicket).seal({ count: 0 }),
+    () => client.batches.status("jobs/0/0"),
+    () => client.batches.list("jobs"),
+    () => client.batches.cancel(batchTicket),
     () => client.queue("members").publish("member", { batchTicket, ...wait }),
     () => client.queue("debounced").publish("last", { unique: "a", debounceMs: 5, ...wait }),
     () => client.cancelJob("jobs/0/0", wait),

@@ -38,7 +38,7 @@ Deno.test("the creator awaits a job that an ack or a topic publishes later", () 
       (job) => job.ack({ publish: [{ queue: "mail", body: "a", jobId: "from-ack" }] }),
       { maxJobs: 1 },
     );
-    await client.ensureTopic("events");
+    await client.topics.ensure("events");
     await client.topic("events").subscribe("mail");
     await client.topic("events").publish("t", { jobId: 17 });
     await queue.work((job) => `${job.text()} ${job.jobId}`, { maxJobs: 2 });

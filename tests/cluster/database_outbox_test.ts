@@ -168,7 +168,7 @@ Deno.test("more shards hold more tokens, and a relay that fills them names the f
   await using client = await cluster.connect();
   using db = openSqlite();
   await client.createQueue("mails");
-  await client.editCluster({ shards: 4 });
+  await client.cluster.edit({ shards: 4 });
   await client.editQueue("mails", { partitions: 4 });
   const errors: string[] = [];
   const options = relayOf(db, { drain: true, onError: (error) => errors.push(String(error)) });

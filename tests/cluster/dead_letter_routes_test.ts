@@ -27,7 +27,7 @@ Deno.test("dead letters are routed", async (t) => {
   const info = (queue: string) => client.queue(queue).info();
 
   await t.step("through a topic, in order, and a redrive restores the routing key", async () => {
-    await client.createTopic("failed");
+    await client.topics.create("failed");
     await client.createQueue("morgue", { forDeadLetters: true });
     await client.topic("failed").subscribe("morgue", { routingKey: "late" });
     const settings = { deadLetterTopic: "failed", deadLetterRoutingKey: "late" };
@@ -68,7 +68,7 @@ Deno.test("dead letters are routed", async (t) => {
 
   await t.step("but not in a cycle of expiry, through a topic or through feeds", async () => {
     const expiring = { ttlMs: 1, deadLetterExpired: true };
-    await client.createTopic("ring");
+    await client.topics.create("ring");
     await client.createQueue("spin", { ...expiring, deadLetterTopic: "ring" });
     await client.createQueue("audit");
     for (const queue of ["spin", "audit"]) await client.topic("ring").subscribe(queue);

@@ -49,7 +49,7 @@ Deno.test("certificates of all nodes are renewed while messages flow, and no con
   for (const renew of renewals) await renew();
   await publishing;
   assertEquals([lost, warnings], [0, []]);
-  const { certificateEndsAtMs } = await client.nodeStatus();
+  const { certificateEndsAtMs } = await client.cluster.nodeStatus();
   assertEquals(certificateEndsAtMs, 1_900_000_000_000);
   // Every node presents the new certificate to new connections. The CA text starts with a byte
   // order mark, as a file saved on Windows may.

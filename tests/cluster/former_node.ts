@@ -10,13 +10,13 @@ import { until } from "../waiting.ts";
 
 /** Assigns the next node ID to a node that never starts, and removes that node. */
 export async function addFormerNode(admin: Client): Promise<void> {
-  await until("there is a list", async () => (await admin.nodes()).length > 0);
+  await until("there is a list", async () => (await admin.cluster.nodes()).length > 0);
   const peerAddress = `127.0.0.1:${freePorts(1)[0]!.peer}`;
   const request = { kind: "joinCluster", peerAddress, incarnation: "former" } as const;
   const { node } = await coreOf(admin).shards.request("join", request, {});
-  await admin.removeNode(node);
+  await admin.cluster.removeNode(node);
   await until(
     "it has left",
-    async () => (await admin.nodes()).every(({ nodeId }) => nodeId !== node),
+    async () => (await admin.cluster.nodes()).every(({ nodeId }) => nodeId !== node),
   );
 }

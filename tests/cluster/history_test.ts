@@ -64,7 +64,7 @@ Deno.test("acked messages are replayed once across a failover, restarts and snap
     ["leased", "acked", "replayed"],
   ]);
   assertEquals(happenings.at(-2)!.clientName, "tester");
-  const comparison = await other.compareReplicas();
+  const comparison = await other.cluster.compareReplicas();
   for (const { replicas } of comparison) {
     assertEquals(new Set(replicas.map(({ hash }) => hash)).size, 1);
   }

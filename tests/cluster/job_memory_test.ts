@@ -23,7 +23,7 @@ async function complete(client: Client, name: string, resultBytes: number): Prom
 
 /** The findings about job records that follow from the status of one node. */
 async function findings(client: Client, nodeId = 1): Promise<string[]> {
-  const status = await client.nodeStatus(undefined, { nodeId });
+  const status = await client.cluster.nodeStatus(undefined, { nodeId });
   const view = { id: nodeId, address: null, isConnected: true, isReachable: true };
   return findingsOf(healthOf([{ ...view, status, refusal: undefined }]), 0)
     .filter(({ kind }) => kind.startsWith("jobRecords"))
@@ -52,7 +52,11 @@ Deno.test("job record memory warns before acks fail, and recovers with a lower T
     "Lower their result TTL with: flowmq queue edit QUEUE --result-ttl DURATION",
   ]);
   assertEquals(await reasons(client, "small"), ["empty", "jobRecordsNearlyFull"]);
-  const metrics = nodeMetrics({ status: await client.nodeStatus(), clusterId: "", threads: [] })
+  const metrics = nodeMetrics({
+    status: await client.cluster.nodeStatus(),
+    clusterId: "",
+    threads: [],
+  })
     .filter(({ name }) => name.includes("job_record_bytes"));
   assertEquals(metrics.map(({ samples }) => samples.map(({ value }) => value)), [
     [8_000, 0],
@@ -86,7 +90,7 @@ Deno.test("the warning names only queues that the user can see, also through ano
   }
   await using bob = await connect(cluster.server(), { token: bobs });
   const namesFor = async (client: Client, nodeId: number) => {
-    const { shards: [shard] } = await client.nodeStatus(undefined, { nodeId });
+    const { shards: [shard] } = await client.cluster.nodeStatus(undefined, { nodeId });
     return shard!.jobMemory?.completed.queues.map(({ name }) => name) ?? [];
   };
   for (const nodeId of [1, 2, 3]) {

@@ -9,7 +9,7 @@ Deno.test("a queue that collects routed dead letters does not need attention", a
   await using client = await cluster.connect();
   const targets = ["failed", "forwarded", "work"];
   for (const name of targets) await client.createQueue(name);
-  await client.createTopic("dlx");
+  await client.topics.create("dlx");
   await client.topic("dlx").subscribe("failed");
   const routes = { a: { deadLetterTopic: "dlx" }, b: { deadLetterForward: "forwarded" } };
   for (const [name, route] of Object.entries(routes)) {

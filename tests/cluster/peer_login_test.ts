@@ -23,9 +23,9 @@ const secured = { peerSecret, adminTokenHash: hashToken("admin") };
 /** Waits for the users and the member list. Returns the peer address of node 3. */
 async function untilSecured(cluster: TestCluster): Promise<string> {
   await using admin = await connect(cluster.server(1), { token: "admin" });
-  await until("there is a list", async () => (await admin.nodes()).length > 0);
+  await until("there is a list", async () => (await admin.cluster.nodes()).length > 0);
   await until("there is an admin", async () => (await admin.users.list()).length > 0);
-  return (await admin.nodes())[2]!.peerAddress;
+  return (await admin.cluster.nodes())[2]!.peerAddress;
 }
 
 /**
@@ -61,7 +61,7 @@ Deno.test("the peer secret lets a member return with a new disk, and admits or r
   const lookAt = [parseAddress(cluster.server(1))];
   assertEquals((await findMembers({ lookAt, peerSecret }, denoNodeRuntime()))!.lastId, 3);
   await using peer = await connect(cluster.server(1), { token: peerToken(peerSecret) });
-  await assertRejects(() => peer.removeNode(3), Error, "--trust-peers");
+  await assertRejects(() => peer.cluster.removeNode(3), Error, "--trust-peers");
 });
 
 Deno.test("with --trust-peers the peer secret adds and removes nodes, and does nothing else", async () => {
@@ -69,12 +69,12 @@ Deno.test("with --trust-peers the peer secret adds and removes nodes, and does n
   await untilSecured(cluster);
   assertEquals(await join(cluster, newAddress()), 4);
   await using peer = await connect(cluster.server(1), { token: peerToken(peerSecret) });
-  await peer.removeNode(4);
-  await until("node 4 has left", async () => (await peer.nodes()).length === 3);
+  await peer.cluster.removeNode(4);
+  await until("node 4 has left", async () => (await peer.cluster.nodes()).length === 3);
   for (
     const request of [
       () => peer.users.list(),
-      () => peer.drainNode(1),
+      () => peer.cluster.drainNode(1),
       () => peer.createQueue("jobs"),
       () => peer.queue("jobs").publish("x"),
     ]

@@ -8,6 +8,7 @@
 import { assertEquals } from "@std/assert";
 import {
   Client,
+  ClusterAdmin,
   ErrorCode,
   FlowMQError,
   type JobBatch,
@@ -15,10 +16,12 @@ import {
   RequestTimeoutError,
   Schedules,
   type Topic,
+  Topics,
   Users,
 } from "../../mod.ts";
 import { type Verb, VERBS } from "../../queue/tables/access.ts";
 import { insertNumbers, openSqlite } from "../outbox/databases.ts";
+import { DEPRECATED_METHODS } from "./deprecated_methods.ts";
 import { addFormerNode } from "./former_node.ts";
 import { grantUntilAllowed } from "./named_permissions.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -38,7 +41,7 @@ type Row = readonly [
 /** A call on a topic that the admin has created. */
 function onTopic(call: (topic: Topic, client: Client) => unknown): Row[0] {
   return async ({ name }, client, admin) => {
-    await admin.ensureTopic(name);
+    await admin.topics.ensure(name);
     await call(client.topic(name), client);
   };
 }
@@ -50,29 +53,29 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.deleteQueue": [({ name }, client) => client.deleteQueue(name), "manage"],
   "Client.queues": [(_, client) => client.queues(), ...ALL],
   "Client.queueReports": [(_, client) => client.queueReports(), ...ALL],
-  "Client.listTopics": [(_, client) => client.listTopics(), ...ALL],
+  "Topics.list": [(_, client) => client.topics.list(), ...ALL],
   "Queue.subscriptions": [(queue) => queue.subscriptions(), ...ALL],
-  "Client.createTopic": [({ name }, client) => client.createTopic(name), "manage"],
-  "Client.ensureTopic": [onTopic(({ name }, client) => client.ensureTopic(name)), ...ALL],
-  "Client.editTopic": [
-    onTopic(({ name }, client) => client.editTopic(name, { autoDelete: true })),
+  "Topics.create": [({ name }, client) => client.topics.create(name), "manage"],
+  "Topics.ensure": [onTopic(({ name }, client) => client.topics.ensure(name)), ...ALL],
+  "Topics.edit": [
+    onTopic(({ name }, client) => client.topics.edit(name, { autoDelete: true })),
     "manage",
   ],
-  "Client.deleteTopic": [onTopic(({ name }, client) => client.deleteTopic(name)), "manage"],
+  "Topics.delete": [onTopic(({ name }, client) => client.topics.delete(name)), "manage"],
   "Client.topic": [onTopic((topic) => topic.publish("x")), "publish"],
   "Client.trend": [({ name }, client) => client.trend(name), ...ALL],
   "Client.whoAmI": [(_, client) => client.whoAmI(), ...ALL],
   // With one shard there is nothing to move, so this needs no admin permission.
-  "Client.spreadQueues": [(_, client) => client.spreadQueues(), ...ALL],
-  "Client.metadata": [(_, client) => client.metadata(), ...ALL],
-  "Client.nodeStatus": [(_, client) => client.nodeStatus(), "monitor"],
-  "Client.editCluster": [(_, client) => client.editCluster({ shards: 1 })],
-  "Client.finishUpgrade": [(_, client) => client.finishUpgrade()],
-  "Client.nodes": [(_, client) => client.nodes(), "monitor"],
+  "ClusterAdmin.spreadQueues": [(_, client) => client.cluster.spreadQueues(), ...ALL],
+  "ClusterAdmin.metadata": [(_, client) => client.cluster.metadata(), ...ALL],
+  "ClusterAdmin.nodeStatus": [(_, client) => client.cluster.nodeStatus(), "monitor"],
+  "ClusterAdmin.edit": [(_, client) => client.cluster.edit({ shards: 1 })],
+  "ClusterAdmin.finishUpgrade": [(_, client) => client.cluster.finishUpgrade()],
+  "ClusterAdmin.nodes": [(_, client) => client.cluster.nodes(), "monitor"],
   // Node 2 has already left, so the removal succeeds and changes nothing.
-  "Client.removeNode": [(_, client) => client.removeNode(2)],
-  "Client.drainNode": [(_, client) => client.drainNode(1, { end: true })],
-  "Client.compareReplicas": [(_, client) => client.compareReplicas()],
+  "ClusterAdmin.removeNode": [(_, client) => client.cluster.removeNode(2)],
+  "ClusterAdmin.drainNode": [(_, client) => client.cluster.drainNode(1, { end: true })],
+  "ClusterAdmin.compareReplicas": [(_, client) => client.cluster.compareReplicas()],
   "Client.message": [({ name }, client) => client.message(`${name}/0/0`), "consume"],
   "Client.messageHistory": [({ name }, client) => client.messageHistory(`${name}/0/0`), "consume"],
   "Client.promoteMessage": [({ name }, client) => client.promoteMessage(`${name}/0/0`), "manage"],
@@ -93,30 +96,30 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     "manage",
   ],
   "Client.explain": [({ name }, client) => client.explain(name), ...ALL],
-  "Client.createBatch": [
-    ({ name }, client) => client.createBatch({ completion: { queue: name } }),
+  "JobBatches.create": [
+    ({ name }, client) => client.batches.create({ completion: { queue: name } }),
     "publish",
   ],
-  "Client.openBatch": [
-    onBatch(({ ticket }, client) => client.openBatch(ticket).seal({ count: 0 })),
+  "JobBatches.open": [
+    onBatch(({ ticket }, client) => client.batches.open(ticket).seal({ count: 0 })),
     "publish",
   ],
-  "Client.batch": [onBatch(({ id }, client) => client.batch(id)), ...ALL],
-  "Client.batches": [({ name }, client) => client.batches(name), ...ALL],
-  "Client.batchMembers": [
-    onBatch(({ id }, client) => Array.fromAsync(client.batchMembers(id))),
+  "JobBatches.status": [onBatch(({ id }, client) => client.batches.status(id)), ...ALL],
+  "JobBatches.list": [({ name }, client) => client.batches.list(name), ...ALL],
+  "JobBatches.members": [
+    onBatch(({ id }, client) => Array.fromAsync(client.batches.members(id))),
     "publish",
     "consume",
   ],
-  "Client.waitForBatch": [
+  "JobBatches.wait": [
     onBatch(async (batch, client) => {
       await batch.seal();
-      await client.waitForBatch(batch.id);
+      await client.batches.wait(batch.id);
     }),
     ...ALL,
   ],
-  "Client.cancelBatch": [
-    onBatch(({ id }, client) => client.cancelBatch(id)),
+  "JobBatches.cancel": [
+    onBatch(({ id }, client) => client.batches.cancel(id)),
     "publish",
     "cancel",
     "manage",
@@ -230,7 +233,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
 /** A call on a batch that the admin has created, with its completion job in the queue. */
 function onBatch(call: (batch: JobBatch, client: Client) => unknown): Row[0] {
   return async ({ name }, client, admin) =>
-    call(await admin.createBatch({ completion: { queue: name } }), client);
+    call(await admin.batches.create({ completion: { queue: name } }), client);
 }
 
 /** The queues keep no job records, and only a permitted request learns that. */
@@ -310,9 +313,14 @@ Deno.test("granting the permission that a denial names allows each call", async 
   );
 });
 
-Deno.test("the permission table covers every client call", () => {
-  const calls = [Client, Queue, Schedules, Users].flatMap(({ name, prototype }) =>
-    Object.getOwnPropertyNames(prototype).map((call) => `${name}.${call}`)
-  );
+Deno.test("the permission table covers every client call", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const calls = [
+    ...[Client, ClusterAdmin, Queue, Schedules, Topics, Users].flatMap(({ name, prototype }) =>
+      Object.getOwnPropertyNames(prototype).map((call) => `${name}.${call}`)
+    ),
+    ...Object.keys(client.batches).map((call) => `JobBatches.${call}`),
+  ].filter((call) => !DEPRECATED_METHODS.some((name) => call === `Client.${name}`));
   assertEquals(calls.filter((call) => !(call in WHO_MAY || OTHERS.test(call))), []);
 });

@@ -80,15 +80,15 @@ export async function replaceTags(client: Client, { amqp }: Ports): Promise<void
   await client.ensureQueue("orders.fifo", { tags });
   if (amqp === undefined) return;
   await client.editQueue("tasks", { tags });
-  await client.ensureTopic("events", { tags });
-  await client.editTopic("hidden", { tags });
+  await client.topics.ensure("events", { tags });
+  await client.topics.edit("hidden", { tags });
 }
 
 /** The names of all tags of all queues and topics. */
 export async function tagNames(client: Client): Promise<string[]> {
   const all = [
     ...(await client.queues()).map(({ settings }) => settings),
-    ...await client.listTopics(),
+    ...await client.topics.list(),
   ];
   return [...new Set(all.flatMap(({ tags }) => Object.keys(tags)))].sort();
 }

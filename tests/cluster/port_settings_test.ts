@@ -60,7 +60,7 @@ Deno.test("below level 4, replacing tags keeps the reserved ones, and the upgrad
     assertEquals(settings.sqsAttributes, {});
     assertEquals((await client.topic("events").info()).tags["amqp.type"], "fanout");
     await assertAsDeclared(ports);
-    await client.finishUpgrade();
+    await client.cluster.finishUpgrade();
     assertEquals(await tagNames(client), ["team"]);
     assertEquals((await client.topic("events").info()).amqpDeclaration, {
       durable: "true",
@@ -78,7 +78,7 @@ Deno.test("a tag with a reserved name changes nothing, and the client warns of i
     try {
       const changeTags = { "sqs:DeduplicationScope": "queue", "sqs:Policy": null, "sqs:note": "a" };
       await client.editQueue("orders.fifo", { changeTags });
-      await client.editTopic("events", { tags: { "amqp.type": "direct", "amqp.note": "b" } });
+      await client.topics.edit("events", { tags: { "amqp.type": "direct", "amqp.note": "b" } });
       // A program for 0.4.0 may repeat this at each start.
       const tags = { "amqp.durable": "true" };
       for (let i = 0; i < 2; i++) await client.createQueue("native", { tags });
@@ -107,7 +107,7 @@ async function bind(channel: AmqpChannel, queue: string, key: string): Promise<v
 
 Deno.test("bindings to a native topic work if only the publisher declares it as a fanout", () =>
   withPorts({}, async (client, _, amqp) => {
-    await client.ensureTopic("events");
+    await client.topics.ensure("events");
     const [publisher, consumer] = [await amqp.channel(), await amqp.channel()];
     await bind(consumer, "early", "");
     await bind(consumer, "patterned", "order.*");
@@ -117,7 +117,7 @@ Deno.test("bindings to a native topic work if only the publisher declares it as 
     assertEquals(await countAfter(amqp, "events", "late"), 2);
     // Any declaration still fits, and so does the topic's own.
     await (await amqp.channel()).assertExchange("events", "direct", { durable: false });
-    await client.createTopic("events");
+    await client.topics.create("events");
     for (const [queue, key] of [["early", ""], ["patterned", "order.*"], ["late", "ignored"]]) {
       await consumer.unbindQueue(queue!, "events", key!);
     }
@@ -150,7 +150,7 @@ Deno.test("exchange.delete succeeds while copies wait for a full queue, and they
       await amqp.cluster.advance(100);
       return (await client.queue("full").info()).ready === WAITING + 1;
     });
-    assertEquals(await client.listTopics(), []);
+    assertEquals(await client.topics.list(), []);
   }));
 
 Deno.test("an exchange can be declared with another type while its earlier copies wait", () =>

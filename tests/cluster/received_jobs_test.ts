@@ -53,7 +53,7 @@ Deno.test("jobs with sessionless leases", async (t) => {
 
   await t.step("an HTTP ack adds members to its batch, and stores its result", async () => {
     await client.createQueue("folders", { resultTtlMs: 60_000, maxDeliveries: 1 });
-    const batch = await client.createBatch({ completion: { queue: "done", body: "" } });
+    const batch = await client.batches.create({ completion: { queue: "done", body: "" } });
     const { id } = await batch.add("folders", "photos");
     await batch.seal();
     const response = await node.ask("POST /v1/queues/folders/messages:receive");
@@ -78,9 +78,9 @@ Deno.test("jobs with sessionless leases", async (t) => {
     const { messages } = await node.json("POST /v1/queues/files/messages:receive?max=9&wait=20s");
     const [{ leaseId, key, batchId, isLastAttempt }] = messages as [Record<string, string>];
     assertEquals<unknown>([key, batchId, isLastAttempt], ["k", batch.id, false]);
-    assertEquals((await client.batch(batch.id)).state, "sealed");
+    assertEquals((await client.batches.status(batch.id)).state, "sealed");
     await settle("files", { leaseId: leaseId!, operation: "ack" });
-    const { state, succeeded, total } = await client.waitForBatch(batch.id, { timeoutMs: 20_000 });
+    const { state, succeeded, total } = await client.batches.wait(batch.id, { timeoutMs: 20_000 });
     assertEquals([state, succeeded, total], ["completed", 2, 2]);
   });
 
@@ -135,7 +135,7 @@ Deno.test("jobs with sessionless leases", async (t) => {
       assertEquals(await textsOf(client, "copy", 1), [value]);
     }
     const { ticket } = JSON.parse(await post("copy/batches", JSON.stringify({ body: object })));
-    await client.openBatch(ticket).seal({ count: 0 });
+    await client.batches.open(ticket).seal({ count: 0 });
     assertEquals(await textsOf(client, "copy", 1), [object]);
     await client.queue("exact").publish("job");
     const { leaseId } = await lease("exact");
@@ -150,8 +150,8 @@ Deno.test("jobs with sessionless leases", async (t) => {
 
   await t.step("a member's key is scoped to its batch", async () => {
     const completion = { queue: "keyed" };
-    const keyed = await client.createBatch({ completion, unique: "album" });
-    const plain = await client.createBatch({ completion });
+    const keyed = await client.batches.create({ completion, unique: "album" });
+    const plain = await client.batches.create({ completion });
     const join = ({ ticket }: typeof keyed) =>
       node.json(`POST /v1/queues/members/messages?join=${ticket}&unique=photo`, { body: "x" });
     const offsets = [];

@@ -76,7 +76,7 @@ Deno.test("failovers during a redrive neither lose nor duplicate dead letters", 
     await until("some more have moved", async () => {
       return (await client.queue("mail").redrives())[0]!.moved > before;
     });
-    const leader = (await client.metadata()).shards[shard]!.leader;
+    const leader = (await client.cluster.metadata()).shards[shard]!.leader;
     assertEquals((await client.queue("mail").redrives())[0]!.state, "running");
     await cluster.stopNode(leader);
     await cluster.startNode(leader);
@@ -225,7 +225,7 @@ Deno.test("no redrive command is logged until all nodes support redrives", async
   assertEquals(rejection.code, ErrorCode.unknownRequest);
   assertMatch(rejection.message, /needs FlowMQ 0.3.0, but a node defers the upgrade/);
   assertEquals(await client.queue("mail").redrives(), []);
-  await client.finishUpgrade();
+  await client.cluster.finishUpgrade();
   await client.queue("mail").startRedrive();
   assertEquals((await ended(client, "mail")).moved, 1);
 });

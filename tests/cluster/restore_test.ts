@@ -103,29 +103,29 @@ Deno.test("a restored job batch completes once, and a restored copy does not aff
     await (await consumer.next()).value!.ack({ publish });
   };
   const finish = async (id: string) => {
-    const { state, total, succeeded } = await client.waitForBatch(id, { timeoutMs: 20_000 });
+    const { state, total, succeeded } = await client.batches.wait(id, { timeoutMs: 20_000 });
     return [state, total, succeeded];
   };
-  const inner = await client.createBatch({ completion: { queue: "jobs" } });
-  const outer = await client.createBatch({ completion: { queue: "done" }, unique: "k" });
+  const inner = await client.batches.create({ completion: { queue: "jobs" } });
+  const outer = await client.batches.create({ completion: { queue: "done" }, unique: "k" });
   for (const batch of [inner, inner, outer]) await batch.add("jobs", "");
   await Promise.all([inner.seal(), outer.seal()]);
   await ackOne("jobs");
-  await until("it is counted", async () => (await client.batch(inner.id)).succeeded === 1);
+  await until("it is counted", async () => (await client.batches.status(inner.id)).succeeded === 1);
   const [forCopy, forAll] = [backupOf(inside), backupOf(inside)];
 
   await restoreInto(client, forCopy, { queues: ["jobs"], as: "copy" });
   for (const children of [1, 0, 0]) await ackOne("copy", children);
   assertEquals(await finish("copy/0/0"), ["completed", 3, 3]);
-  for (const { id } of [inner, outer]) assertEquals((await client.batch(id)).pending, 1);
+  for (const { id } of [inner, outer]) assertEquals((await client.batches.status(id)).pending, 1);
 
   for (const queue of ["jobs", "done"]) await client.deleteQueue(queue);
   await restoreInto(client, forAll);
   await ackOne("jobs");
   assertEquals(await finish(inner.id), ["completed", 2, 2]);
-  assertEquals((await client.batch(outer.id)).state, "sealed");
+  assertEquals((await client.batches.status(outer.id)).state, "sealed");
   assertEquals(
-    (await client.createBatch({ completion: { queue: "done" }, unique: "k" })).id,
+    (await client.batches.create({ completion: { queue: "done" }, unique: "k" })).id,
     outer.id,
   );
   await ackOne("jobs");
@@ -137,17 +137,20 @@ Deno.test("the expiry of a batch continues after a restore", async () => {
   const { cluster, inside } = await startNode(1);
   await using _ = cluster;
   await using client = await cluster.connect();
-  const { id } = await client.createBatch({ completion: { queue: "done" }, expiresInMs: 40_000 });
-  const { expiresAtMs } = await client.batch(id);
+  const { id } = await client.batches.create({
+    completion: { queue: "done" },
+    expiresInMs: 40_000,
+  });
+  const { expiresAtMs } = await client.batches.status(id);
   const backup = backupOf(inside);
   await client.deleteQueue("done");
   await cluster.advance(45_000);
   await restoreInto(client, backup);
-  const restored = await client.batch(id);
+  const restored = await client.batches.status(id);
   assertEquals(restored.state, "open");
   assert(restored.expiresAtMs >= expiresAtMs + 45_000);
   await cluster.advance(45_000);
-  assertEquals((await client.waitForBatch(id)).state, "expired");
+  assertEquals((await client.batches.wait(id)).state, "expired");
 });
 
 Deno.test("a restored job keeps its finishedAt, and the TTL of its record continues", async () => {
@@ -206,7 +209,7 @@ Deno.test("dead letters in transit to a topic reach its restored subscriber, beh
   const { cluster, inside, whenOutboxGrows } = await startNode(1);
   await using _ = cluster;
   await using client = await cluster.connect();
-  await client.createTopic("failed");
+  await client.topics.create("failed");
   await client.createQueue("audit", { maxMessages: 1 });
   await client.queue("audit").publish("first");
   await client.topic("failed").subscribe("audit");
@@ -451,7 +454,7 @@ Deno.test("a restore survives failovers, and its queue is unavailable until it c
     },
   }, "r1");
   assertEquals(await messagesOf(to, "jobs"), expected);
-  const comparisons = await to.compareReplicas();
+  const comparisons = await to.cluster.compareReplicas();
   for (const { replicas } of comparisons) {
     assertEquals(new Set(replicas.map((one) => "hash" in one ? one.hash : one)).size, 1);
   }

@@ -139,7 +139,7 @@ Deno.test("SQS access keys and their secrets are issued only once all nodes supp
   const { cause } = await assertRejects(add, FlowMQError);
   assertStringIncludes(`${cause}`, "FlowMQ 0.3.0, but a node defers the upgrade");
   assertEquals((await admin.users.list())[0]!.tokens.length, 1);
-  await admin.finishUpgrade();
+  await admin.cluster.finishUpgrade();
   const { accessKeyId } = await admin.users.addToken("ann", { sqs: true });
   assertMatch(accessKeyId!, /^FMQ[0-9A-F]{17}$/);
 });

@@ -153,7 +153,7 @@ Deno.test("a thread starts when its node gets a shard for it", async () => {
   assertEquals(threads, 0);
   {
     await using client = await connect(formatAddress(node.clientAddress));
-    await client.editCluster({ shards: 4 });
+    await client.cluster.edit({ shards: 4 });
     assertEquals(threads, 2);
     await Promise.all(QUEUES.map((queue) => client.queue(queue).publish(queue)));
     const shards = (await client.queues()).map(({ partitions }) => partitions[0]!.shard);

@@ -245,7 +245,7 @@ Deno.test("an HTTP publish that matches no subscription gets a warning", async (
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   await client.createQueue("paid");
-  await client.createTopic("orders");
+  await client.topics.create("orders");
   await client.topic("orders").subscribe("paid", { routingKey: "paid" });
   for (const path of ["topics/orders", "queues/topic:orders"]) {
     for (const [key, warning] of [["paid", undefined], ["payed", "unmatched"]]) {

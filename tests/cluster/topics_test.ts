@@ -35,18 +35,21 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
   await t.step("a missing topic is reported and never created", async () => {
     await assertRejects(() => orders.publish("x"), TopicNotFoundError, "flowmq topic add orders");
     await assertRejects(() => orders.subscribe("eu"), TopicNotFoundError);
-    await assertRejects(() => client.editTopic("orders", {}), TopicNotFoundError);
+    await assertRejects(() => client.topics.edit("orders", {}), TopicNotFoundError);
     assertEquals((await client.queues()).length, 3);
   });
 
   await t.step("options are compared, accepted or updated", async () => {
-    const { id } = await client.createTopic("orders", { tags: { a: "1" } });
-    await assertFails(client.createTopic("orders"), ErrorCode.topicExists, "tags");
-    const accepted = await client.createTopic("orders", { autoDelete: true, acceptExisting: true });
+    const { id } = await client.topics.create("orders", { tags: { a: "1" } });
+    await assertFails(client.topics.create("orders"), ErrorCode.topicExists, "tags");
+    const accepted = await client.topics.create("orders", {
+      autoDelete: true,
+      acceptExisting: true,
+    });
     assertEquals([accepted.id, accepted.autoDelete, accepted.tags], [id, false, { a: "1" }]);
-    const updated = await client.ensureTopic("orders", { fallback: "rest" });
+    const updated = await client.topics.ensure("orders", { fallback: "rest" });
     assertEquals([updated.fallback, updated.tags, updated.revision], ["rest", { a: "1" }, 1]);
-    assertEquals(await client.listTopics({ tags: { a: "1" } }), [await orders.info()]);
+    assertEquals(await client.topics.list({ tags: { a: "1" } }), [await orders.info()]);
     const queue = await client.createQueue("eu", { tags: { a: "1" }, acceptExisting: true });
     assertEquals(queue.settings.tags, {});
   });
@@ -77,7 +80,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
   });
 
   await t.step("long lists and routes arrive in several replies", async () => {
-    await client.createTopic("big");
+    await client.topics.create("big");
     const big = client.topic("big");
     const keys = Array.from({ length: 300 }, (_, at) => `${1_000 + at}`.padEnd(250, "x"));
     const name = "n".repeat(300);
@@ -88,8 +91,8 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     const asked = [...keys, ...keys, "other"].map((routingKey) => ({ routingKey }));
     const counts = (await big.route(asked)).routes.map(({ queues }) => queues.length);
     assertEquals(counts, [...Array(600).fill(1), 0]);
-    await assertFails(client.deleteTopic("big", { ifUnused: true }), ErrorCode.topicInUse);
-    await client.deleteTopic("big");
+    await assertFails(client.topics.delete("big", { ifUnused: true }), ErrorCode.topicInUse);
+    await client.topics.delete("big");
     assertEquals((await client.queue("eu").subscriptions()).length, 1);
   });
 
@@ -109,7 +112,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     for (const call of calls) await assertRejects(call, FlowMQError, "is a topic");
     await client.queue("topic:plain").publish("x");
     await assertRejects(() => client.topic("plain").publish("x"), TopicNotFoundError);
-    await assertFails(client.ensureTopic("plain"), ErrorCode.topicExists, "a queue is named");
+    await assertFails(client.topics.ensure("plain"), ErrorCode.topicExists, "a queue is named");
     await client.deleteQueue("topic:plain");
   });
 
@@ -143,7 +146,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         await orders.subscribe("copy", { routingKey: "later" });
         await run("restore", all, "--queue", "eu", "--replace");
         assertEquals(await queuesFor(client, "orders", "later"), ["copy", "eu"]);
-        await client.editTopic("orders", { fallback: "" });
+        await client.topics.edit("orders", { fallback: "" });
         await run("restore", all, "--replace", "--paused");
         assertEquals(await queuesFor(client, "orders", "later"), ["copy"]);
         assertEquals(await queuesFor(client, "orders", "paid.eu"), ["eu"]);
@@ -159,7 +162,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     "copies wait for a full queue, also in a backup, and block no other",
     () =>
       withDirectory(async (directory) => {
-        await client.createTopic("news", { autoDelete: true });
+        await client.topics.create("news", { autoDelete: true });
         const news = client.topic("news");
         await client.createQueue("fast");
         await client.createQueue("slow", { maxMessages: 1 });
@@ -178,7 +181,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         await receive("fast");
         assert((await news.info()).pendingCopies > 0);
         await run("backup", `${directory}/b`);
-        await client.deleteTopic("news", { force: true });
+        await client.topics.delete("news", { force: true });
         // Otherwise its copies in the outbox would arrive in addition to the restored ones.
         await client.deleteQueue("slow");
         await run("restore", `${directory}/b`, "--replace");
@@ -186,7 +189,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
           true,
           true,
         ]);
-        await assertFails(client.deleteTopic("news"), ErrorCode.topicInUse, "force");
+        await assertFails(client.topics.delete("news"), ErrorCode.topicInUse, "force");
         await client.editQueue("slow", { maxMessages: 0 });
         await receive("slow");
         assertEquals((await client.queue("slow").info()).published, bodies.length);
@@ -207,8 +210,8 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
     assert(await shop.topic("again").subscribe("eu"));
     await assertFails(shop.topic("again").route([{}]), denied);
     await assertFails(shop.queue("audit").subscriptions(), denied);
-    await assertFails(shop.ensureTopic("orders", { autoDelete: true }), denied);
-    assertEquals((await shop.ensureTopic("orders", { tags: { a: "1" } })).autoDelete, false);
+    await assertFails(shop.topics.ensure("orders", { autoDelete: true }), denied);
+    assertEquals((await shop.topics.ensure("orders", { tags: { a: "1" } })).autoDelete, false);
     const targets = (await shop.topic("orders").subscriptions()).map(({ target }) => target);
     assertEquals(targets, ["copy", "eu"]);
     const keys = ["paid.eu", "later", "other"].map((routingKey) => ({ routingKey }));
@@ -218,9 +221,9 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
       [[1, 0, true], [1, 0, false], [0, 1, false]],
     );
     await using owner = await login(admin, "owner", ["manage=topic:own"]);
-    await assertFails(owner.createTopic("own", { fallback: "eu" }), denied, "publish=eu");
-    await owner.createTopic("own");
-    assertEquals((await owner.listTopics()).map(({ name }) => name), ["own"]);
+    await assertFails(owner.topics.create("own", { fallback: "eu" }), denied, "publish=eu");
+    await owner.topics.create("own");
+    assertEquals((await owner.topics.list()).map(({ name }) => name), ["own"]);
   });
 });
 
@@ -230,7 +233,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
   await using client = await cluster.connect();
   const topic = client.queue("topic:t");
   const [source, sink] = [client.queue("source"), client.queue("sink")];
-  await Promise.all([client.createTopic("t"), client.createQueue("sink")]);
+  await Promise.all([client.topics.create("t"), client.createQueue("sink")]);
   await client.topic("t").subscribe("sink", { routingKey: "r" });
   const routed = { body: "x", routingKey: "r" };
   const lease = async () => {
@@ -318,16 +321,16 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
     // The publisher notices when another client swaps the queue and the topic.
     await using other = await cluster.connect();
     await other.deleteQueue(plain.name);
-    await other.createTopic("plain");
+    await other.topics.create("plain");
     await plain.publish("x", { routingKey: "r" });
-    await other.deleteTopic("plain");
+    await other.topics.delete("plain");
     await other.createQueue(plain.name);
     await assertRejects(() => plain.publish("x", { routingKey: "r" }), TopicNotFoundError);
   });
 
   await t.step("the prefix is rejected where a topic's bare name belongs", async () => {
     const hint = 'omit the prefix, as in "t"';
-    await assertRejects(() => client.ensureTopic("topic:t"), TypeError, hint);
+    await assertRejects(() => client.topics.ensure("topic:t"), TypeError, hint);
     const settings = { deadLetterTopic: "topic:t" };
     await assertRejects(() => client.editQueue("source", settings), TypeError, hint);
   });
@@ -336,7 +339,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
     for (const name of ["if_empty", "onlyIfEmpty"]) {
       const options = { [name]: true };
       await assertRejects(() => client.deleteQueue("sink", options), TypeError, name);
-      await assertRejects(() => client.deleteTopic("t", options), TypeError, name);
+      await assertRejects(() => client.topics.delete("t", options), TypeError, name);
     }
     assertEquals(await queuesFor(client, "t", "r"), ["sink"]);
   });
@@ -350,7 +353,7 @@ Deno.test("routing keys, and mistakes with topics", async (t) => {
   });
 
   await t.step("explain() accepts a topic, and a request to it fails at once", async () => {
-    await client.createTopic("lonely");
+    await client.topics.create("lonely");
     assertEquals((await client.explain("topic:lonely"))[0]!.reason, "noSubscription");
     const request = client.queue("topic:lonely").request("x", { timeoutMs: 2_000 });
     await assertFails(request, ErrorCode.invalidArgument, '"topic:lonely": it is a topic');
@@ -392,7 +395,7 @@ Deno.test("after a failover, routes include every confirmed subscription", async
   await using cluster = await TestCluster.start(3, { shards: 1 });
   const leader = await cluster.leader();
   await using client = await cluster.connect(leader % 3 + 1);
-  await Promise.all([client.createQueue("q"), client.createTopic("t")]);
+  await Promise.all([client.createQueue("q"), client.topics.create("t")]);
   await client.topic("t").subscribe("q");
   await cluster.stopNode(leader);
   assertEquals(await queuesFor(client, "t"), ["q"]);

@@ -355,7 +355,7 @@ test(
   "a batch's members and completion job continue the creator's trace",
   async (client, telemetry) => {
     await telemetry.inSpan("upload", async () => {
-      const batch = await client.createBatch({ completion: { queue: "album" } });
+      const batch = await client.batches.create({ completion: { queue: "album" } });
       await batch.add("photo", "x");
       await batch.seal();
     });
@@ -373,7 +373,7 @@ test(
       "upload > publish photo > process photo",
       "upload > publish photo > process photo > publish thumb > process thumb",
     ]);
-    await client.createBatch({ completion: { queue: "album", body: new Uint8Array(65_530) } });
+    await client.batches.create({ completion: { queue: "album", body: new Uint8Array(65_530) } });
   },
 );
 

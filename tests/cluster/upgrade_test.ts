@@ -107,7 +107,7 @@ Deno.test("while finalization is deferred, each new feature fails with the versi
     { deadLetterOverflow: true },
   ];
   await Promise.all([
-    () => client.createTopic("news", wait),
+    () => client.topics.create("news", wait),
     () => client.topic("news").subscribe("jobs", wait),
     () => client.createQueue("mine", { temporary: true, ...wait }),
     () => client.deleteQueue("jobs", { ifUnused: true, ...wait }),

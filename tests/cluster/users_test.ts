@@ -187,7 +187,7 @@ Deno.test("without automatic queue creation, a user who may only use queues crea
 async function leaderOf(client: Client): Promise<number> {
   let leader = 0;
   await until("shard 0 has a leader", async () => {
-    leader = (await client.metadata()).shards[0]!.leader;
+    leader = (await client.cluster.metadata()).shards[0]!.leader;
     return leader !== 0;
   });
   return leader;

@@ -119,7 +119,7 @@ export async function checkCompletions(
   const batches: BatchStatus[] = [];
   for (const [batch, id] of batchIds.entries()) {
     const what = `batch ${batch} (${id})`;
-    const status = await client.batch(id);
+    const status = await client.batches.status(id);
     const failed = membersOf(batch, batchSize).filter(isDeadLettered).length;
     const counts = { total: batchSize, succeeded: batchSize - failed, failed };
     const none = { pending: 0, canceled: 0, skipped: 0 };

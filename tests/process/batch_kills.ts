@@ -126,7 +126,9 @@ async function createQueues(client: Client): Promise<void> {
 }
 
 async function produce(client: Client, number: number, produced: Produced): Promise<void> {
-  const batch = await client.createBatch({ completion: { queue: COMPLETION_QUEUE, body: number } });
+  const batch = await client.batches.create({
+    completion: { queue: COMPLETION_QUEUE, body: number },
+  });
   produced.batchIds[number] = batch.id;
   const roots = membersOf(number, produced.batchSize).filter(isRoot);
   for (let from = 0; from < roots.length; from += ADDS_AT_ONCE) {

@@ -56,7 +56,11 @@ async function runMember(job: Delivery): Promise<MemberResult> {
 async function runCompletion(job: Delivery): Promise<void> {
   const startedAtMs = Date.now();
   const batch = job.json() as number;
-  const run: CompletionRun = { batch, startedAtMs, status: await client.batch(job.batchId!) };
+  const run: CompletionRun = {
+    batch,
+    startedAtMs,
+    status: await client.batches.status(job.batchId!),
+  };
   console.log(`completion ${JSON.stringify(run)}`);
   load.completing++;
   await sleep(COMPLETION_MS_MAX * Math.random());

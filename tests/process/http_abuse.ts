@@ -77,7 +77,8 @@ const abuser = await client.users.add("abuser", ["publish=abuse", "consume=big"]
 await client.createQueue("abuse");
 for (let i = 0; i < 20; i++) await client.queue("big").publish("x".repeat(1e6));
 const publish = () => client.queue("native").publish("x".repeat(256));
-const terms = async () => (await client.nodeStatus()).shards.map(({ term }) => term).join(" ");
+const terms = async () =>
+  (await client.cluster.nodeStatus()).shards.map(({ term }) => term).join(" ");
 
 await probe("native publish, no abuse", BASELINE_SECONDS, 10, publish);
 const termsBefore = await terms();

@@ -229,11 +229,11 @@ const CASES: Record<string, Case> = {
   "batch-members": {
     sizes: JOBS,
     async run(client, size) {
-      const batch = await client.createBatch({ completion: { queue: "completions", body: "" } });
+      const batch = await client.batches.create({ completion: { queue: "completions", body: "" } });
       await publish(client, size, () => ({ batchTicket: batch.ticket }));
-      await client.openBatch(batch.ticket).seal({ count: size });
+      await client.batches.open(batch.ticket).seal({ count: size });
       await consume(client, QUEUE, size);
-      assertEquals((await client.waitForBatch(batch.id)).succeeded, size);
+      assertEquals((await client.batches.wait(batch.id)).succeeded, size);
     },
   },
   /** One queue gets this many subscriptions, one request each. */
@@ -266,7 +266,7 @@ const CASES: Record<string, Case> = {
   "topic-fan-out": {
     sizes: SUBSCRIPTIONS,
     async run(client, size) {
-      await client.createTopic(TOPIC);
+      await client.topics.create(TOPIC);
       await inParallel(size, REQUESTS_IN_FLIGHT, async (i) => {
         await client.createQueue(`queue-${i}`);
         await client.topic(TOPIC).subscribe(`queue-${i}`);
@@ -326,7 +326,7 @@ function publish(
 /** Subscribes one queue to `count` exact routing keys. */
 async function subscribeByKey(client: Client, count: number): Promise<void> {
   await client.createQueue(QUEUE);
-  await client.createTopic(TOPIC);
+  await client.topics.create(TOPIC);
   await inParallel(count, REQUESTS_IN_FLIGHT, (i) => {
     return client.topic(TOPIC).subscribe(QUEUE, { routingKey: `key-${i}` });
   });

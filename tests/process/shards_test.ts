@@ -18,7 +18,7 @@ processTest(
     await using work = await Workload.start(connect, steadyLoad);
     await work.progressed(200);
     for (const [i, node] of test.cluster.nodes.entries()) {
-      const adding = operator.editCluster({ shards: 2 + 2 * i });
+      const adding = operator.cluster.edit({ shards: 2 + 2 * i });
       await nemesis.killAndRestart(node, () => work.progressed(200));
       await adding;
     }

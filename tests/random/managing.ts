@@ -162,10 +162,10 @@ async function inspect(run: Run, client: Client): Promise<void> {
     redrives: () => queue.redrives(),
     subscriptions: () => queue.subscriptions(),
     schedules: () => queue.schedules.list(),
-    batches: () => client.batches(queue.name),
+    batches: () => client.batches.list(queue.name),
     explain: () => client.explain(queue.name),
     queueReports: () => client.queueReports(),
-    listTopics: () => client.listTopics(),
+    listTopics: () => client.topics.list(),
     deadLetters: async () => (await queue.deadLetters()).length,
     peek: () => Array.fromAsync(queue.peek(), (message) => run.recognize(message)?.name),
   };
@@ -176,7 +176,7 @@ async function inspect(run: Run, client: Client): Promise<void> {
 async function ensureTopic(run: Run, client: Client, name: string): Promise<void> {
   const options = run.choices.topicOptions();
   if (options.autoDelete) run.ledger.queue(`topic:${name}`).settings.add({ autoDelete: true });
-  await run.calls.make("ensureTopic", [name, options], () => client.ensureTopic(name, options));
+  await run.calls.make("ensureTopic", [name, options], () => client.topics.ensure(name, options));
 }
 
 async function subscribe(run: Run, client: Client): Promise<void> {
@@ -207,7 +207,7 @@ async function changeTopic(run: Run, client: Client): Promise<unknown> {
     const deleting = calls.make(
       "deleteTopic",
       [name, options],
-      () => client.deleteTopic(name, options),
+      () => client.topics.delete(name, options),
     );
     await ledger.during("delete", [topic], deleting);
   }

@@ -81,7 +81,7 @@ async function runBatch(run: Run, client: Client): Promise<void> {
     "createBatch",
     [completion.queue, completion.name, options],
     () => {
-      return client.createBatch({ completion: { queue: completion.queue, body }, ...options });
+      return client.batches.create({ completion: { queue: completion.queue, body }, ...options });
     },
   );
   if (!created.ok || created.value.duplicate) return;
@@ -104,7 +104,7 @@ async function useBatch(run: Run, client: Client): Promise<void> {
   if (run.batches.length === 0) return;
   const { id, members } = run.random.pick(run.batches);
   if (run.random.chance(0.3)) {
-    await run.calls.make("batchMembers", [id], () => Array.fromAsync(client.batchMembers(id)));
+    await run.calls.make("batchMembers", [id], () => Array.fromAsync(client.batches.members(id)));
     return;
   }
   const method = run.random.pick(["batch", "waitForBatch", "cancelBatch"] as const);

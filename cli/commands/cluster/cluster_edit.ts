@@ -39,7 +39,7 @@ export const clusterEdit = clusterCommand({
     if (shards === undefined) {
       throw new UsageError("nothing to change: pass --shards with the new number of shards");
     }
-    await withCluster((client) => client.editCluster({ shards }));
+    await withCluster((client) => client.cluster.edit({ shards }));
     return {
       json: { shards },
       text: `the cluster now has ${formatMany(shards, "shard")}`,

@@ -123,7 +123,7 @@ const clusterRemove = clusterCommand({
       const node = list.nodes.find(({ id }) => id === nodeId);
       if (node === undefined) {
         // The node is already removed. Send the request anyway, so that the permission is checked.
-        if (!flags.dryRun) await client.removeNode(nodeId);
+        if (!flags.dryRun) await client.cluster.removeNode(nodeId);
         return {
           json: {
             node: nodeId,
@@ -268,7 +268,7 @@ const clusterDrain = clusterCommand({
             : `would move all leaders off node ${nodeId}`,
         };
       }
-      if (end) await client.drainNode(nodeId, { end });
+      if (end) await client.cluster.drainNode(nodeId, { end });
       else await changes.drain(nodeId);
       return {
         json: { node: nodeId, drained: !end },

@@ -54,14 +54,19 @@ Deno.test("a drained node leads no shard until the drain ends, and is reported a
   const call = callOn(cluster);
   assertEquals((await call("drain 2")).stdout, "node 2 leads no shard\n");
   await using client = await cluster.connect();
-  const leads = async () => (await client.metadata()).shards.some(({ leader }) => leader === 2);
+  const leads = async () =>
+    (await client.cluster.metadata()).shards.some(({ leader }) => leader === 2);
   assertEquals(await leads(), false);
   const { code, stdout } = await call("status");
   assertEquals(code, ExitCode.ok);
   assertMatch(stdout, /^2 .* up, drained /m);
   assertStringIncludes(stdout, "flowmq cluster drain 2 --end lets it lead again");
   assertEquals((await call("drain 2 --end")).code, ExitCode.ok);
-  assertEquals((await client.nodes()).map(({ isDrained }) => isDrained), [false, false, false]);
+  assertEquals((await client.cluster.nodes()).map(({ isDrained }) => isDrained), [
+    false,
+    false,
+    false,
+  ]);
   await until("it says so no more", async () => !(await call("status")).stdout.includes("drained"));
 });
 
@@ -101,7 +106,7 @@ Deno.test("mistaken arguments are rejected, and dry runs change nothing", async 
     /^would remove node 3 at \S+, leaving nodes 1 and 2\n/,
   );
   await using client = await cluster.connect();
-  const before = await client.nodes();
+  const before = await client.cluster.nodes();
   const [, second, third] = before.map(({ peerAddress }) => peerAddress);
   for (
     const [command, reason] of [
@@ -118,7 +123,7 @@ Deno.test("mistaken arguments are rejected, and dry runs change nothing", async 
       assertStringIncludes(stderr.join("\n"), reason);
     }
   }
-  await assertRejects(() => client.removeNode(9), Error, "never had a node 9");
+  await assertRejects(() => client.cluster.removeNode(9), Error, "never had a node 9");
   for (
     const [command, text] of [
       [`replace 3 ${third}`, `would remove node 3 at ${third}, then add a node at ${third}`],
@@ -129,7 +134,7 @@ Deno.test("mistaken arguments are rejected, and dry runs change nothing", async 
   assertStringIncludes((await call(`add ${second}`)).stdout, "nothing changed");
   const { stderr } = await call("add 127.0.0.9:7400 --dry-run");
   assertStringIncludes(stderr.join("\n"), "--listen 127.0.0.9:7398 --peer 127.0.0.9:7400");
-  assertEquals(await client.nodes(), before);
+  assertEquals(await client.cluster.nodes(), before);
 });
 
 Deno.test("a removal without a majority points to cluster recover", async () => {
@@ -144,7 +149,7 @@ Deno.test("a removal without a majority points to cluster recover", async () => 
 Deno.test("cluster add fails when the join that it follows is aborted", async () => {
   await using cluster = await TestCluster.start(3);
   await using client = await cluster.connect();
-  await until("there is a list", async () => (await client.nodes()).length > 0);
+  await until("there is a list", async () => (await client.cluster.nodes()).length > 0);
   const peerAddress = `127.0.0.1:${freePorts(1)[0]!.peer}`;
   await coreOf(client).shards.request(
     "join",
@@ -160,7 +165,7 @@ Deno.test("cluster add fails when the join that it follows is aborted", async ()
   );
   const failed = assertRejects(() => changes.joined(peerAddress), Error, "node 4 did not join");
   await progress.promise;
-  await client.removeNode(4);
+  await client.cluster.removeNode(4);
   await failed;
 });
 

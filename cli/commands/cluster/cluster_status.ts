@@ -175,7 +175,7 @@ async function membersOf(
   client: Client,
   { leaderless }: ClusterHealth,
 ): Promise<readonly ClusterNode[]> {
-  return leaderless.length > 0 ? [] : await client.nodes().catch(() => []);
+  return leaderless.length > 0 ? [] : await client.cluster.nodes().catch(() => []);
 }
 
 /** Describes joining, leaving, drained and non-voting nodes, and the consequences. */
@@ -311,7 +311,7 @@ export const clusterStatus = clusterCommand({
 
   async answer({ flags }, withCluster, { stdout: { paint } }) {
     const { clusterId, health, members, ends: adminExpiry } = await withCluster(async (client) => {
-      const { clusterId, nodes } = await client.metadata();
+      const { clusterId, nodes } = await client.cluster.metadata();
       const health = healthOf(await viewNodes(client, nodes, flags.server));
       const [members, adminExpiry] = await Promise.all([
         membersOf(client, health),

@@ -83,7 +83,7 @@ Deno.test("a node that its peers cannot reach is reported as cut off by every no
     );
   }
   await using client = await cluster.connect(3);
-  assertEquals((await client.nodeStatus(cluster.server(3))).takesPart, false);
+  assertEquals((await client.cluster.nodeStatus(cluster.server(3))).takesPart, false);
   const alone = await flowmq(["cluster", "status", "-s", cluster.server(3)]);
   assertMatch(
     alone.stdout,

@@ -31,7 +31,7 @@ import { formatNodeIds } from "../../../text/node_names.ts";
 const POLL_MS = 100;
 
 async function inspectCluster(client: Client, servers: readonly string[]) {
-  const { nodes } = await client.metadata();
+  const { nodes } = await client.cluster.metadata();
   const views = await viewNodes(client, nodes, servers);
   return { health: healthOf(views), versions: versionsOf(views) };
 }
@@ -138,9 +138,9 @@ const clusterUpgradeFinish = clusterCommand({
       }
       // Nodes that are joining or leaving are not waited for.
       const changing = versions.delays.some(({ why }) => why === "away")
-        ? (await client.nodes()).filter(({ state }) => state !== "member").map(({ nodeId }) =>
-          nodeId
-        )
+        ? (await client.cluster.nodes()).filter(({ state }) => state !== "member").map((
+          { nodeId },
+        ) => nodeId)
         : [];
       const delays = versions.delays.filter(({ node, why }) =>
         why === "too old" || why === "away" && !lost.includes(node) && !changing.includes(node)

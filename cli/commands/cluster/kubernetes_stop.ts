@@ -56,7 +56,7 @@ export const kubernetesStop = clusterCommand({
       return { json: { pod, wanted, removed: false }, text: `${pod} stays a member` };
     }
     const node = await withPeerLogin(flags, terminal, async (client) => {
-      const { nodeId } = await client.nodeStatus(server[0]);
+      const { nodeId } = await client.cluster.nodeStatus(server[0]);
       await new MemberChanges(client, terminal, timeout).remove(nodeId);
       return nodeId;
     });

@@ -82,7 +82,7 @@ function tooLate(verb: string, batch: BatchStatus): CommandOutput {
 export async function batchOfJob(client: Client, id: string): Promise<BatchStatus | undefined> {
   if (parseMessageId(id) === undefined) return undefined;
   try {
-    return await client.batch(id, { timeoutMs: EXTRA_READ_MS });
+    return await client.batches.status(id, { timeoutMs: EXTRA_READ_MS });
   } catch (error) {
     if (error instanceof FlowMQError) return undefined;
     throw error;
@@ -143,7 +143,7 @@ const batchCreate = clusterCommand({
     const { header, priority, unique, onFailure, expiresIn: expiresInMs } = flags;
     const completion = { queue: queue!, body, headers: collectHeaders(header, terminal), priority };
     const batch = await withCluster((client) =>
-      client.createBatch({ completion, unique, onFailure, expiresInMs })
+      client.batches.create({ completion, unique, onFailure, expiresInMs })
     );
     const { id, duplicate } = batch;
     if (duplicate) {
@@ -176,7 +176,7 @@ const batchSeal = clusterCommand({
   async answer({ flags: { count }, positionals: [ticket] }, withCluster) {
     checkTicket(ticket!);
     if (count === undefined) throw new UsageError("--count is required: the number of members");
-    const status = await withCluster((client) => client.openBatch(ticket!).seal({ count }));
+    const status = await withCluster((client) => client.batches.open(ticket!).seal({ count }));
     const isSealed = status.state === "sealed" || status.state === "completed";
     return isSealed ? outputOf(status) : tooLate("seal", status);
   },
@@ -194,7 +194,7 @@ const batchGet = clusterCommand({
 
   async answer({ positionals: [batch] }, withCluster) {
     const id = checkBatch(batch!);
-    return outputOf(await withCluster((client) => client.batch(id)));
+    return outputOf(await withCluster((client) => client.batches.status(id)));
   },
 });
 
@@ -208,7 +208,7 @@ const batchLs = clusterCommand({
   examples: { "flowmq batch ls albums --unfinished": "List the running batches." },
 
   async answer({ flags: { unfinished }, positionals: [queue] }, withCluster, { stdout }) {
-    const batches = await withCluster((client) => client.batches(queue!, { unfinished }));
+    const batches = await withCluster((client) => client.batches.list(queue!, { unfinished }));
     const table = formatTable(
       ["id", "state", ...right(...COUNTS), "created"],
       batches.map((batch) => [
@@ -295,11 +295,11 @@ const batchWait = clusterCommand({
     const id = checkBatch(batch!);
     const status = await withCluster(async (client) => {
       try {
-        return await client.waitForBatch(id, { signal, timeoutMs: maxWait });
+        return await client.batches.wait(id, { signal, timeoutMs: maxWait });
       } catch (error) {
         if (!(error instanceof RequestTimeoutError)) throw error;
         // In an outage this fails too, which has another exit code.
-        const last = await client.batch(id, { signal, timeoutMs: EXTRA_READ_MS });
+        const last = await client.batches.status(id, { signal, timeoutMs: EXTRA_READ_MS });
         if (isFinished(last.state)) return last;
         const message = `Batch ${last.id} is still ${last.state}, with ${
           formatCount(last.pending)
@@ -324,7 +324,7 @@ const batchCancel = clusterCommand({
 
   async answer({ positionals: [batch] }, withCluster) {
     const id = checkBatch(batch!);
-    const status = await withCluster((client) => client.cancelBatch(id));
+    const status = await withCluster((client) => client.batches.cancel(id));
     return status.state === "canceled" ? outputOf(status) : tooLate("cancel", status);
   },
 });

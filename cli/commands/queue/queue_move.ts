@@ -79,7 +79,7 @@ export const queueMove = clusterCommand({
       const moved = await withCluster((client) =>
         withProgress(
           name === undefined
-            ? client.spreadQueues({ signal: interrupted })
+            ? client.cluster.spreadQueues({ signal: interrupted })
             : client.queue(name).move(options),
           client,
           name,

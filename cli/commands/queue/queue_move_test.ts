@@ -13,7 +13,7 @@ Deno.test("flowmq queue move --all spreads existing queues over new shards", asy
     await using client = await connect(server);
     const names = Array.from({ length: 16 }, (_, i) => `queue-${i}`);
     for (const name of names) await client.queue(name).publish(name);
-    await client.editCluster({ shards: 8 });
+    await client.cluster.edit({ shards: 8 });
     const { stdout } = await call("queue move --all");
     assertEquals(stdout.trimEnd().split("\n").length, 14);
     assertMatch(stdout, /^moved partition 0 of queue-0 from shard 0 to shard 1$/m);

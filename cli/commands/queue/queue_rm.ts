@@ -29,7 +29,7 @@ async function effectsOf(
   const [info, subscriptions, topics] = await Promise.all([
     queue.info(lookup).catch(() => undefined),
     queue.subscriptions(lookup).catch(() => []),
-    client.listTopics(lookup).catch(() => []),
+    client.topics.list(lookup).catch(() => []),
   ]);
   const subscribed = [...new Set(subscriptions.map(({ topic }) => topic))];
   const fallingBack = topics.filter(({ fallback }) => fallback === name).map(({ name }) => name);

@@ -379,7 +379,7 @@ async function print(
     ...partitionsOf(values),
   });
   const deliveries = new Stoppable(consumer);
-  using watch = new OutageMonitor(client, terminal.stderr, outageTimeoutMs, terminal.clock);
+  using watch = new OutageMonitor(client.cluster, terminal.stderr, outageTimeoutMs, terminal.clock);
   void Promise.race([aborted(terminal.interrupted), printer.broken, watch.timedOut])
     .then(() => deliveries.stop());
   using gracePeriod = interruptGrace(terminal);

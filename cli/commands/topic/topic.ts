@@ -51,7 +51,7 @@ const topicAdd = clusterCommand({
     const tags = tag.length === 0 ? undefined : Object.fromEntries(tag);
     return await withCluster(async (client) => {
       const options = omitUndefined({ fallback, autoDelete, tags });
-      const topic = await client.createTopic(topicName(name!), options);
+      const topic = await client.topics.create(topicName(name!), options);
       return {
         json: topic,
         text: `topic ${topic.name} is ready: ${describeOptions(topic)}`,
@@ -82,7 +82,7 @@ const topicEdit = clusterCommand({
       throw new UsageError("nothing to change: pass an option, such as --fallback QUEUE");
     }
     return await withCluster(async (client) => {
-      const topic = await client.editTopic(name, given);
+      const topic = await client.topics.edit(name, given);
       return {
         json: topic,
         text: `updated topic ${name}: ${describeOptions(topic)}`,
@@ -106,7 +106,7 @@ const topicLs = clusterCommand({
 
   async answer({ flags: { tag } }, withCluster, { stdout }) {
     const topics = await withCluster((client) =>
-      client.listTopics({ tags: Object.fromEntries(tag) })
+      client.topics.list({ tags: Object.fromEntries(tag) })
     );
     const none = tag.length > 0
       ? "no topic has these tags"
@@ -171,7 +171,7 @@ const topicRm = clusterCommand({
   async answer({ flags: { ifUnused, force }, positionals: [text] }, withCluster) {
     const name = topicName(text!);
     const removed = await withCluster((client) =>
-      client.deleteTopic(name, { ifUnused, force }).then(() => true, (error) => {
+      client.topics.delete(name, { ifUnused, force }).then(() => true, (error) => {
         if (error instanceof TopicNotFoundError) return false;
         throw error;
       })

@@ -64,7 +64,7 @@ Deno.test("a batch with children completes exactly once through failovers and a 
   assertEquals((await stage.wait(client.queue("done").info())).published, 1);
 
   // A listing continues across failovers.
-  const members = client.batchMembers(batch.id);
+  const members = client.batches.members(batch.id);
   const { value: head } = await stage.wait(members.next());
   await failOver(stage);
   const listed = [head!, ...await stage.wait(Array.fromAsync(members))];

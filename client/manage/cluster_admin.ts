@@ -1,0 +1,226 @@
+/**
+ * Cluster administration: topology, membership, shards and upgrades.
+ *
+ * @module
+ */
+
+import type { ListedNode, MemberList } from "../../queue/format/member_list.ts";
+import { type ClusterMetadata, ErrorCode, type NodeStatus } from "../../wire/mod.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import { hasCode } from "../common/errors.ts";
+import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { compareReplicas, type ShardComparison } from "./comparison.ts";
+import { type MovedPartition, spreadQueues } from "./move_queue.ts";
+import { clusterMetadata, nodeStatus } from "./nodes.ts";
+
+/** A node of the cluster. */
+export interface ClusterNode {
+  /** The node id. Ids are never reused. */
+  readonly nodeId: number;
+  /** The address that other nodes connect to, as `host:port`. */
+  readonly peerAddress: string;
+  /**
+   * `joining` until every shard has added the node. `leaving` until every shard has removed it,
+   * after which it is no longer listed.
+   */
+  readonly state: "member" | "joining" | "leaving";
+  /** While the node is joining or leaving: the shards that have not completed the change. */
+  readonly shardsLeft: readonly number[];
+  /** Whether the node is drained, which keeps it from leading shards. */
+  readonly isDrained: boolean;
+}
+
+/** Options for `client.cluster.drainNode()`. */
+export interface DrainOptions extends WaitOptions {
+  /** Ends the drain, so that the node can lead again. @default {false} */
+  readonly end?: boolean | undefined;
+}
+
+const drainOptionNames: OptionNames<DrainOptions> = ["end", ...waitOptionNames];
+
+/** Options for `client.cluster.edit()`. */
+export interface EditClusterOptions extends WaitOptions {
+  /** The target number of shards. It cannot decrease. */
+  readonly shards: number;
+}
+
+const editClusterOptionNames: OptionNames<EditClusterOptions> = ["shards", ...waitOptionNames];
+
+/** Inspects and administers the nodes and shards of a cluster; see `Client.cluster`. */
+export class ClusterAdmin {
+  readonly #core: ClientCore;
+
+  /**
+   * Use `Client.cluster` to get an instance.
+   *
+   * @ignore
+   */
+  constructor(core: ClientCore) {
+    this.#core = core;
+  }
+
+  /**
+   * Returns the cluster topology: the nodes, and the leader of each shard.
+   *
+   * @param options Timeout and abort signal.
+   * @returns The topology as seen by one node.
+   * @throws {ConnectionLostError} when no node responds.
+   */
+  async metadata(options: WaitOptions = {}): Promise<ClusterMetadata> {
+    return await clusterMetadata(this.#core, options);
+  }
+
+  /**
+   * Lists the cluster's members, including nodes that are joining or leaving. For their health, see
+   * {@linkcode nodeStatus}.
+   *
+   * @param options Timeout and abort signal.
+   * @returns The nodes, sorted by id. Empty until all nodes run FlowMQ 0.3.0 or later.
+   * @throws {RequestTimeoutError} when the request times out.
+   */
+  async nodes(options: WaitOptions = {}): Promise<ClusterNode[]> {
+    checkOptionNames("list the nodes", options, waitOptionNames);
+    const members = await memberList(this.#core, options).catch((error) => {
+      if (hasCode(error, ErrorCode.unknownRequest)) return undefined;
+      throw error;
+    });
+    return members?.nodes.map((node) => clusterNode(node, members)) ?? [];
+  }
+
+  /**
+   * Returns a node's status, including its replicas, memory usage and uptime.
+   *
+   * @param address The node's client address. If omitted, any node responds.
+   * @param options Timeout and abort signal. With `nodeId`, the contacted node forwards the request
+   *   to that node.
+   * @returns The status.
+   * @throws {ConnectionLostError} when the node does not respond.
+   * @throws {TypeError} when the address is invalid.
+   */
+  async nodeStatus(
+    address?: string,
+    options: WaitOptions & { readonly nodeId?: number | undefined } = {},
+  ): Promise<NodeStatus> {
+    return await nodeStatus(this.#core, address, options);
+  }
+
+  /**
+   * Adds shards to a running cluster. New queues and new partitions are distributed across all
+   * shards.
+   *
+   * @param options The target number of shards, timeout and abort signal.
+   * @returns Resolves when the new shards are available. Does nothing if the cluster already has
+   *   that many.
+   * @throws {FlowMQError} with code `invalidArgument` when the cluster already has more shards,
+   *   `unknownRequest` when a node is too old to support this.
+   * @throws {RequestTimeoutError} when the shards are not available in time, or a node is
+   *   unreachable.
+   */
+  async edit(options: EditClusterOptions): Promise<void> {
+    checkOptionNames("change the cluster", options, editClusterOptionNames);
+    const { shards } = options;
+    const request = { kind: "editCluster", shards } as const;
+    const what = `grow the cluster to ${shards} shards`;
+    await this.#core.shards.request(what, request, waitOf(options));
+  }
+
+  /**
+   * Moves all leaderships off a node, so that it can be stopped without disruption. The node
+   * remains a voting member.
+   *
+   * @param nodeId The node id.
+   * @param options Timeout and abort signal. Set `end` to let the node lead again.
+   * @returns Resolves when the change is committed. {@linkcode metadata} shows the leader of each
+   *   shard.
+   * @throws {FlowMQError} with code `invalidArgument` when the node does not exist, or no other
+   *   node can lead.
+   * @throws {RequestTimeoutError} when the request times out.
+   */
+  async drainNode(nodeId: number, options: DrainOptions = {}): Promise<void> {
+    checkOptionNames("drain a node", options, drainOptionNames);
+    const { end = false } = options;
+    const request = { kind: "drainNode", node: nodeId, isDrained: !end } as const;
+    const what = end ? `end the drain of node ${nodeId}` : `drain node ${nodeId}`;
+    await this.#core.shards.request(what, request, waitOf(options));
+  }
+
+  /**
+   * Permanently removes a node from the cluster. The node transfers its leaderships, its replicas
+   * are removed, and its process exits. Idempotent.
+   *
+   * @param nodeId The node id. The node may already be down.
+   * @param options Timeout and abort signal.
+   * @returns Resolves when the removal is committed. {@linkcode nodes} shows the progress, and
+   *   lists the node until it has left.
+   * @throws {FlowMQError} with code `invalidArgument` when a majority of the other nodes is not
+   *   reachable.
+   * @throws {RequestTimeoutError} when the request times out.
+   */
+  async removeNode(nodeId: number, options: WaitOptions = {}): Promise<void> {
+    checkOptionNames("remove a node", options, waitOptionNames);
+    const request = { kind: "removeNode", node: nodeId } as const;
+    await this.#core.shards.request(`remove node ${nodeId}`, request, options);
+  }
+
+  /**
+   * Finalizes a rolling upgrade that was deferred with `--hold-upgrade`, which enables the features
+   * of the version that all nodes now run. After this, no node can be downgraded. Idempotent.
+   *
+   * @param options Timeout and abort signal.
+   * @returns Resolves when the change is committed.
+   * @throws {FlowMQError} with code `unknownRequest` when the node that handles the request is too
+   *   old.
+   * @throws {RequestTimeoutError} when another node stays unreachable or runs an older version; see
+   *   `cause`.
+   */
+  async finishUpgrade(options: WaitOptions = {}): Promise<void> {
+    const request = { kind: "finishUpgrade" } as const;
+    await this.#core.shards.request("finish the upgrade", request, options);
+  }
+
+  /**
+   * Rebalances all queues across the shards while they are in use, for example after adding shards.
+   * Partitions move from the shards with the most partitions to those with the fewest, as with
+   * `Queue.move()`. Queues that are adding partitions are skipped.
+   *
+   * @param options The timeout for each request. Aborting `signal` only stops waiting: moves that
+   *   have started continue, and another call waits for the remaining ones.
+   * @returns The partitions that have moved.
+   * @throws {RequestTimeoutError} when the request times out.
+   */
+  async spreadQueues(options: WaitOptions = {}): Promise<MovedPartition[]> {
+    return await spreadQueues(this.#core, options);
+  }
+
+  /**
+   * Checks that the replicas of every shard are consistent. Each node hashes its state at the same
+   * log index.
+   *
+   * @param options How long to wait for unresponsive nodes.
+   * @returns The hashes of all nodes, by shard.
+   * @throws {RequestTimeoutError} when a shard has no leader.
+   */
+  async compareReplicas(options: WaitOptions = {}): Promise<ShardComparison[]> {
+    return await this.#core.keepAlive.during(() => compareReplicas(this.#core, options));
+  }
+}
+
+/** Fetches the member list as shard 0 stores it; `undefined` if the cluster has none yet. */
+export async function memberList(
+  core: ClientCore,
+  options: WaitOptions,
+): Promise<MemberList | undefined> {
+  return (await core.shards.request("list the nodes", { kind: "listMembers" }, options)).members;
+}
+
+/** Converts an entry of the member list to its public form. */
+export function clusterNode(
+  { id: nodeId, peerAddress, change, since = 0, missingFrom, isDrained = false }: ListedNode,
+  { followed }: MemberList,
+): ClusterNode {
+  const shardsLeft = followed.flatMap((revision, shard) =>
+    revision < since || missingFrom?.includes(shard) ? [shard] : []
+  );
+  return { nodeId, peerAddress, state: change ?? "member", shardsLeft, isDrained };
+}

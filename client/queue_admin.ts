@@ -1,0 +1,155 @@
+/**
+ * Creates, changes and deletes queues. `Client` documents each function.
+ *
+ * @module
+ */
+
+import type { GivenSettings } from "../queue/format/settings.ts";
+import { argumentTypeError, ErrorCode, type QueueInfo } from "../wire/mod.ts";
+import type { ClientCore } from "./cluster/core.ts";
+import {
+  checkDeleteQueueOptions,
+  deleteQueue as deleteUnconditionally,
+  deleteQueueIf,
+  type DeleteQueueOptions,
+} from "./cluster/queue_deletion.ts";
+import { createTemporaryQueue } from "./cluster/temporary_queues.ts";
+import { hasCode, QueueNotFoundError } from "./common/errors.ts";
+import { waitOf, type WaitOptions } from "./common/options.ts";
+import { warnOnce } from "./common/warnings.ts";
+import type { QueueHost } from "./queue_host.ts";
+import { checkBareTopicName } from "./topics/topic_requests.ts";
+
+/** A subset of a queue's settings, and changes to its tags. */
+export type SomeQueueSettings = {
+  readonly [Name in keyof GivenSettings]?: GivenSettings[Name] | undefined;
+};
+
+/** Options for `createQueue()`: queue settings, timeout and abort signal. */
+export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {
+  /**
+   * Deletes the queue when this client closes or its session expires. A failover does not delete
+   * it. Backups do not restore it.
+   *
+   * @default {false}
+   */
+  readonly temporary?: boolean | undefined;
+  /** If the queue exists, return it unchanged, whatever its settings. @default {false} */
+  readonly acceptExisting?: boolean | undefined;
+}
+
+/** Options for `editQueue()`: the settings to change, timeout and abort signal. */
+export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {}
+
+/** Extracts the queue settings that the caller specified. */
+function settingsOf(options: CreateQueueOptions): GivenSettings {
+  const {
+    signal: _signal,
+    timeoutMs: _timeoutMs,
+    temporary: _temporary,
+    acceptExisting: _accepts,
+    ...settings
+  } = options;
+  checkBareTopicName("deadLetterTopic", options.deadLetterTopic);
+  for (const tags of [options.tags, options.changeTags]) {
+    // Fail here, because nodes reject the whole frame if it contains the key `__proto__`.
+    if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
+    throw argumentTypeError("Cannot use __proto__ as a tag name: it is reserved");
+  }
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
+}
+
+export async function createQueue(
+  core: ClientCore,
+  name: string,
+  options: CreateQueueOptions,
+): Promise<QueueInfo> {
+  if (options.temporary) {
+    return await createTemporaryQueue(core, name, settingsOf(options), waitOf(options));
+  }
+  const { acceptExisting = false } = options;
+  const create = (accepts: boolean) =>
+    core.queues.create(name, settingsOf(options), accepts, waitOf(options));
+  try {
+    return await create(acceptExisting);
+  } catch (error) {
+    // Without settings, the request looks like a publisher's first use, which a node may disallow.
+    if (!acceptExisting || !hasCode(error, ErrorCode.queueNotFound)) throw error;
+    return await create(false);
+  }
+}
+
+export async function ensureQueue(
+  core: ClientCore,
+  name: string,
+  options: CreateQueueOptions,
+): Promise<QueueInfo> {
+  for (;;) {
+    try {
+      return await createQueue(core, name, options);
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.queueExists)) throw error;
+    }
+    try {
+      const info = await editQueue(core, name, await withoutShrinking(core, name, options));
+      if (info.settings.forDeadLetters && !options.forDeadLetters && options.maxDeliveries) {
+        warnOnce(
+          `maxDeliveries of ${name}`,
+          `ignores maxDeliveries of queue ${JSON.stringify(name)} and drops its rejected ` +
+            "messages, because it is a dead-letter queue (forDeadLetters). " +
+            "Set its deadLetterQueue to make it a work queue.",
+        );
+      }
+      return info;
+    } catch (error) {
+      // If the queue was deleted between the create and the edit, loop to create it again.
+      if (!(error instanceof QueueNotFoundError)) throw error;
+    }
+  }
+}
+
+/**
+ * Omits `partitions` from the options if the queue already has more, because an edit cannot
+ * remove partitions.
+ */
+async function withoutShrinking(
+  core: ClientCore,
+  name: string,
+  options: CreateQueueOptions,
+): Promise<CreateQueueOptions> {
+  if (options.partitions === undefined) return options;
+  const { settings } = await core.queues.refresh(name, waitOf(options));
+  return options.partitions < settings.partitions ? { ...options, partitions: undefined } : options;
+}
+
+export async function editQueue(
+  core: ClientCore,
+  name: string,
+  options: EditQueueOptions,
+): Promise<QueueInfo> {
+  const settings = settingsOf(options);
+  return await core.queues.edit(name, { settings }, waitOf(options));
+}
+
+export async function deleteQueue(
+  host: QueueHost,
+  name: string,
+  options: DeleteQueueOptions,
+): Promise<number | void> {
+  const { core } = host;
+  checkDeleteQueueOptions(options);
+  const { ifEmpty, ifUnused, ...wait } = options;
+  let isKept = false;
+  try {
+    if (ifEmpty === undefined && ifUnused === undefined) {
+      return await deleteUnconditionally(core, name, wait);
+    }
+    const queue = await core.queues.refresh(name, wait, "manage");
+    return await deleteQueueIf(core, queue, options);
+  } catch (error) {
+    isKept = hasCode(error, ErrorCode.queueNotEmpty, ErrorCode.queueInUse);
+    throw error;
+  } finally {
+    if (!isKept) host.invalidate(name);
+  }
+}

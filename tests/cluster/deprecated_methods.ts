@@ -1,0 +1,23 @@
+/** The deprecated methods of `Client`, each an alias for a method of one of its groups. */
+export const DEPRECATED_METHODS = [
+  "metadata",
+  "nodes",
+  "nodeStatus",
+  "editCluster",
+  "drainNode",
+  "removeNode",
+  "finishUpgrade",
+  "spreadQueues",
+  "compareReplicas",
+  "createTopic",
+  "ensureTopic",
+  "editTopic",
+  "deleteTopic",
+  "listTopics",
+  "createBatch",
+  "openBatch",
+  "batch",
+  "batches",
+  "waitForBatch",
+  "cancelBatch",
+] as const;
