@@ -17,7 +17,7 @@ export { QueueWatch } from "./cluster/queue_watch.ts";
 export { parseServer } from "./cluster/servers.ts";
 export { createTemporaryQueue, ownerChecked, ownsQueue } from "./cluster/temporary_queues.ts";
 export { Deadline } from "./common/deadline.ts";
-export { hasCode, isForbidden, withPermission } from "./common/errors.ts";
+export { hasCode, ifQueueExists, isForbidden, withPermission } from "./common/errors.ts";
 export { jobIdProblem, type JobTarget, jobTarget, parseJobId } from "./common/job_id.ts";
 export { clientLimits } from "./common/options.ts";
 export { ignoredTags } from "./common/reserved_tags.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import { coreOf } from "../../client/internal.ts";
-import { QueueNotFoundError, TopicNotFoundError } from "../../client/mod.ts";
+import { coreOf, ifQueueExists } from "../../client/internal.ts";
+import { TopicNotFoundError } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
@@ -102,13 +102,9 @@ export class Routing {
 
   /** Returns the queue, or nothing if there is none. */
   async #lookUp(target: Target): Promise<readonly Target[]> {
-    try {
-      const queue = await coreOf(this.#channel.client).queues.refresh(target.name, WAIT, "publish");
-      return queue.topic === undefined ? [target] : [];
-    } catch (error) {
-      if (error instanceof QueueNotFoundError) return [];
-      throw error;
-    }
+    const { queues } = coreOf(this.#channel.client);
+    const queue = await ifQueueExists(queues.refresh(target.name, WAIT, "publish"), undefined);
+    return queue !== undefined && queue.topic === undefined ? [target] : [];
   }
 
   async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {

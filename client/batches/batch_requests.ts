@@ -29,7 +29,7 @@ import {
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { partitionOf } from "../cluster/partitions.ts";
+import { partitionOf, requestPartition, withFreshQueue } from "../cluster/partitions.ts";
 import { Deadline } from "../common/deadline.ts";
 import { hasCode, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
 import { withJobId } from "../common/job_id.ts";
@@ -274,21 +274,23 @@ export async function listBatches(
 }
 
 /** The id of a batch, and the partitions that have had its members. */
-export function findMemberPlaces(
+export async function findMemberPlaces(
   core: ClientCore,
   id: string,
   options: WaitOptions,
 ): Promise<{ readonly batch: string; readonly places: readonly MemberPlace[] }> {
   const { place, ...secret } = targetOf(id);
-  const { queue, partition, offset } = place;
   const batch = formatMessageId(place);
-  return withFreshQueue(core, queue, async () => {
-    const info = await core.queues.find(queue, options, "publish", "consume");
-    const { id, shard } = partitionOf(info, partition, "find");
-    const request = { kind: "listMemberPlaces", partitionId: id, offset, ...secret } as const;
-    const what = `list the members of batch ${batch}`;
-    return { batch, places: (await core.shards.request(what, request, options, shard)).places };
-  });
+  const { reply: { places } } = await requestPartition(
+    core,
+    place,
+    `list the members of batch ${batch}`,
+    (partitionId) => ({ kind: "listMemberPlaces", partitionId, offset: place.offset, ...secret }),
+    options,
+    "publish",
+    "consume",
+  );
+  return { batch, places };
 }
 
 /** Parses a batch id or a ticket. */
@@ -309,7 +311,7 @@ const BATCH_VERBS = {
   cancelBatch: ["cancel", "publish", "manage"],
 } as const;
 
-function requestForBatch(
+async function requestForBatch(
   core: ClientCore,
   place: MessagePlace,
   verb: string,
@@ -318,30 +320,15 @@ function requestForBatch(
     | { readonly kind: "sealBatch"; readonly token: string; readonly count: number },
   options: WaitOptions,
 ): Promise<BatchStatus> {
-  const { queue, partition, offset } = place;
-  return withFreshQueue(core, queue, async () => {
-    const info = await core.queues.find(queue, options, ...BATCH_VERBS[fields.kind]);
-    const { id, shard } = partitionOf(info, partition, "find");
-    const request = { ...fields, partitionId: id, offset };
-    const what = `${verb} batch ${formatMessageId(place)}`;
-    const { batch } = await core.shards.request<typeof fields.kind>(what, request, options, shard);
-    return statusOf(queue, partition, batch);
-  });
-}
-
-/** Runs a request, and once more if the cached partitions of its queue were outdated. */
-export async function withFreshQueue<T>(
-  core: ClientCore,
-  queue: string,
-  request: () => Promise<T>,
-): Promise<T> {
-  try {
-    return await request();
-  } catch (error) {
-    if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-    core.queues.evict(queue);
-    return await request();
-  }
+  const { reply: { batch } } = await requestPartition<typeof fields.kind>(
+    core,
+    place,
+    `${verb} batch ${formatMessageId(place)}`,
+    (partitionId) => ({ ...fields, partitionId, offset: place.offset }),
+    options,
+    ...BATCH_VERBS[fields.kind],
+  );
+  return statusOf(place.queue, place.partition, batch);
 }
 
 function statusOf(

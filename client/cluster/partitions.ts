@@ -8,9 +8,19 @@
  * @module
  */
 
-import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts";
-import { FlowMQError } from "../common/errors.ts";
+import type { Verb } from "../../queue/tables/access.ts";
+import {
+  ErrorCode,
+  type PartitionInfo,
+  type QueueInfo,
+  type ReplyTo,
+  type RequestKind,
+  type TypedRequest,
+} from "../../wire/mod.ts";
+import { FlowMQError, hasCode } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
+import type { WaitOptions } from "../common/options.ts";
+import type { ClientCore } from "./core.ts";
 
 /** The partition of a producer or a consumer. */
 export interface PartitionLocation {
@@ -39,6 +49,50 @@ export function partitionOf(
       (count === 1 ? "only partition 0" : `partitions 0 to ${count - 1}`),
     { code: ErrorCode.partitionNotFound },
   );
+}
+
+/**
+ * Runs an operation that uses the cached info of a queue. If a partition is not found, the queue may
+ * have grown, moved or been re-created, so the operation runs once more with fresh info.
+ */
+export async function withFreshQueue<T>(
+  core: ClientCore,
+  queue: string,
+  operation: () => Promise<T>,
+): Promise<T> {
+  try {
+    return await operation();
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
+    core.queues.evict(queue);
+    return await operation();
+  }
+}
+
+/**
+ * Sends a request to a partition, by its number. Retries as {@linkcode withFreshQueue} does.
+ *
+ * @param what The operation, as in "Cannot {what} within 500 ms".
+ * @param request Builds the request from the partition id and the queue's partition count.
+ * @param needs The verbs that allow the operation; see `QueueCache.refresh()`.
+ * @throws {QueueNotFoundError} when the queue does not exist.
+ */
+export function requestPartition<K extends RequestKind>(
+  core: ClientCore,
+  { queue, partition: number }: { readonly queue: string; readonly partition: number },
+  what: string,
+  request: (partitionId: number, partitionCount: number) => TypedRequest<K>,
+  wait: WaitOptions,
+  ...needs: Verb[]
+): Promise<{ readonly reply: ReplyTo<K>; readonly partition: PartitionInfo }> {
+  return withFreshQueue(core, queue, async () => {
+    const info = await core.queues.find(queue, wait, ...needs);
+    const partition = partitionOf(info, number, "find");
+    const built = request(partition.id, info.partitions.length);
+    const moved = () => core.queues.evict(queue);
+    const reply = await core.shards.request(what, built, wait, partition.shard, { moved });
+    return { reply, partition };
+  });
 }
 
 /** Calls `request` for each shard of a queue, with the queue's partitions in that shard. */

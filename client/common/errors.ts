@@ -293,6 +293,16 @@ export function needsAttach({ code }: FlowMQError): boolean {
   return isRetryable(code) || code === ErrorCode.sessionNotFound;
 }
 
+/** Awaits a request about a queue. Returns `none` if the queue does not exist. */
+export async function ifQueueExists<T, N>(response: Promise<T>, none: N): Promise<T | N> {
+  try {
+    return await response;
+  } catch (error) {
+    if (!(error instanceof QueueNotFoundError)) throw error;
+    return none;
+  }
+}
+
 /**
  * Awaits a removal. Ignores "not found" if an earlier attempt, whose response was lost, may have
  * succeeded.

@@ -8,9 +8,9 @@ import type { MemberPlace } from "../../queue/format/job_batch.ts";
 import type { JobState } from "../../queue/format/job_status.ts";
 import { showValue } from "../../runtime/realms.ts";
 import { argumentRangeError, argumentTypeError, ErrorCode } from "../../wire/mod.ts";
-import { findMemberPlaces, withFreshQueue } from "../batches/batch_requests.ts";
+import { findMemberPlaces } from "../batches/batch_requests.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { partitionOf } from "../cluster/partitions.ts";
+import { requestPartition } from "../cluster/partitions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames } from "../common/option_names.ts";
@@ -95,28 +95,23 @@ export async function* batchMembers(
   }
 }
 
-function readPage(
+async function readPage(
   core: ClientCore,
   queue: string,
   number: number,
   fields: { batch: string; source: string; fromOffset: number; limit: number },
   wait: WaitOptions,
 ) {
-  return withFreshQueue(core, queue, async () => {
-    const partition = partitionOf(
-      await core.queues.find(queue, wait, "publish", "consume"),
-      number,
-      "find",
-    );
-    const page = await core.shards.request(
-      `list the members of batch ${fields.batch}`,
-      { kind: "listBatchMembers", partitionId: partition.id, ...fields },
-      wait,
-      partition.shard,
-      { moved: () => core.queues.evict(queue) },
-    );
-    return { ...page, partition };
-  });
+  const { reply, partition } = await requestPartition(
+    core,
+    { queue, partition: number },
+    `list the members of batch ${fields.batch}`,
+    (partitionId) => ({ kind: "listBatchMembers", partitionId, ...fields }),
+    wait,
+    "publish",
+    "consume",
+  );
+  return { ...reply, partition };
 }
 
 function compare(a: Omit<MemberPlace, "source">, b: Omit<MemberPlace, "source">): number {

@@ -6,7 +6,7 @@
 
 import type { ClientCore } from "../cluster/core.ts";
 import { ErrorCode, parseDeadLetterHeaders } from "../../wire/mod.ts";
-import { FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
+import { FlowMQError, hasCode, ifQueueExists, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";
 import { decodeText, valueOf } from "../consume/received_message.ts";
@@ -317,15 +317,5 @@ async function* peekLocation(
     // A missing dead-letter queue counts as empty, because it is only created with the first dead
     // letter.
     if (!(error instanceof QueueNotFoundError)) throw error;
-  }
-}
-
-/** Awaits a request about a dead-letter queue. Returns `none` if the queue does not exist yet. */
-export async function ifQueueExists<T, N>(response: Promise<T>, none: N): Promise<T | N> {
-  try {
-    return await response;
-  } catch (error) {
-    if (!(error instanceof QueueNotFoundError)) throw error;
-    return none;
   }
 }

@@ -19,6 +19,7 @@ import {
   asFlowMQError,
   FlowMQError,
   hasCode,
+  ifQueueExists,
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
@@ -27,7 +28,7 @@ import { checkDestructiveOptions, type OptionNames } from "../common/option_name
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/random_id.ts";
 import { type DeadLetterLocation, inEachLocation } from "./dead_letter_location.ts";
-import { ifQueueExists, locateDeadLetters, peekDeadLetters } from "./dead_letters.ts";
+import { locateDeadLetters, peekDeadLetters } from "./dead_letters.ts";
 import type { MessagePrecondition } from "./message_by_id.ts";
 import { peekQueue } from "./peek.ts";
 import { queueReport } from "./queue_report.ts";

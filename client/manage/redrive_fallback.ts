@@ -16,14 +16,13 @@ import {
   withoutDeadLetterHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { FlowMQError, hasCode } from "../common/errors.ts";
+import { FlowMQError, hasCode, ifQueueExists } from "../common/errors.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import { Consumer } from "../consume/consumer.ts";
 import type { Delivery, MessageToQueue } from "../consume/delivery.ts";
 import type { ReceivedMessage } from "../consume/received_message.ts";
 import type { DeadLetterLocation } from "./dead_letter_location.ts";
-import { ifQueueExists } from "./dead_letters.ts";
 import { incomingMessages } from "./incoming.ts";
 import { peekQueue } from "./peek.ts";
 import { type QueueReport, queueReport } from "./queue_report.ts";

@@ -16,10 +16,10 @@ import {
 } from "../../wire/mod.ts";
 import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { requestPartition } from "../cluster/partitions.ts";
 import { awaitRemoval, QueueNotFoundError } from "../common/errors.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/random_id.ts";
-import { requestFirstPartition } from "./first_partition.ts";
 import {
   type CheckedSchedule,
   checkSchedule,
@@ -283,7 +283,8 @@ export class Schedules<Body = string | Uint8Array> {
     options: WaitOptions,
     ...needs: Verb[]
   ): Promise<ReplyTo<K>> {
-    return await requestFirstPartition(this.#core, this.#queue, what, request, options, ...needs);
+    const first = { queue: this.#queue, partition: 0 };
+    return (await requestPartition(this.#core, first, what, request, options, ...needs)).reply;
   }
 }
 

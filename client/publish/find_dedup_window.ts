@@ -6,6 +6,7 @@
 
 import { ErrorCode, partitionOfKey } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { withFreshQueue } from "../cluster/partitions.ts";
 import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
 
@@ -23,12 +24,9 @@ export async function hasDedupWindow(
   wait: WaitOptions,
 ): Promise<boolean> {
   const what = `look up a deduplication key of queue ${JSON.stringify(queue)}`;
-  // A cached queue may have been moved or replaced since.
-  for (let isCached = true;; isCached = false) {
-    try {
-      const { partitions, growingFrom = partitions.length } = isCached
-        ? await core.queues.find(queue, wait)
-        : await core.queues.refresh(queue, wait);
+  try {
+    return await withFreshQueue(core, queue, async () => {
+      const { partitions, growingFrom = partitions.length } = await core.queues.find(queue, wait);
       // While partitions are being added, the window may not have reached the new one yet.
       const counts = [growingFrom, partitions.length];
       for (const number of new Set(counts.map((count) => partitionOfKey(key ?? unique, count)))) {
@@ -37,10 +35,10 @@ export async function hasDedupWindow(
         if ((await core.shards.request(what, request, wait, shard)).isOpen) return true;
       }
       return false;
-    } catch (error) {
-      if (hasCode(error, ErrorCode.queueNotFound, ErrorCode.unknownRequest)) return false;
-      if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-      if (!isCached) return false;
-    }
+    });
+  } catch (error) {
+    const { partitionNotFound, queueNotFound, unknownRequest } = ErrorCode;
+    if (hasCode(error, queueNotFound, partitionNotFound, unknownRequest)) return false;
+    throw error;
   }
 }

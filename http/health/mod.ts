@@ -7,7 +7,8 @@
  * @module
  */
 
-import { type Client, FlowMQError, QueueNotFoundError, type TopicInfo } from "../../client/mod.ts";
+import { ifQueueExists } from "../../client/internal.ts";
+import { type Client, FlowMQError, type TopicInfo } from "../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import { matches } from "../../queue/routing/glob.ts";
 import {
@@ -117,12 +118,8 @@ async function partitionsOf(client: Client, patterns: readonly string[]): Promis
       .flatMap(({ partitions }) => partitions.map(({ id }) => id));
   }
   const found = await Promise.all(patterns.map(async (name) => {
-    try {
-      return (await client.queue(name).info(options)).partitions;
-    } catch (error) {
-      if (error instanceof QueueNotFoundError) return [];
-      throw error;
-    }
+    const report = await ifQueueExists(client.queue(name).info(options), undefined);
+    return report?.partitions ?? [];
   }));
   return [...new Set(found.flat().map(({ partitionId }) => partitionId))];
 }

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type Client, type DeleteQueueOptions, QueueNotFoundError } from "../../../mod.ts";
+import { ifQueueExists } from "../../../client/internal.ts";
+import type { Client, DeleteQueueOptions } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { switchFlag } from "../../flags/flags.ts";
@@ -53,13 +54,7 @@ async function removeQueue(
   name: string,
   conditions: DeleteQueueOptions,
 ): Promise<boolean> {
-  try {
-    await client.deleteQueue(name, conditions);
-    return true;
-  } catch (error) {
-    if (error instanceof QueueNotFoundError) return false;
-    throw error;
-  }
+  return await ifQueueExists(client.deleteQueue(name, conditions).then(() => true), false);
 }
 
 export const queueRm = clusterCommand({

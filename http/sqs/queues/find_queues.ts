@@ -4,8 +4,8 @@
  * @module
  */
 
-import { coreOf, hasCode } from "../../../client/internal.ts";
-import { ErrorCode, type QueueInfo, QueueNotFoundError } from "../../../client/mod.ts";
+import { coreOf, hasCode, ifQueueExists } from "../../../client/internal.ts";
+import { ErrorCode, type QueueInfo } from "../../../client/mod.ts";
 import type { Verb } from "../../../queue/mod.ts";
 import type { ReplyTo } from "../../../wire/mod.ts";
 import type { Call } from "../protocol/call.ts";
@@ -34,12 +34,8 @@ export async function findQueue(
   name: string,
   ...needs: Verb[]
 ): Promise<QueueInfo | undefined> {
-  try {
-    return await coreOf(call.client).queues.refresh(name, call.wait, ...needs);
-  } catch (error) {
-    if (error instanceof QueueNotFoundError) return undefined;
-    throw error;
-  }
+  const { queues } = coreOf(call.client);
+  return await ifQueueExists(queues.refresh(name, call.wait, ...needs), undefined);
 }
 
 /**
