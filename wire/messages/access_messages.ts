@@ -52,7 +52,9 @@ export const accessRequests = {
     "addToken?": newToken,
   }, "userReply"],
   /** Like `setUser`, where the new token is an SQS access key. Older nodes reject it as unknown. */
-  setUserWithKey: [73, { ...change, addToken: { ...newToken, secret: text } }, "userReply"],
+  setUserWithKey: [73, { ...change, addToken: { ...newToken, secret: text } }, "userReply", {
+    needs: "accessKeys",
+  }],
   removeUser: [71, { name: text }, "done"],
   listUsers: [72, {}, "userList", "reads"],
 } as const;

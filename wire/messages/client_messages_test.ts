@@ -20,6 +20,7 @@ import {
   type ServerReply,
   settleAndPublishExtended,
   settleByReturn,
+  versionFor,
 } from "./client_messages.ts";
 import { ErrorCode, errorName } from "../format/error_codes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
@@ -669,6 +670,10 @@ const replies: ServerReply[] = [
   },
   { kind: "error", code: 99, name: "internal", message: "oh", maybeApplied: true },
 ];
+
+Deno.test("an SQS access key is reported as needing 0.3.0, not 0.2.0", () => {
+  assertEquals(versionFor("setUserWithKey"), "0.3.0");
+});
 
 Deno.test("every request round-trips through encodeRequest() and decodeRequest()", () => {
   assertEquals(
