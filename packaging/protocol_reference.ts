@@ -5,7 +5,7 @@
  * @module
  */
 
-import { PERMISSIONS } from "../broker/clients/permissions.ts";
+import { REQUESTS } from "../broker/dispatch/request_table.ts";
 import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
 import { VERBS } from "../queue/tables/access.ts";
 import { repositoryRoot } from "../tests/paths.ts";
@@ -111,8 +111,8 @@ function requestRows(): Row[] {
     settleByReturn,
   }).map(
     ([name, type]) => {
-      const kind = (variants[name] ?? name) as keyof typeof PERMISSIONS;
-      const [, ...verbs] = PERMISSIONS[kind];
+      const kind = (variants[name] ?? name) as keyof typeof REQUESTS;
+      const [, ...verbs] = REQUESTS[kind].permission;
       const reply = requests[kind]?.[2] ?? (kind === "publish" ? "published" : "settled");
       return [
         name,

@@ -6,7 +6,7 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { AUDITED_KINDS, PERMISSIONS } from "../broker/clients/permissions.ts";
+import { AUDITED_KINDS, REQUESTS } from "../broker/dispatch/request_table.ts";
 import { commands } from "../cli/commands/mod.ts";
 import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
 import { LEVEL_VERSIONS } from "../queue/format/feature_level.ts";
@@ -43,7 +43,7 @@ Deno.test("docs/reference/protocol.md has the permission of every request", () =
   const documented = new Map(
     table("reference/protocol.md", "request", "type").map(([kind, , takes]) => [kind, takes]),
   );
-  for (const [kind, [, ...verbs]] of Object.entries(PERMISSIONS)) {
+  for (const [kind, { permission: [, ...verbs] }] of Object.entries(REQUESTS)) {
     const expected = verbs.length === VERBS.length
       ? "any"
       : verbs.map((verb) => `\`${verb}\``).join(" or ") || "–";

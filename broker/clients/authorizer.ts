@@ -13,7 +13,7 @@ import { type ClientRequest, commandPartitionId, publishSessionId } from "../../
 import type { WallClock } from "../cluster/cluster_clock.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { PeerLogin } from "../common/peer_login.ts";
-import { type Denial, denialOf, loginDenial } from "./permissions.ts";
+import { type Denial, denialOf, loginDenial, type Permission } from "./permissions.ts";
 
 export class Authorizer {
   readonly #shard: { readonly machine: ShardMachine };
@@ -74,29 +74,29 @@ export class Authorizer {
   }
 
   /** Returns why a request is denied; `undefined` if it is allowed. */
-  denial(link: ClientLink, request: ClientRequest): Denial | undefined {
+  denial(link: ClientLink, request: ClientRequest, permission: Permission): Denial | undefined {
     if (this.isUnrestricted(link)) return undefined;
     if (request.kind !== "publish" && request.kind !== "settle") {
-      return this.#authorize(link, request);
+      return this.#authorize(link, request, permission);
     }
     const { command } = request;
     const sessionId = publishSessionId(command);
     const cacheKey = 2 * commandPartitionId(command) + (request.kind === "publish" ? 1 : 0);
     let known = this.#cache.get(link);
     if (known?.get(cacheKey) === sessionId) return undefined;
-    const denial = this.#authorize(link, request);
+    const denial = this.#authorize(link, request, permission);
     if (denial !== undefined) return denial;
     if (known === undefined) this.#cache.set(link, known = new Map());
     known.set(cacheKey, sessionId);
     return undefined;
   }
 
-  #authorize(link: ClientLink, request: ClientRequest): Denial | undefined {
+  #authorize(link: ClientLink, request: ClientRequest, permission: Permission): Denial | undefined {
     const peerLogin = this.peerLoginOf(link);
     if (peerLogin !== undefined) return peerDenial(peerLogin, request);
     const user = this.userOf(link);
     if (user === undefined) return loginDenial(link.tokenHash);
-    return denialOf(user, request, this.#shard.machine);
+    return denialOf(user, request, permission, this.#shard.machine);
   }
 }
 

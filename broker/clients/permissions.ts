@@ -1,7 +1,8 @@
 /**
- * The permission table, with one row per request. `queue/tables/access.ts` defines the verbs.
+ * Checks a user against the permission that a request declares (`broker/requests/`).
+ * `queue/tables/access.ts` defines the verbs.
  *
- * Rules beyond the table:
+ * Rules beyond the declarations:
  *
  * - A session belongs to the user who opened it, and is invisible to other users.
  * - An ack that publishes also needs `publish` on each target queue. So does a setting that routes
@@ -45,9 +46,7 @@ import {
   decodeSettleAndPublish,
   defaultLimits,
   type ErrorName,
-  isReadOnly,
   publishSessionId,
-  type RequestKind,
   type RequestOf,
 } from "../../wire/mod.ts";
 import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
@@ -75,149 +74,13 @@ type Scope<Request> =
     : never);
 
 /** A scope, and the verbs of which one is required. */
-type Row<Request> = readonly [about: Scope<Request>, ...verbs: Verb[]];
-
-export const PERMISSIONS: {
-  readonly [Kind in ClientRequest["kind"]]: Row<RequestOf<Kind>>;
-} = {
-  hello: ["login"],
-  ping: ["login"],
-  metadata: ["login"],
-  whoAmI: ["login"],
-  nodeStatus: ["cluster", "monitor"],
-  stateHash: ["cluster", "admin"],
-  markState: ["cluster", "admin"],
-  editCluster: ["cluster", "admin"],
-  finishUpgrade: ["cluster", "admin"],
-  holdShard: ["cluster", "admin"],
-  captureState: ["cluster", "admin"],
-  readCapture: ["cluster", "admin"],
-  joinCluster: ["cluster", "admin"],
-  removeNode: ["cluster", "admin"],
-  drainNode: ["cluster", "admin"],
-  listMembers: ["cluster", "monitor"],
-
-  openSession: ["login"],
-  attachSession: ["login"],
-  closeSession: ["login"],
-  attachConsumer: ["partition", "consume"],
-  controlConsumer: ["partition", "consume"],
-  detachConsumer: ["login"],
-
-  publish: ["partition", "publish"],
-  settle: ["partition", "consume"],
-  settleAndPublish: ["partition", "consume"],
-  receive: ["partition", "consume"],
-  reportProgress: ["partition", "consume"],
-  awaitMessages: ["partition", "consume"],
-  endWait: ["login"],
-
-  createQueue: ["queue", "manage"],
-  editQueue: ["queue", "manage"],
-  moveQueue: ["queue", "manage"],
-  cancelMove: ["queue", "manage"],
-  deleteQueue: ["queue", "manage"],
-  createTemporaryQueue: ["queue", "manage"],
-  retirePartition: ["partition", "manage"],
-  findQueue: ["queue", ...VERBS],
-  listQueues: ["login"],
-  queueStats: ["login"],
-  queueStorage: ["login"],
-  inspect: ["login"],
-  trend: ["login"],
-  purgePartition: ["partition", "manage"],
-  emptyPartition: ["partition", "manage"],
-  removeMessage: ["partition", "cancel", "manage"],
-  promoteMessage: ["partition", "manage"],
-  cancelJob: ["partition", "cancel", "manage"],
-  replay: ["partition", "manage"],
-
-  createTopic: ["topic", "manage"],
-  deleteTopic: ["topic", "manage"],
-  findTopic: ["topic", ...VERBS],
-  listTopics: ["login"],
-  subscribe: ["topic", "consume"],
-  unsubscribe: ["topic", "consume", "manage"],
-  listSubscriptions: ["login"],
-  route: ["topic", "publish"],
-
-  addSchedule: ["partition", "publish"],
-  ensureSchedule: ["partition", "publish"],
-  removeSchedule: ["partition", "publish", "manage"],
-  pauseSchedule: ["partition", "publish", "manage"],
-  resumeSchedule: ["partition", "publish", "manage"],
-  listSchedules: ["partition", ...VERBS],
-
-  startRedrive: ["partition", "consume"],
-  startSelectiveRedrive: ["partition", "consume"],
-  cancelRedrive: ["partition", "consume", "manage"],
-  listRedrives: ["partition", "consume", "manage"],
-
-  createBatch: ["partition", "publish"],
-  sealBatch: ["partition", "publish"],
-  cancelBatch: ["partition", "cancel", "publish", "manage"],
-  findBatch: ["partition", ...VERBS],
-  listBatches: ["partition", ...VERBS],
-  listMemberPlaces: ["partition", "publish", "consume"],
-  listBatchMembers: ["partition", "publish", "consume"],
-
-  peek: ["partition", "consume"],
-  findJob: ["partition", "publish", "consume"],
-  findCustomJob: ["partition", "publish", "consume"],
-  findMessage: ["partition", "consume"],
-  messageHistory: ["partition", "consume"],
-  findDedupWindow: ["partition", "publish"],
-  incoming: ["queue", "consume"],
-
-  restoreQueue: ["cluster", "admin"],
-  restorePartition: ["cluster", "admin"],
-  endRestoration: ["cluster", "admin"],
-  stageQueue: ["cluster", "admin"],
-  commitRestoration: ["cluster", "admin"],
-  abortRestoration: ["cluster", "admin"],
-  renewRestoration: ["cluster", "admin"],
-  listRestorations: ["cluster", "admin"],
-  countInTransit: ["cluster", "admin"],
-  recordBackup: ["cluster", "admin"],
-  restoreUsers: ["cluster", "admin"],
-
-  setUser: ["cluster", "admin"],
-  setUserWithKey: ["cluster", "admin"],
-  removeUser: ["cluster", "admin"],
-  listUsers: ["cluster", "admin"],
-};
-
-/** Requests that need a permission and are not reads, but are not administrative actions either. */
-const NOT_AUDITED: ReadonlySet<ClientRequest["kind"]> = new Set([
-  // Publishing and consuming.
-  "publish",
-  "settle",
-  "settleAndPublish",
-  "reportProgress",
-  "attachConsumer",
-  "controlConsumer",
-  "receive",
-  "awaitMessages",
-  "createBatch",
-  "sealBatch",
-  // Comparing replicas, which changes no data.
-  "markState",
-  "stateHash",
-  // Intermediate steps of a backup or a restore, whose first and last requests are audited.
-  "holdShard",
-  "readCapture",
-  "restorePartition",
-  "renewRestoration",
-]);
-
-/** The requests in the audit log. A new request is audited by default if it needs a permission and is not a read. */
-export const AUDITED_KINDS: readonly ClientRequest["kind"][] =
-  (Object.keys(PERMISSIONS) as ClientRequest["kind"][]).filter((kind) =>
-    PERMISSIONS[kind][0] !== "login" && !NOT_AUDITED.has(kind) && !isReadOnly(kind as RequestKind)
-  );
+export type Permission<Request = ClientRequest> = readonly [
+  about: Scope<Request>,
+  ...verbs: Verb[],
+];
 
 /** The first publish or consumer creates its queue, so those permissions also allow creating it. */
-const FIRST_USE: Row<RequestOf<"createQueue">> = ["queue", "publish", "consume", "manage"];
+const FIRST_USE: Permission<RequestOf<"createQueue">> = ["queue", "publish", "consume", "manage"];
 
 /** The error for a request that is not permitted. */
 export interface Denial {
@@ -243,13 +106,14 @@ export function loginDenial(tokenHash: string | undefined): Denial {
 export function denialOf(
   user: string,
   request: ClientRequest,
+  permission: Permission,
   machine: ShardMachine,
 ): Denial | undefined {
   const sessionId = sessionOf(request);
   if (sessionId !== undefined && !ownsSession(user, sessionId, machine)) {
     return { name: "sessionNotFound", message: `Session ${sessionId} not found` };
   }
-  const missing = missingFor(user, request, machine);
+  const missing = missingFor(user, request, permission, machine);
   if (missing === undefined) return undefined;
   if ("partitionId" in missing) {
     const message = `Partition ${missing.partitionId} not found in this shard`;
@@ -263,6 +127,7 @@ export function denialOf(
 function missingFor(
   user: string,
   request: ClientRequest,
+  permission: Permission,
   machine: ShardMachine,
 ): MissingPermission | { readonly partitionId: number } | undefined {
   const { access } = machine;
@@ -283,7 +148,7 @@ function missingFor(
   if (isReplyByName(request, machine) && access.allowsSome(user, "consume")) return undefined;
   const hasDefaultSettings = request.kind === "createQueue" &&
     Object.keys(request.settings).length === 0;
-  const [about, ...verbs] = hasDefaultSettings ? FIRST_USE : PERMISSIONS[request.kind];
+  const [about, ...verbs] = hasDefaultSettings ? FIRST_USE : permission;
   if (about === "login") return undefined;
   if (about === "cluster") {
     const [verb] = verbs as [Verb];

@@ -29,12 +29,13 @@ import {
   requestDetails,
   targetOf,
 } from "../clients/audited_request.ts";
-import { AUDITED_KINDS } from "../clients/permissions.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { logAudit } from "../common/audit_entry.ts";
 import type { Logger } from "../common/logger.ts";
 
 export interface AuditHost {
+  /** The requests to log. */
+  readonly kinds: readonly ClientRequest["kind"][];
   readonly router: RequestRouter;
   readonly clock: Clock;
   readonly log: Logger;
@@ -42,10 +43,6 @@ export interface AuditHost {
   /** The queue of a partition, if this thread has its shard or the catalog. */
   queueOf(shard: number, partitionId: number): string | undefined;
 }
-
-/** Indexed by frame type, so that a publish or an ack pays for one array read. */
-const IS_AUDITED = new Uint8Array(256);
-for (const kind of AUDITED_KINDS) IS_AUDITED[RequestType[kind]] = 1;
 
 /** How long to wait for the outcome of a request after its client has disconnected. */
 export const ORPHAN_MS_MAX = 5_000;
@@ -110,6 +107,8 @@ interface Rejections {
 /** A router for client connections that logs audited requests and passes all others through. */
 export class AuditLog implements RequestRouter {
   readonly #host: AuditHost;
+  /** Indexed by frame type, so that a publish or an ack pays for one array read. */
+  readonly #isAudited = new Uint8Array(256);
   /** The open links of each client. */
   readonly #links = new Map<ClientLink, Set<AuditedLink>>();
   readonly #rejections = new Map<string, Rejections>();
@@ -117,11 +116,12 @@ export class AuditLog implements RequestRouter {
 
   constructor(host: AuditHost) {
     this.#host = host;
+    for (const kind of host.kinds) this.#isAudited[RequestType[kind]] = 1;
   }
 
   request(client: ClientLink, frame: Frame): void {
     const { router } = this.#host;
-    const request = IS_AUDITED[frame.type] === 1 ? decoded(frame) : undefined;
+    const request = this.#isAudited[frame.type] === 1 ? decoded(frame) : undefined;
     if (request === undefined) return router.request(client, frame);
     if (isCapture(request)) this.#endCapture(client, frame.shard);
     const user = this.#host.userOf(client.tokenHash) ?? null;

@@ -10,6 +10,7 @@ import {
 import { rejectNotLeader, rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
+import { AUDITED_KINDS } from "../dispatch/request_table.ts";
 import { AuditLog, ORPHAN_MS_MAX, REJECTIONS } from "./audit_log.ts";
 
 const DELETE = { kind: "deleteQueue", name: "jobs" } as const;
@@ -22,6 +23,7 @@ function setUp() {
   const replies: Uint8Array[] = [];
   let routed: [ClientLink, Frame];
   const audit = new AuditLog({
+    kinds: AUDITED_KINDS,
     router: { request: (...call) => routed = call, closed: (link) => closed.push(link) },
     clock,
     log: { ...silentLogger, info: (_, fields) => lines.push(fields!) },

@@ -7,7 +7,7 @@
 
 import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import type { ClientRequest, Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
+import type { Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
 import {
   rejectNoShard,
   rejectNotLeader,
@@ -18,9 +18,9 @@ import {
 import type { ClientLink } from "../cluster/client_link.ts";
 import { isInternal } from "../cluster/internal_client.ts";
 import type { OutgoingRelay } from "../connections/outgoing_relay.ts";
-import { serveReplicaRequest } from "../requests/node_commands.ts";
-import { isForNode, isOpenTo, readRequest } from "../requests/request_handler.ts";
-import type { ShardRequest } from "../requests/shard_requests.ts";
+import { isForNode, isOpenTo, readRequest } from "../dispatch/request_handler.ts";
+import { REQUESTS } from "../dispatch/request_table.ts";
+import type { NodeKind } from "../requests/declaration.ts";
 import type { Shard } from "../shard/shard.ts";
 import { ShardProxy } from "../threads/shard_threads.ts";
 import { NodeReport, type ReportContext } from "./node_report.ts";
@@ -51,36 +51,31 @@ export class NodeRequests {
     }
     const request = readRequest(link, frame);
     if (request === undefined) return;
+    if (!isForNode(frame)) return this.#relay(link, frame, shard);
+    const { permission, serveReplica } = REQUESTS[request.kind];
+    // The connection has already authenticated the client.
+    const denial = permission[0] === "login"
+      ? undefined
+      : this.#host.thread.runner.get(0)?.authorizer.denial(link, request, permission);
+    if (denial !== undefined) return rejectRequest(link, frame, denial.name, denial.message);
+    if (serveReplica === undefined) return this.#serve(link, frame, request as RequestOf<NodeKind>);
+    if (shard === undefined) return this.#rejectNoShard(link, frame);
+    if (shard instanceof ShardProxy) return this.#toThread(link, frame, shard);
+    serveReplica(link, frame, shard, request);
+  }
+
+  #serve(link: ClientLink, frame: Frame, request: RequestOf<NodeKind>): void {
     switch (request.kind) {
       case "metadata":
         return respond(link, frame, { kind: "metadataReply", ...this.report.metadata(link) });
       case "whoAmI":
         return respond(link, frame, this.#host.thread.logins.whoAmI(link.tokenHash));
       case "nodeStatus":
-        if (this.#denies(link, frame, request)) return;
         return this.#serveNodeStatus(link, frame, request.nodeId);
-      case "stateHash":
-      case "captureState":
-      case "readCapture":
-        if (this.#denies(link, frame, request)) return;
-        if (shard === undefined) return this.#rejectNoShard(link, frame);
-        if (shard instanceof ShardProxy) return this.#toThread(link, frame, shard);
-        return serveReplicaRequest(link, frame, shard, request);
       default:
-        // Threads handle pings, and connections handle the hello. Any other node-level request
-        // needs a case here.
-        request satisfies ShardRequest | RequestOf<"ping" | "hello">;
-        return this.#relay(link, frame, shard);
+        // Threads handle pings, and connections handle the hello.
+        request satisfies RequestOf<"ping" | "hello">;
     }
-  }
-
-  /**
-   * Rejects a node-level request if the client lacks permission. Returns whether it was rejected.
-   */
-  #denies(link: ClientLink, frame: Frame, request: ClientRequest): boolean {
-    const denial = this.#host.thread.runner.get(0)?.authorizer.denial(link, request);
-    if (denial !== undefined) rejectRequest(link, frame, denial.name, denial.message);
-    return denial !== undefined;
   }
 
   /** Relays a request to the thread or node that leads its shard, or rejects it. */

@@ -4,29 +4,64 @@
  * @module
  */
 
-import type { InspectReply, InspectRequest, PeekQuery } from "../../wire/mod.ts";
+import type { InspectReply, InspectRequest, PeekQuery, RequestOf } from "../../wire/mod.ts";
+import type { incomingRequests } from "../../wire/messages/incoming_messages.ts";
+import type { inspectRequests } from "../../wire/messages/inspect_messages.ts";
+import type { trendRequests } from "../../wire/messages/trend_messages.ts";
 import type { Clock } from "../../runtime/runtime.ts";
-import { withDates } from "../time/dates.ts";
-import { inspectPartitions, messageHistory, withJobMemory } from "./inspect.ts";
-import type { Shard } from "../shard/shard.ts";
+import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { findMessage, peek } from "./peek.ts";
+import { listIncoming } from "../inspection/incoming.ts";
+import { inspectPartitions, messageHistory, withJobMemory } from "../inspection/inspect.ts";
+import { findMessage, peek } from "../inspection/peek.ts";
+import type { Shard } from "../shard/shard.ts";
+import { withDates } from "../time/dates.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+import { serveTrend } from "./trend.ts";
+
+type Kind = keyof (typeof inspectRequests & typeof incomingRequests & typeof trendRequests);
+
+export const inspectionDeclarations: Declarations<Kind> = {
+  peek: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
+  findMessage: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
+  messageHistory: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
+  findDedupWindow: { permission: ["partition", "publish"], isBulky: false, serve: serveInspection },
+  inspect: { permission: ["login"], isBulky: true, serve: inspect },
+  incoming: { permission: ["queue", "consume"], isBulky: true, serve: incoming },
+  trend: { permission: ["login"], isBulky: true, serve: serveTrend },
+};
+
+function inspect(call: ShardCall, request: RequestOf<"inspect">): void {
+  const { length } = request.partitionIds;
+  if (length > STATS_COUNT_MAX) return rejectTooMany(call.link, call.frame, length);
+  serveInspection(call, request);
+}
+
+function incoming(call: ShardCall, request: RequestOf<"incoming">): void {
+  call.readAsync(async () => {
+    const page = await listIncoming(call.shard, request, call.host.clock);
+    call.respond({ kind: "incomingReply", ...page });
+  });
+}
+
+/** Serves a peek or inspect request, limited to the partitions that are visible to the client. */
+function serveInspection(call: ShardCall, request: InspectRequest): void {
+  call.readAsync(async () => {
+    const visible = request.kind === "inspect"
+      ? { ...request, partitionIds: call.visible(request.partitionIds) }
+      : request;
+    const reply = await responseOf(call.shard, visible, call.host.clock, call.link);
+    if (reply === undefined) return call.reject("partitionNotFound", "Partition not found");
+    call.respond(withDates(reply, call.shard.machine.calendarAheadMs));
+  });
+}
 
 /**
  * Builds the response; `undefined` if the partition does not exist.
  *
  * @param caller If this client disconnects, the work stops and the response may be incomplete.
  */
-export async function serveInspection(
-  shard: Shard,
-  request: InspectRequest,
-  clock: Clock,
-  caller: ClientLink,
-): Promise<InspectReply | undefined> {
-  const reply = await responseOf(shard, request, clock, caller);
-  return reply && withDates(reply, shard.machine.calendarAheadMs);
-}
-
 async function responseOf(
   shard: Shard,
   request: InspectRequest,

@@ -7,12 +7,8 @@
 import type { JobBatch } from "../../queue/batches/job_batch.ts";
 import { parseTicket } from "../../queue/format/job_batch.ts";
 import { batchNotFound } from "../../queue/machine/job_batch_commands.ts";
-import {
-  type Feature,
-  type FoundJob,
-  hasFeature,
-  type PartitionIdentity,
-} from "../../queue/mod.ts";
+import type { FoundJob, PartitionIdentity } from "../../queue/mod.ts";
+import { VERBS } from "../../queue/tables/access.ts";
 import {
   COMMAND_BOUNDS,
   encodeCreateBatch,
@@ -22,17 +18,65 @@ import {
   type RequestOf,
   utf8Length,
 } from "../../wire/mod.ts";
+import type { jobBatchRequests } from "../../wire/messages/job_batch_messages.ts";
 import { type Applied, rejectDiskFull, rejectOutcome } from "../clients/responses.ts";
-import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "./incoming.ts";
+import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "../inspection/incoming.ts";
 import { withDates } from "./job_requests.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+import { rejectTopicAsQueue } from "./topic_requests.ts";
 
 /** The most batches in one page of a list. */
 const PAGE_BATCHES_MAX = 1_000;
 
-export function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
+export const jobBatchDeclarations: Declarations<keyof typeof jobBatchRequests> = {
+  createBatch: {
+    permission: ["partition", "publish"],
+    isAudited: false,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "unknown",
+    serve: createBatch,
+  },
+  sealBatch: {
+    permission: ["partition", "publish"],
+    isAudited: false,
+    belowLevel: "unknown",
+    serve: changeBatch,
+  },
+  cancelBatch: {
+    permission: ["partition", "cancel", "publish", "manage"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: changeBatch,
+  },
+  findBatch: {
+    permission: ["partition", ...VERBS],
+    isBulky: false,
+    belowLevel: "unknown",
+    serve: findBatch,
+  },
+  listBatches: {
+    permission: ["partition", ...VERBS],
+    isBulky: true,
+    belowLevel: "unknown",
+    serve: listBatches,
+  },
+  listMemberPlaces: {
+    permission: ["partition", "publish", "consume"],
+    isBulky: true,
+    belowLevel: "unknown",
+    serve: listMemberPlaces,
+  },
+  listBatchMembers: {
+    permission: ["partition", "publish", "consume"],
+    isBulky: true,
+    belowLevel: "unknown",
+    serve: listBatchMembers,
+  },
+};
+
+function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
   const { link, frame, shard, host } = call;
-  if (rejectBeforeUpgrade(call)) return;
   const { partitionId, token, unique, priority, body, headers } = request;
   if (parseTicket(`${token}:q/0/0`)?.token !== token || priority > COMMAND_BOUNDS.priorityMax) {
     return call.reject(
@@ -69,11 +113,10 @@ export function createBatch(call: ShardCall, request: RequestOf<"createBatch">):
   });
 }
 
-export function changeBatch(
+function changeBatch(
   call: ShardCall,
   request: RequestOf<"sealBatch" | "cancelBatch">,
 ): void {
-  if (rejectBeforeUpgrade(call)) return;
   const applied = (done: Applied) => respondWithBatch(call, done);
   if (request.kind === "sealBatch") return call.propose(request, applied);
   const { token, ...command } = request;
@@ -82,7 +125,7 @@ export function changeBatch(
   readBatch(call, request, () => call.propose(command, applied));
 }
 
-export function findBatch(call: ShardCall, request: RequestOf<"findBatch">): void {
+function findBatch(call: ShardCall, request: RequestOf<"findBatch">): void {
   readBatch(call, request, (batch) => call.respond({ kind: "batchReply", batch: batch.info() }));
 }
 
@@ -99,7 +142,7 @@ function readBatch(
   });
 }
 
-export function listBatches(call: ShardCall, request: RequestOf<"listBatches">): void {
+function listBatches(call: ShardCall, request: RequestOf<"listBatches">): void {
   const { partitionId, fromOffset, unfinished } = request;
   readPartition(call, partitionId, () => {
     const found = call.shard.machine.jobBatches.batchesOf(partitionId).values()
@@ -114,8 +157,7 @@ export function listBatches(call: ShardCall, request: RequestOf<"listBatches">):
   });
 }
 
-export function listMemberPlaces(call: ShardCall, request: RequestOf<"listMemberPlaces">): void {
-  if (rejectBeforeUpgrade(call, "memberLists")) return;
+function listMemberPlaces(call: ShardCall, request: RequestOf<"listMemberPlaces">): void {
   readBatch(call, request, ({ offset }, { id, queueName, number }) => {
     const places = call.shard.machine.jobBatches.placesOf(id, offset);
     if (places !== undefined) return call.respond({ kind: "memberPlaces", places });
@@ -127,8 +169,7 @@ export function listMemberPlaces(call: ShardCall, request: RequestOf<"listMember
   });
 }
 
-export function listBatchMembers(call: ShardCall, request: RequestOf<"listBatchMembers">): void {
-  if (rejectBeforeUpgrade(call, "memberLists")) return;
+function listBatchMembers(call: ShardCall, request: RequestOf<"listBatchMembers">): void {
   const { partitionId, batch, source, fromOffset, limit } = request;
   readPartition(call, partitionId, ({ queueName, settings: { resultTtlMs } }) => {
     const { machine } = call.shard;
@@ -170,7 +211,6 @@ function readPartition(
   partitionId: number,
   serve: (identity: PartitionIdentity) => void,
 ): void {
-  if (rejectBeforeUpgrade(call)) return;
   call.read(() => {
     const { machine } = call.shard;
     // The partition may have begun to move while the read waited.
@@ -181,15 +221,6 @@ function readPartition(
     if (identity !== undefined) return serve(identity);
     call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`);
   });
-}
-
-function rejectBeforeUpgrade(
-  { link, frame, shard }: ShardCall,
-  feature: Feature = "jobBatches",
-): boolean {
-  if (hasFeature(shard.machine.level, feature)) return false;
-  rejectUnsupported(link, frame, shard, feature);
-  return true;
 }
 
 function respondWithBatch(call: ShardCall, { reply }: Applied): void {

@@ -4,16 +4,36 @@
  * @module
  */
 
-import { type FoundJob, hasFeature, isPendingJob } from "../../queue/mod.ts";
+import { type FoundJob, isPendingJob } from "../../queue/mod.ts";
 import { COMMAND_BOUNDS, type RequestOf, utf8Length } from "../../wire/mod.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { jobRequests } from "../../wire/messages/job_messages.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
 
-export function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob">): void {
+export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
+  findJob: {
+    permission: ["partition", "publish", "consume"],
+    isBulky: false,
+    belowLevel: "served",
+    serve: findJob,
+  },
+  findCustomJob: {
+    permission: ["partition", "publish", "consume"],
+    isBulky: false,
+    belowLevel: "unknown",
+    serve: findJob,
+  },
+  reportProgress: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    belowLevel: "unknown",
+    serve: reportProgress,
+  },
+};
+
+function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob">): void {
   const { link, shard } = call;
   const { partitionId, waitMs = 0 } = request;
-  if (request.kind === "findCustomJob" && !hasFeature(shard.machine.level, "customJobIds")) {
-    return rejectUnsupported(link, call.frame, shard, "customJobIds");
-  }
   const find = (): FoundJob | undefined => {
     const partition = shard.machine.partition(partitionId);
     return request.kind === "findJob"
@@ -30,8 +50,7 @@ export function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCus
     }
     const wake = (isLeader: boolean): void => {
       if (!isLeader) return call.rejectNotLeader();
-      // The user may have lost the permission while waiting.
-      const denial = shard.authorizer.denial(link, request);
+      const denial = call.denial();
       if (denial === undefined) respond(call, partitionId, find());
       else call.reject(denial.name, denial.message);
     };
@@ -59,10 +78,7 @@ export function withDates({ shard }: ShardCall, job: FoundJob): FoundJob {
   };
 }
 
-export function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): void {
-  if (!hasFeature(call.shard.machine.level, "jobRecords")) {
-    return rejectUnsupported(call.link, call.frame, call.shard, "jobRecords");
-  }
+function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): void {
   if (!request.values.every(isProgress)) {
     const message = `Progress must be JSON of up to ${COMMAND_BOUNDS.progressBytesMax} bytes`;
     return call.reject("invalidArgument", message);

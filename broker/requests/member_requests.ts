@@ -11,12 +11,41 @@ import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { isReachableFrom, isWildcard, parseAddress } from "../../runtime/address.ts";
 import type { RequestOf } from "../../wire/mod.ts";
+import type { memberRequests } from "../../wire/messages/member_messages.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import { pickVoters } from "../common/member_rules.ts";
+import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 
+export const memberDeclarations: Declarations<keyof typeof memberRequests> = {
+  joinCluster: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "atProposal",
+    serve: joinCluster,
+  },
+  removeNode: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "atProposal",
+    serve: removeNode,
+  },
+  drainNode: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "atProposal",
+    serve: drainNode,
+  },
+  listMembers: {
+    permission: ["cluster", "monitor"],
+    isBulky: false,
+    belowLevel: "served",
+    serve: listMembers,
+  },
+};
+
 /** Assigns a joining node its ID, and responds with the cluster's identity and members. */
-export function joinCluster(
+function joinCluster(
   call: ShardCall,
   { peerAddress, incarnation }: RequestOf<"joinCluster">,
 ): void {
@@ -110,16 +139,16 @@ export function lostNodeAt(
 }
 
 /** Starts removing a node. */
-export function removeNode(call: ShardCall, request: RequestOf<"removeNode">): void {
+function removeNode(call: ShardCall, request: RequestOf<"removeNode">): void {
   propose(call, request, removalBlocker);
 }
 
 /** Starts or ends a drain, which moves all shard leadership off a node. */
-export function drainNode(call: ShardCall, request: RequestOf<"drainNode">): void {
+function drainNode(call: ShardCall, request: RequestOf<"drainNode">): void {
   propose(call, request, request.isDrained ? drainBlocker : () => undefined);
 }
 
-export function listMembers(call: ShardCall): void {
+function listMembers(call: ShardCall): void {
   call.read(() => {
     const { members } = call.shard.machine;
     call.respond({ kind: "memberListReply", ...(members && { members }) });

@@ -9,9 +9,12 @@
 
 import { hasFeature, jobSettingsOf, type Reply, SettleOperation } from "../../queue/mod.ts";
 import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../wire/mod.ts";
+import type { receiveRequests } from "../../wire/messages/receive_messages.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
 import type { Shard } from "../shard/shard.ts";
+import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
+import { rejectTopicAsQueue } from "./topic_requests.ts";
 
 /**
  * No more messages are added once a response reaches this size. A single message can be up to half
@@ -21,8 +24,25 @@ const RECEIVED_BYTES_SOFT = 4 << 20;
 
 type Received = Extract<Reply, { kind: "received" }>;
 
+export const receiveDeclarations: Declarations<keyof typeof receiveRequests> = {
+  receive: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "atProposal",
+    serve: receive,
+  },
+  awaitMessages: {
+    permission: ["partition", "consume"],
+    isBulky: false,
+    belowLevel: "served",
+    serve: awaitMessages,
+  },
+  endWait: { permission: ["login"], isBulky: false, belowLevel: "served", serve: endWait },
+};
+
 /** Leases messages that are ready, and sends them. */
-export function receive(call: ShardCall, request: RequestOf<"receive">): void {
+function receive(call: ShardCall, request: RequestOf<"receive">): void {
   const { shard } = call;
   const { partitionId } = request;
   const { uses, longPolls: waits } = shard.clients;
@@ -120,7 +140,7 @@ function lastAttemptsOf(
 }
 
 /** Long poll: responds when one of the partitions has messages. */
-export function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): void {
+function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): void {
   const { link, shard } = call;
   const { waitId, partitions, waitMs } = request;
   const { longPolls: waits, uses } = shard.clients;
@@ -140,7 +160,7 @@ export function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages
   });
 }
 
-export function endWait(call: ShardCall, { waitId }: RequestOf<"endWait">): void {
+function endWait(call: ShardCall, { waitId }: RequestOf<"endWait">): void {
   const end = () => call.shard.clients.longPolls.end(call.link, waitId);
   const respond = () => call.respond({ kind: "messagesAwaited", partitions: [] });
   if (end()) return respond();

@@ -17,7 +17,7 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import { ShardClients } from "../shard/shard_clients.ts";
-import { RequestHandler, type RequestHost } from "./request_handler.ts";
+import { RequestHandler, type RequestHost } from "../dispatch/request_handler.ts";
 
 /** A leader with one message in partition 1, whose commands are applied when they are proposed. */
 class Rig {

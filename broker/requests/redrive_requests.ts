@@ -4,41 +4,59 @@
  * @module
  */
 
-import {
-  type CommandOf,
-  hasFeature,
-  type Redrive,
-  type RedriveDetails,
-  type RedriveInfo,
-} from "../../queue/mod.ts";
+import type { CommandOf, Redrive, RedriveDetails, RedriveInfo } from "../../queue/mod.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import type { RequestOf } from "../../wire/mod.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { redriveRequests } from "../../wire/messages/redrive_messages.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+import { rejectTopicAsQueue } from "./topic_requests.ts";
 import type { LogDates } from "../common/running_shard.ts";
 
-export function startRedrive(
+export const redriveDeclarations: Declarations<keyof typeof redriveRequests> = {
+  startRedrive: {
+    permission: ["partition", "consume"],
+    isAudited: true,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "unknown",
+    serve: startRedrive,
+  },
+  startSelectiveRedrive: {
+    permission: ["partition", "consume"],
+    isAudited: true,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "unknown",
+    serve: startRedrive,
+  },
+  cancelRedrive: {
+    permission: ["partition", "consume", "manage"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: propose,
+  },
+  listRedrives: {
+    permission: ["partition", "consume", "manage"],
+    isBulky: false,
+    belowLevel: "served",
+    serve: listRedrives,
+  },
+};
+
+function startRedrive(
   call: ShardCall,
   request: RequestOf<"startRedrive" | "startSelectiveRedrive">,
 ): void {
-  const { link, frame, shard } = call;
-  if (request.kind !== "startRedrive" && !hasFeature(shard.machine.level, "selectiveRedrives")) {
-    return rejectUnsupported(link, frame, shard, "selectiveRedrives");
-  }
   // Dead letters go only to queues that this user may publish to. `undefined` if the cluster has no
   // users.
-  const user = shard.authorizer.userOf(link);
+  const user = call.shard.authorizer.userOf(call.link);
   propose(call, { ...request, kind: "startRedrive", ...(user === undefined ? {} : { user }) });
-}
-
-export function cancelRedrive(call: ShardCall, request: RequestOf<"cancelRedrive">): void {
-  propose(call, request);
 }
 
 /**
  * Lists the redrives of a partition. An awaited redrive (one whose client waits for the result) is
  * listed only while it runs, or if requested by ID.
  */
-export function listRedrives(
+function listRedrives(
   call: ShardCall,
   { partitionId, id }: RequestOf<"listRedrives">,
 ): void {
@@ -60,13 +78,9 @@ export function listRedrives(
 }
 
 function propose(call: ShardCall, command: CommandOf<"startRedrive" | "cancelRedrive">): void {
-  const { link, frame, shard } = call;
-  if (!hasFeature(shard.machine.level, "redrives")) {
-    return rejectUnsupported(link, frame, shard, "redrives");
-  }
   call.propose(command, ({ reply }) => {
     if (reply.kind !== "redrive") return call.rejectWithReply(reply);
-    call.respond({ kind: "redriveReply", redrive: infoOf(reply.redrive, shard) });
+    call.respond({ kind: "redriveReply", redrive: infoOf(reply.redrive, call.shard) });
   });
 }
 

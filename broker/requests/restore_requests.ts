@@ -19,17 +19,87 @@ import {
   decodeCommand,
   type RequestOf,
 } from "../../wire/mod.ts";
-import { RESTORE_NAMES_MAX, type UsedIds } from "../../wire/messages/restore_messages.ts";
+import {
+  RESTORE_NAMES_MAX,
+  type restoreRequests,
+  type UsedIds,
+} from "../../wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
 import { firstIds } from "../restore/first_ids.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
+import { changeUsers } from "./access_requests.ts";
+import type { Declarations } from "./declaration.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
 
-export function renewRestoration(
+export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
+  restoreQueue: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: restoreQueue,
+  },
+  // Of a restore's steps, the repeated ones are not audited.
+  restorePartition: {
+    permission: ["cluster", "admin"],
+    isAudited: false,
+    belowLevel: "atProposal",
+    serve: restorePartition,
+  },
+  endRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
+  },
+  stageQueue: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: restoreQueue,
+  },
+  commitRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose({ ...request, shardCount: call.host.shardCount() }),
+  },
+  abortRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose(request),
+  },
+  renewRestoration: {
+    permission: ["cluster", "admin"],
+    isAudited: false,
+    belowLevel: "served",
+    serve: renewRestoration,
+  },
+  listRestorations: {
+    permission: ["cluster", "admin"],
+    isBulky: false,
+    belowLevel: "served",
+    serve: listRestorations,
+  },
+  countInTransit: {
+    permission: ["cluster", "admin"],
+    isBulky: false,
+    belowLevel: "served",
+    serve: countInTransit,
+  },
+  restoreUsers: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: changeUsers,
+  },
+};
+
+function renewRestoration(
   call: ShardCall,
   { restoration }: RequestOf<"renewRestoration">,
 ): void {
@@ -38,7 +108,7 @@ export function renewRestoration(
   call.respond({ kind: "done", term, index: machine.appliedIndex });
 }
 
-export function listRestorations(call: ShardCall): void {
+function listRestorations(call: ShardCall): void {
   call.read(() => {
     const { machine: { catalog, level }, reconcilers } = call.shard;
     const open = [...catalog?.restorations ?? []].slice(0, RESTORES_LISTED_MAX);
@@ -51,7 +121,7 @@ export function listRestorations(call: ShardCall): void {
   });
 }
 
-export function countInTransit(call: ShardCall, { after = "" }: RequestOf<"countInTransit">): void {
+function countInTransit(call: ShardCall, { after = "" }: RequestOf<"countInTransit">): void {
   call.read(() => {
     const { machine } = call.shard;
     const rest = [
@@ -76,7 +146,7 @@ export function countInTransit(call: ShardCall, { after = "" }: RequestOf<"count
   });
 }
 
-export function restoreQueue(
+function restoreQueue(
   call: ShardCall,
   { usedIds, ...request }: RequestOf<"restoreQueue" | "stageQueue"> & {
     readonly usedIds?: UsedIds;
@@ -92,7 +162,7 @@ export function restoreQueue(
 }
 
 /** Proposes restored data, using the same commands as a partition move. */
-export function restorePartition(
+function restorePartition(
   call: ShardCall,
   { arrival }: RequestOf<"restorePartition">,
 ): void {

@@ -5,10 +5,10 @@
  * @module
  */
 
-import { hasFeature } from "../../queue/mod.ts";
 import {
   type CommandOf,
   FEATURES,
+  hasFeature,
   isSameSchedule,
   levelOfScheduled,
   type Schedule,
@@ -16,14 +16,59 @@ import {
   type ScheduleTiming,
   scheduleTimingProblem,
 } from "../../queue/mod.ts";
+import { VERBS } from "../../queue/tables/access.ts";
 import { ROUTING_KEY_HEADER } from "../../queue/format/topic.ts";
-import { type ClientRequest, encodeHeaders, measureMessage } from "../../wire/mod.ts";
+import { encodeHeaders, measureMessage, type RequestOf } from "../../wire/mod.ts";
+import type { scheduleRequests } from "../../wire/messages/schedule_messages.ts";
 import { readTiming } from "../time/schedule_dialects.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import type { Shard } from "../shard/shard.ts";
+import type { Declarations } from "./declaration.ts";
 import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
 
-type RequestOf<Kind extends ClientRequest["kind"]> = Extract<ClientRequest, { kind: Kind }>;
+export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> = {
+  addSchedule: {
+    permission: ["partition", "publish"],
+    isAudited: true,
+    precheck: rejectUnsupportedMessage,
+    serve: addSchedule,
+  },
+  ensureSchedule: {
+    permission: ["partition", "publish"],
+    isAudited: true,
+    precheck: rejectUnsupportedMessage,
+    belowLevel: "unknown",
+    serve: addSchedule,
+  },
+  removeSchedule: {
+    permission: ["partition", "publish", "manage"],
+    isAudited: true,
+    serve: proposeSchedule,
+  },
+  pauseSchedule: {
+    permission: ["partition", "publish", "manage"],
+    isAudited: true,
+    serve: proposeSchedule,
+  },
+  resumeSchedule: {
+    permission: ["partition", "publish", "manage"],
+    isAudited: true,
+    serve: resumeSchedule,
+  },
+  listSchedules: { permission: ["partition", ...VERBS], isBulky: true, serve: listSchedules },
+};
+
+/** Rejects a message whose options need a higher feature level. Returns whether it did. */
+function rejectUnsupportedMessage(
+  { link, frame, shard }: ShardCall,
+  { message }: RequestOf<"addSchedule" | "ensureSchedule">,
+): boolean {
+  const level = levelOfScheduled(message);
+  const isUnsupported = shard.machine.level < level;
+  const feature = level === FEATURES.highPriorities ? "highPriorities" : "scheduleUpdates";
+  if (isUnsupported) rejectUnsupported(link, frame, shard, feature);
+  return isUnsupported;
+}
 
 /**
  * Adds a schedule unless an identical one exists. `ensureSchedule` also updates an existing one.
@@ -32,14 +77,6 @@ export function addSchedule(
   call: ShardCall,
   request: RequestOf<"addSchedule" | "ensureSchedule">,
 ): void {
-  const level = Math.max(
-    request.kind === "ensureSchedule" ? FEATURES.scheduleUpdates : 0,
-    levelOfScheduled(request.message),
-  );
-  if (call.shard.machine.level < level) {
-    const feature = level === FEATURES.highPriorities ? "highPriorities" : "scheduleUpdates";
-    return rejectUnsupported(call.link, call.frame, call.shard, feature);
-  }
   const problem = sizeProblem(call.shard, request);
   if (problem !== undefined) return call.reject("messageTooLarge", problem);
   withNextMs(call, () => timingOf(call.shard, request), (nextMs, timing) => {
@@ -65,7 +102,7 @@ function sizeProblem(
 }
 
 /** Resumes a paused schedule from its next future due time. */
-export function resumeSchedule(call: ShardCall, request: RequestOf<"resumeSchedule">): void {
+function resumeSchedule(call: ShardCall, request: RequestOf<"resumeSchedule">): void {
   call.read(() => {
     const schedule = call.shard.machine.schedules.find(request.partitionId, request.id);
     // Let the state machine produce the error for a missing schedule.
@@ -77,7 +114,7 @@ export function resumeSchedule(call: ShardCall, request: RequestOf<"resumeSchedu
   });
 }
 
-export function listSchedules(
+function listSchedules(
   call: ShardCall,
   { partitionId }: RequestOf<"listSchedules">,
 ): void {
@@ -96,7 +133,7 @@ export function listSchedules(
 }
 
 /** Proposes a schedule command, and responds with the resulting schedule. */
-export function proposeSchedule(
+function proposeSchedule(
   call: ShardCall,
   command: CommandOf<"addSchedule" | "removeSchedule" | "pauseSchedule" | "resumeSchedule">,
 ): void {

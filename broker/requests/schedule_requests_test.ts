@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { CommandOf, ScheduledMessage, ScheduleTiming } from "../../queue/mod.ts";
 import { decodeFrame, decodeReply, type Frame, type RequestOf } from "../../wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import { RequestDispatcher } from "../dispatch/request_dispatcher.ts";
 import { addSchedule } from "./schedule_requests.ts";
 import type { Shard } from "../shard/shard.ts";
 import { type ServingHost, ShardCall } from "./shard_call.ts";
@@ -21,7 +22,7 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
   const request = { kind: "addSchedule", partitionId: 1, id: "weekly", timing, message } as const;
   const stub = shard as unknown as Shard;
   addSchedule(
-    new ShardCall({} as ClientLink, {} as Frame, stub, {} as ServingHost, request),
+    new ShardCall({} as ClientLink, {} as Frame, stub, {} as ServingHost, request, ["login"]),
     request,
   );
   return commands[0]!;
@@ -63,12 +64,15 @@ Deno.test("schedule fields that older nodes would ignore are rejected until all 
     hasBegunTerm: true,
     clusterFacts: { includes: (level: number) => level <= agreed },
     machine,
+    access: { isOpen: true },
+    authorizer: { denial: () => undefined },
+    clients: { moved: { tryForward: () => false } },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),
   } as unknown as Shard;
   const ask = (request: RequestOf<"addSchedule" | "ensureSchedule">) => {
     const frame = { correlationId: 1, shard: 0 } as Frame;
     const client = link as unknown as ClientLink;
-    addSchedule(new ShardCall(client, frame, shard, {} as ServingHost, request), request);
+    new RequestDispatcher({} as ServingHost).serve(client, frame, shard, request);
   };
   const wanted = { partitionId: 1, id: "a", timing: { everyMs: 1_000 } };
   const message: ScheduledMessage = { headers: {}, body: new Uint8Array() };

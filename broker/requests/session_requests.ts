@@ -6,11 +6,34 @@
 
 import { type CommandOf, hasFeature } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
+import type { sessionRequests } from "../../wire/messages/session_messages.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { type Applied, rejectConflict } from "../clients/responses.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+import { rejectTopicAsQueue } from "./topic_requests.ts";
 
-export function openSession(call: ShardCall, request: RequestOf<"openSession">): void {
+export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
+  openSession: { permission: ["login"], isAudited: false, serve: openSession },
+  attachSession: { permission: ["login"], isAudited: false, serve: attachSession },
+  closeSession: { permission: ["login"], isAudited: false, serve: closeSession },
+  attachConsumer: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    precheck: rejectTopicAsQueue,
+    serve: attachConsumer,
+  },
+  controlConsumer: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    precheck: rejectTopicAsQueue,
+    belowLevel: "unknown",
+    serve: controlConsumer,
+  },
+  detachConsumer: { permission: ["login"], isAudited: false, serve: detachConsumer },
+};
+
+function openSession(call: ShardCall, request: RequestOf<"openSession">): void {
   const { link, shard: { clients, authorizer: permits } } = call;
   // `undefined` if the cluster has no users.
   const user = permits.userOf(link);
@@ -49,7 +72,7 @@ async function openInNewShard(
   }
 }
 
-export function attachSession(call: ShardCall, request: RequestOf<"attachSession">): void {
+function attachSession(call: ShardCall, request: RequestOf<"attachSession">): void {
   const { link, shard: { clients, machine } } = call;
   const { kind, sessionId } = request;
   clients.bindings.attaching(sessionId, link);
@@ -61,7 +84,7 @@ export function attachSession(call: ShardCall, request: RequestOf<"attachSession
   }, () => clients.bindings.attachingEnded(sessionId, link));
 }
 
-export function closeSession(call: ShardCall, request: RequestOf<"closeSession">): void {
+function closeSession(call: ShardCall, request: RequestOf<"closeSession">): void {
   const { link, shard: { clients } } = call;
   const { sessionId } = request;
   clients.moved.closeSession(sessionId, link, () => {
@@ -72,7 +95,7 @@ export function closeSession(call: ShardCall, request: RequestOf<"closeSession">
   });
 }
 
-export function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
+function attachConsumer(call: ShardCall, request: RequestOf<"attachConsumer">): void {
   const { held: _, partitionCount: __, jobSettings: ___, ...command } = request;
   proposeAttach(call, command, request, (done) => call.respondDone(done));
 }
@@ -100,11 +123,8 @@ function proposeAttach(
   });
 }
 
-export function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">): void {
+function controlConsumer(call: ShardCall, request: RequestOf<"controlConsumer">): void {
   const { shard } = call;
-  if (!hasFeature(shard.machine.level, "consumerControl")) {
-    return rejectUnsupported(call.link, call.frame, shard, "consumerControl");
-  }
   const { partitionId } = request;
   const { uses, longPolls } = shard.clients;
   const isPlainPull = request.pull === true && request.held === undefined &&
@@ -141,5 +161,13 @@ function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">):
     if (ready !== undefined) return respond();
     // Stopping the last consumer has deleted the queue (`autoDelete`).
     shard.reconcilers.retirements.whenInCatalog(request.partitionId, respond);
+  });
+}
+
+/** If that deletes the queue (`autoDelete`), responds once its name no longer refers to it. */
+function detachConsumer(call: ShardCall, request: RequestOf<"detachConsumer">): void {
+  call.propose(request, (done) => {
+    const { retirements } = call.shard.reconcilers;
+    retirements.whenInCatalog(request.partitionId, () => call.respondDone(done));
   });
 }

@@ -23,6 +23,7 @@ import {
   type ServerReply,
   type WireLimits,
 } from "../../wire/mod.ts";
+import type { Denial, Permission } from "../clients/permissions.ts";
 import {
   type Applied,
   rejectNotLeader,
@@ -95,6 +96,7 @@ export class ShardCall {
   readonly shard: Shard;
   readonly host: ServingHost;
   readonly #request: ClientRequest;
+  readonly #permission: Permission;
 
   constructor(
     link: ClientLink,
@@ -102,12 +104,19 @@ export class ShardCall {
     shard: Shard,
     host: ServingHost,
     request: ClientRequest,
+    permission: Permission,
   ) {
     this.link = link;
     this.frame = frame;
     this.shard = shard;
     this.host = host;
     this.#request = request;
+    this.#permission = permission;
+  }
+
+  /** Authorizes the request again, because the client's permissions may change while it waits. */
+  denial(): Denial | undefined {
+    return this.shard.authorizer.denial(this.link, this.#request, this.#permission);
   }
 
   /** Whether a queue is visible to the client. */
@@ -188,7 +197,7 @@ export class ShardCall {
       // Wait for pending user changes, because `serve` may propose a command that would follow them
       // in the log.
       shard.access.whenOpen(() => {
-        const denial = shard.authorizer.denial(link, this.#request);
+        const denial = this.denial();
         if (denial === undefined) serve();
         else this.reject(denial.name, denial.message);
       });

@@ -5,7 +5,8 @@
  */
 
 import { TOPIC_PREFIX, topicOptionsProblem, topicTarget } from "../../queue/format/topic.ts";
-import { hasFeature, indexByName, type QueueInfo, type TopicInfo } from "../../queue/mod.ts";
+import { indexByName, type QueueInfo, type TopicInfo } from "../../queue/mod.ts";
+import { VERBS } from "../../queue/tables/access.ts";
 import {
   isDeletedExchange,
   restoreRejection,
@@ -13,11 +14,13 @@ import {
   topicDifferences,
   topicNotFound,
 } from "../../queue/topics/topics.ts";
-import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
+import type { RequestOf } from "../../wire/mod.ts";
+import type { topicRequests } from "../../wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags, warnOfReservedTags } from "../clients/tag_edits.ts";
-import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
 
 /** The approximate size of a page, chosen so that encoding it takes only a few milliseconds. */
@@ -28,8 +31,66 @@ const PAGE_ITEMS = 1_000;
 
 const BLOCKED_QUEUES_MAX = 10;
 
-export function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
-  if (rejectWithoutTopics(call)) return;
+export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
+  createTopic: {
+    permission: ["topic", "manage"],
+    isAudited: true,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: createTopic,
+  },
+  findTopic: {
+    permission: ["topic", ...VERBS],
+    isBulky: false,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: findTopic,
+  },
+  deleteTopic: {
+    permission: ["topic", "manage"],
+    isAudited: true,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: (call, request) => call.propose(request),
+  },
+  listTopics: {
+    permission: ["login"],
+    isBulky: true,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: listTopics,
+  },
+  subscribe: {
+    permission: ["topic", "consume"],
+    isAudited: true,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: changeSubscription,
+  },
+  unsubscribe: {
+    permission: ["topic", "consume", "manage"],
+    isAudited: true,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: changeSubscription,
+  },
+  listSubscriptions: {
+    permission: ["login"],
+    isBulky: true,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: listSubscriptions,
+  },
+  route: {
+    permission: ["topic", "publish"],
+    isBulky: false,
+    precheck: rejectOutsideCatalog,
+    belowLevel: "unknown",
+    serve: route,
+  },
+};
+
+function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const { topic, options, portTags } = request;
   const target = { kind: "topic", name: topicTarget(topic), portTags } as const;
   if (request.ifExists === "update") {
@@ -71,7 +132,6 @@ export function serveUnchangedTopic(
   request: RequestOf<"createTopic">,
   denial: Denial,
 ): void {
-  if (rejectWithoutTopics(call)) return;
   const problem = topicOptionsProblem(request.options);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
   call.read(() => {
@@ -88,7 +148,7 @@ export function serveUnchangedTopic(
   });
 }
 
-export function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
+function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
   readTopic(call, topic, (entry) => {
     const info = call.shard.machine.topicInfo(entry);
     const blocked = blockedQueues(call, info);
@@ -120,27 +180,21 @@ function blockedQueues(
   return Array.from(obstacles, ([queue, obstacle]) => ({ queue, obstacle }));
 }
 
-export function deleteTopic(call: ShardCall, request: RequestOf<"deleteTopic">): void {
-  if (!rejectWithoutTopics(call)) call.propose(request);
-}
-
-export function changeSubscription(
+function changeSubscription(
   call: ShardCall,
   request: RequestOf<"subscribe" | "unsubscribe">,
 ): void {
-  if (rejectWithoutTopics(call)) return;
   call.propose(request, ({ reply }) => {
     if (reply.kind !== "subscription") return call.rejectWithReply(reply);
     call.respond({ kind: "subscriptionReply", changed: reply.changed });
   });
 }
 
-export function route(call: ShardCall, request: RequestOf<"route">): void {
+function route(call: ShardCall, request: RequestOf<"route">): void {
   readTopic(call, request.topic, (info) => routeMessages(call, info, request.messages));
 }
 
-export function listTopics(call: ShardCall, { after = "" }: RequestOf<"listTopics">): void {
-  if (rejectWithoutTopics(call)) return;
+function listTopics(call: ShardCall, { after = "" }: RequestOf<"listTopics">): void {
   call.read(() => {
     const { machine } = call.shard;
     const all = machine.catalog!.list();
@@ -163,7 +217,7 @@ export function listTopics(call: ShardCall, { after = "" }: RequestOf<"listTopic
 }
 
 /** Lists only the subscriptions whose topic and target the client may both see. */
-export function listSubscriptions(call: ShardCall, request: RequestOf<"listSubscriptions">): void {
+function listSubscriptions(call: ShardCall, request: RequestOf<"listSubscriptions">): void {
   const serve = () => {
     const { topics } = call.shard.machine.catalog!;
     const { target } = request;
@@ -187,28 +241,17 @@ export function listSubscriptions(call: ShardCall, request: RequestOf<"listSubsc
     call.respond({ kind: "subscriptionList", subscriptions });
   };
   if (request.topic !== undefined) readTopic(call, request.topic, serve);
-  else if (!rejectWithoutTopics(call)) call.read(serve);
+  else call.read(serve);
 }
 
-/** Requests about a partition that make no sense for a topic, because it keeps no messages. */
-const QUEUE_ONLY_KINDS: ReadonlySet<ClientRequest["kind"]> = new Set([
-  "attachConsumer",
-  "controlConsumer",
-  "receive",
-  "purgePartition",
-  "emptyPartition",
-  "retirePartition",
-  "replay",
-  "createBatch",
-  "startRedrive",
-  "startSelectiveRedrive",
-]);
-
-/** Rejects a request that treats a topic as a queue. Returns whether it did. */
-export function rejectTopicAsQueue(call: ShardCall, request: ClientRequest): boolean {
+/** Rejects a request that treats a topic as a queue, because a topic keeps no messages. */
+export function rejectTopicAsQueue(
+  call: ShardCall,
+  { partitionId }: { readonly partitionId: number },
+): boolean {
   const { machine } = call.shard;
-  if (!machine.catalog?.topics.size || !QUEUE_ONLY_KINDS.has(request.kind)) return false;
-  const identity = machine.identity((request as { partitionId: number }).partitionId);
+  if (!machine.catalog?.topics.size) return false;
+  const identity = machine.identity(partitionId);
   if (identity === undefined || !machine.catalog.topics.owns(identity)) return false;
   const message = `${JSON.stringify(identity.queueName)} is a topic, which keeps no messages. ` +
     "Subscribe a queue to it, and use that queue";
@@ -218,7 +261,6 @@ export function rejectTopicAsQueue(call: ShardCall, request: ClientRequest): boo
 
 /** A linearizable read, so it sees every confirmed change, even right after a failover. */
 function readTopic(call: ShardCall, topic: string, serve: (info: QueueInfo) => void): void {
-  if (rejectWithoutTopics(call)) return;
   call.read(() => {
     const info = call.shard.machine.catalog!.topics.find(topic);
     const rejection = info === undefined ? topicNotFound(topic) : restoreRejection(info);
@@ -237,13 +279,10 @@ function respondWithTopic(
   call.respond({ kind: "topicReply", topic, created, ...(changed && { changed }) });
 }
 
-/** Rejects a request if this shard has no topics to offer. Returns whether it did. */
-function rejectWithoutTopics(call: ShardCall): boolean {
+/** Rejects a request that was sent to a shard without the catalog. Returns whether it did. */
+function rejectOutsideCatalog(call: ShardCall): boolean {
   const { id, machine } = call.shard;
-  if (machine.catalog === undefined) {
-    call.reject("invalidArgument", `Wrong shard ${id}: the catalog is in shard 0`);
-  } else if (!hasFeature(machine.level, "topics")) {
-    rejectUnsupported(call.link, call.frame, call.shard, "topics");
-  } else return false;
+  if (machine.catalog !== undefined) return false;
+  call.reject("invalidArgument", `Wrong shard ${id}: the catalog is in shard 0`);
   return true;
 }

@@ -6,11 +6,14 @@
 
 import { isReplyQueue } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
+import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { Slices } from "../common/slices.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** Responds with this node's history of the requested partitions, or of all. */
 export function serveTrend(call: ShardCall, { partitions }: RequestOf<"trend">): void {
+  const { length } = partitions ?? [];
+  if (length > STATS_COUNT_MAX) return rejectTooMany(call.link, call.frame, length);
   call.readAsync(async () => {
     const { shard: { flow: { flows, trend }, machine }, host: { clock } } = call;
     // Reply queues and topics are omitted, as in the queue list.

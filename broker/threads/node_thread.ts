@@ -28,10 +28,11 @@ import { ClientListener } from "../connections/client_listener.ts";
 import { Logins } from "../connections/logins.ts";
 import { Relays } from "../connections/relay.ts";
 import type { RelayEnds, RelayHost } from "../connections/relay_host.ts";
+import { RequestHandler, type RequestHost } from "../dispatch/request_handler.ts";
+import { AUDITED_KINDS } from "../dispatch/request_table.ts";
 import { PING_INTERVAL_MS } from "../peers/outgoing_stream.ts";
 import { type LocalNodeState, NodeStateAnnouncer } from "../peers/node_state_announcer.ts";
 import type { PeerConnections } from "../peers/peer_network.ts";
-import { RequestHandler, type RequestHost } from "../requests/request_handler.ts";
 import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
@@ -183,6 +184,7 @@ export class NodeThread {
       address,
     });
     const audit = new AuditLog({
+      kinds: AUDITED_KINDS,
       router,
       clock,
       log,

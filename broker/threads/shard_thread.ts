@@ -32,8 +32,8 @@ import type { ShardObserver } from "../common/observer.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
 import type { Relays } from "../connections/relay.ts";
 import type { LocalNodeState } from "../peers/node_state_announcer.ts";
-import { isForReplica, serveReplicaRequest } from "../requests/node_commands.ts";
-import { isForNode, readRequest } from "../requests/request_handler.ts";
+import { isForNode, readRequest } from "../dispatch/request_handler.ts";
+import { REQUESTS } from "../dispatch/request_table.ts";
 import { isCorruption } from "../shard/replica_opener.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
@@ -319,9 +319,7 @@ class ShardThread {
     if (shard === undefined) throw new Error(`Shard ${frame.shard} does not run in this thread`);
     if (!isForNode(frame)) return rejectNotLeader(link, frame, shard.leader);
     const request = readRequest(link, frame);
-    if (request !== undefined && isForReplica(request)) {
-      serveReplicaRequest(link, frame, shard, request);
-    }
+    if (request !== undefined) REQUESTS[request.kind].serveReplica?.(link, frame, shard, request);
   }
 
   /** Reports changes to thread 0. */

@@ -62,7 +62,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "confirms-when-proposed",
     breaks: "a publish is confirmed when it is committed and applied",
     edits: [{
-      file: "broker/requests/shard_requests.ts",
+      file: "broker/requests/packed_requests.ts",
       find: "  shard.propose(frame.payload, (outcome) => {\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +

@@ -105,12 +105,16 @@ export const RequestType = {
   ...requestTable.types,
 } as const;
 
+/** The feature that all nodes must support for a request, if any. */
+export function featureOf(kind: ClientRequest["kind"]): Feature | undefined {
+  const last = (requests as Declarations)[kind]?.at(-1);
+  return typeof last === "object" && "needs" in last ? last.needs as Feature : undefined;
+}
+
 /** The minimum version that all nodes need for a request that a node rejected as unknown. */
 export function versionFor(kind: ClientRequest["kind"]): string {
-  const last = (requests as Declarations)[kind]?.at(-1);
-  const feature = (last as { readonly needs?: Feature } | undefined)?.needs;
   // A request that declares no feature can be unknown only to version 0.1.0.
-  return LEVEL_VERSIONS[FEATURES[feature ?? "storedLevel"]]!;
+  return LEVEL_VERSIONS[FEATURES[featureOf(kind) ?? "storedLevel"]]!;
 }
 
 /** Frame type of a publish with deduplication windows. Older nodes reject it as unknown. */

@@ -20,7 +20,7 @@ import { type Plain, type Reader, readerOf, type Shape, type TypeOf } from "../f
 /**
  * A message's frame type, which is never reused, and its fields. A request also names its reply.
  * `"reads"` marks it as read-only, so it cannot have changed anything if its reply is lost. `needs`
- * names the feature that all nodes must support for it.
+ * names the feature that all nodes must support for it, which the broker's dispatcher enforces.
  */
 export type Declaration = readonly [
   type: number,

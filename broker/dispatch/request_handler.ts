@@ -15,11 +15,12 @@ import {
 import { rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { InternalFrameType, isInternal } from "../cluster/internal_client.ts";
+import type { ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
 import { proposeForNode, serveLastUses } from "./node_commands.ts";
-import type { ServingHost } from "./shard_call.ts";
-import { NODE_REQUESTS, type ShardRequest, ShardRequests } from "./shard_requests.ts";
+import { RequestDispatcher } from "./request_dispatcher.ts";
+import { LOCAL_KINDS } from "./request_table.ts";
 
 export interface RequestHost extends ServingHost {
   /** The shards of this thread. */
@@ -38,7 +39,7 @@ export interface RequestHost extends ServingHost {
   passOn(link: ClientLink, frame: Frame, shard: Shard | undefined): void;
 }
 
-const NODE_TYPES: ReadonlySet<number> = new Set(NODE_REQUESTS.map((kind) => RequestType[kind]));
+const NODE_TYPES: ReadonlySet<number> = new Set(LOCAL_KINDS.map((kind) => RequestType[kind]));
 
 /** Whether a request is for the node itself, regardless of the shard in its frame. */
 export function isForNode({ type }: Frame): boolean {
@@ -56,11 +57,11 @@ export function isOpenTo(link: ClientLink, shard: number, shardCount: number): b
 
 export class RequestHandler {
   readonly #host: RequestHost;
-  readonly #shardRequests: ShardRequests;
+  readonly #dispatcher: RequestDispatcher;
 
   constructor(host: RequestHost) {
     this.#host = host;
-    this.#shardRequests = new ShardRequests(host);
+    this.#dispatcher = new RequestDispatcher(host);
   }
 
   /**
@@ -87,9 +88,7 @@ export class RequestHandler {
     if (frame.type === InternalFrameType.command) return proposeForNode(link, frame, shard);
     if (isFromNode) return serveLastUses(link, frame, shard);
     const request = readRequest(link, frame);
-    if (request !== undefined) {
-      this.#shardRequests.serve(link, frame, shard, request as ShardRequest);
-    }
+    if (request !== undefined) this.#dispatcher.serve(link, frame, shard, request);
   }
 }
 

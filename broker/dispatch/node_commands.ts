@@ -1,22 +1,13 @@
 /**
- * Serves internal commands between nodes, and the replica-level requests for backups and replica
- * comparison, which followers serve too.
+ * Serves the internal requests that nodes send to the leader of a shard.
  *
  * @module
  */
 
 import { declarationOf, type Reply } from "../../queue/mod.ts";
-import {
-  type ClientRequest,
-  commandPartitionId,
-  decodeCborMap,
-  decodeCommand,
-  type Frame,
-  type RequestOf,
-} from "../../wire/mod.ts";
+import { commandPartitionId, decodeCborMap, decodeCommand, type Frame } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
-import { findQueueInCutover, queueSelector } from "../backup/queue_selection.ts";
-import { rejectNotLeader, rejectOutcome, rejectRequest, respond } from "../clients/responses.ts";
+import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import {
   type CommandResponse,
@@ -89,75 +80,5 @@ export function serveLastUses(link: ClientLink, frame: Frame, shard: Shard): voi
     if (!isCurrent) return rejectNotLeader(link, frame, shard.leader);
     const { uses } = shard.clients;
     link.send(encodeLastUses(frame.correlationId, partitionIds.map((id) => uses.last(id))));
-  });
-}
-
-/** A request about this node's replica of a shard, whether or not it leads. */
-export type ReplicaRequest = RequestOf<"stateHash" | "captureState" | "readCapture">;
-
-export function isForReplica(request: ClientRequest): request is ReplicaRequest {
-  const { kind } = request;
-  return kind === "stateHash" || kind === "captureState" || kind === "readCapture";
-}
-
-export function serveReplicaRequest(
-  link: ClientLink,
-  frame: Frame,
-  shard: Shard,
-  request: ReplicaRequest,
-): void {
-  switch (request.kind) {
-    case "stateHash":
-      return serveStateHash(link, frame, shard, request.mark);
-    case "captureState":
-      return serveCapture(link, frame, shard, request);
-    case "readCapture":
-      return void shard.backups.read(request.mark, request.what).then((piece) => {
-        if (typeof piece === "string") rejectRequest(link, frame, "overloaded", piece);
-        else respond(link, frame, { kind: "capturePiece", ...piece });
-      });
-  }
-}
-
-/**
- * Responds with the state hash once this replica has applied the mark (a tick command with this
- * ID), or with an error on timeout.
- */
-function serveStateHash(link: ClientLink, frame: Frame, shard: Shard, mark: number): void {
-  shard.hashes.request(mark, (hash) => {
-    if (hash !== undefined) return respond(link, frame, { kind: "stateHashReply", ...hash });
-    rejectRequest(
-      link,
-      frame,
-      "overloaded",
-      `State hash request for shard ${frame.shard} timed out, or too many are pending`,
-    );
-  });
-}
-
-/** Responds once the state at the mark has been captured. */
-function serveCapture(
-  link: ClientLink,
-  frame: Frame,
-  shard: Shard,
-  { mark, queues: patterns }: RequestOf<"captureState">,
-): void {
-  const isChosen = patterns && queueSelector(patterns);
-  shard.backups.requestCapture(mark, link, isChosen, (captured) => {
-    if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);
-    const { level, catalog, shardNumbers } = shard.machine;
-    const entries = catalog?.list().filter(({ name }) => isChosen?.(name) ?? true);
-    const topics = entries?.filter(({ topic }) => topic).length ?? 0;
-    const unsettled = findQueueInCutover(shard.machine, isChosen);
-    respond(link, frame, {
-      kind: "stateCaptured",
-      level,
-      messages: captured.messages,
-      ...(captured.inTransit > 0 && { inTransit: captured.inTransit }),
-      ...(entries === undefined ? {} : { queues: entries.length - topics }),
-      ...(topics > 0 && { topics }),
-      ...(shardNumbers === undefined ? {} : { shards: shardNumbers.count }),
-      ...(unsettled === undefined ? {} : { unsettled }),
-    });
   });
 }

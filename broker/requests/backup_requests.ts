@@ -1,0 +1,82 @@
+/**
+ * Serves `flowmq backup`. `broker/backup/shard_backups.ts` holds the shard and captures its state.
+ *
+ * @module
+ */
+
+import type { Frame, RequestOf } from "../../wire/mod.ts";
+import type { backupRequests } from "../../wire/messages/backup_messages.ts";
+import { findQueueInCutover, queueSelector } from "../backup/queue_selection.ts";
+import { rejectRequest, respond } from "../clients/responses.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { Shard } from "../shard/shard.ts";
+import type { Declarations } from "./declaration.ts";
+import type { ShardCall } from "./shard_call.ts";
+
+export const backupDeclarations: Declarations<keyof typeof backupRequests> = {
+  // Of a backup's steps, only `captureState` and `recordBackup` are audited.
+  holdShard: {
+    permission: ["cluster", "admin"],
+    isAudited: false,
+    belowLevel: "served",
+    serve: holdShard,
+  },
+  captureState: { permission: ["cluster", "admin"], isAudited: true, serveReplica: captureState },
+  readCapture: { permission: ["cluster", "admin"], isAudited: false, serveReplica: readCapture },
+  recordBackup: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "overloaded",
+    serve: (call, request) => call.propose(request),
+  },
+};
+
+function holdShard(call: ShardCall, { mark, ends = false }: RequestOf<"holdShard">): void {
+  const { id, backups, machine, term } = call.shard;
+  const isDone = ends
+    ? backups.release(mark, () => call.propose({ kind: "tick", mark }))
+    : backups.hold(mark);
+  if (!isDone) {
+    return call.reject("invalidArgument", `Shard ${id} is not holding for this backup`);
+  }
+  if (!ends) call.respond({ kind: "done", term, index: machine.appliedIndex });
+}
+
+/** Responds once the state at the mark has been captured. */
+function captureState(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  { mark, queues: patterns }: RequestOf<"captureState">,
+): void {
+  const isChosen = patterns && queueSelector(patterns);
+  shard.backups.requestCapture(mark, link, isChosen, (captured) => {
+    if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);
+    const { level, catalog, shardNumbers } = shard.machine;
+    const entries = catalog?.list().filter(({ name }) => isChosen?.(name) ?? true);
+    const topics = entries?.filter(({ topic }) => topic).length ?? 0;
+    const unsettled = findQueueInCutover(shard.machine, isChosen);
+    respond(link, frame, {
+      kind: "stateCaptured",
+      level,
+      messages: captured.messages,
+      ...(captured.inTransit > 0 && { inTransit: captured.inTransit }),
+      ...(entries === undefined ? {} : { queues: entries.length - topics }),
+      ...(topics > 0 && { topics }),
+      ...(shardNumbers === undefined ? {} : { shards: shardNumbers.count }),
+      ...(unsettled === undefined ? {} : { unsettled }),
+    });
+  });
+}
+
+function readCapture(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  { mark, what }: RequestOf<"readCapture">,
+): void {
+  void shard.backups.read(mark, what).then((piece) => {
+    if (typeof piece === "string") rejectRequest(link, frame, "overloaded", piece);
+    else respond(link, frame, { kind: "capturePiece", ...piece });
+  });
+}

@@ -1,0 +1,228 @@
+/**
+ * Serves publishes and settles, the hot path. Their payload is validated in place and proposed
+ * unchanged. The features that they need depend on that payload, so the handlers check them.
+ *
+ * @module
+ */
+
+import { type Feature, FEATURES, hasFeature, type Reply } from "../../queue/mod.ts";
+import {
+  checkPublishCommand,
+  checkSettleAndPublish,
+  checkSettleCommand,
+  commandPartitionId,
+  encodePublished,
+  encodeSettled,
+  failsWhenFull,
+  type Frame,
+  hasBatchMembers,
+  hasDebounce,
+  hasDedupWindows,
+  hasHighPriority,
+  hasResults,
+  isReturn,
+  publishBaseSequence,
+  publishCount,
+  publishDetails,
+  publishedWith,
+  publishesWithResults,
+  publishPartitionCount,
+  publishSessionId,
+  type WireLimits,
+} from "../../wire/mod.ts";
+import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
+import {
+  rejectDiskFull,
+  rejectOutcome,
+  rejectOverloaded,
+  rejectRequest,
+  rejectTooLarge,
+  rejectWithReply,
+} from "../clients/responses.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import type { Shard } from "../shard/shard.ts";
+import type { Declarations, PackedKind } from "./declaration.ts";
+import { featureLevelMessage, rejectUnsupported, type ServingHost } from "./shard_call.ts";
+
+export const packedDeclarations: Declarations<PackedKind> = {
+  publish: { permission: ["partition", "publish"], isAudited: false, serveFrame: publish },
+  settle: { permission: ["partition", "consume"], isAudited: false, serveFrame: settle },
+  settleAndPublish: {
+    permission: ["partition", "consume"],
+    isAudited: false,
+    serveFrame: settleAndPublish,
+  },
+};
+
+function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
+  if (rejectWithoutCapacity(link, frame, shard, host)) return;
+  const limits = limitsFor(shard, commandPartitionId(frame.payload), host.limits);
+  const tooLarge = checkPublishCommand(frame.payload, limits);
+  if (tooLarge >= 0) {
+    shard.counters.publishRejected("messageTooLarge");
+    return rejectTooLarge(link, frame, tooLarge, limits);
+  }
+  const feature = missingForPublish(frame.payload, shard.machine.level);
+  if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
+  const rejection = earlyRejection(frame.payload, shard);
+  if (rejection !== undefined) return rejectPublish(link, frame, shard, rejection);
+  const startMs = shard.coarseMs;
+  shard.propose(frame.payload, (outcome) => {
+    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    const { reply } = outcome;
+    if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
+    shard.counters.publishLatency.observe(shard.coarseMs - startMs);
+    const { firstOffset, count, term, index, duplicate, repeats } = reply;
+    if (!duplicate && repeats?.at(-1)?.refusal === "queueFull") {
+      shard.counters.publishRejected("queueFull");
+    }
+    const partitionId = commandPartitionId(frame.payload);
+    const publishedAtMs = shard.dateOf(reply.publishedAtMs);
+    // The fields are listed, because spreading `reply` would cost more than everything else here.
+    const published = {
+      partitionId,
+      count,
+      firstOffset,
+      term,
+      index,
+      duplicate,
+      publishedAtMs,
+      repeats,
+    };
+    link.send(encodePublished(published, frame.shard, frame.correlationId));
+  });
+}
+
+/** The first feature that a publish uses and the level lacks. */
+function missingForPublish(command: Uint8Array, level: number): Feature | undefined {
+  if (!hasFeature(level, "debounce") && hasDebounce(command)) return "debounce";
+  if (!hasFeature(level, "deduplicationWindows") && hasDedupWindows(command)) {
+    return "deduplicationWindows";
+  }
+  if (!hasFeature(level, "jobBatches") && hasBatchMembers(command)) return "jobBatches";
+  if (!hasFeature(level, "failWhenFull") && failsWhenFull(command)) return "failWhenFull";
+  if (!hasFeature(level, "highPriorities") && hasHighPriority(command)) return "highPriorities";
+  return undefined;
+}
+
+/** Rejects a publish of debounced messages if its queue cannot debounce. Returns whether it did. */
+function rejectDebounce(link: ClientLink, frame: Frame, shard: Shard): boolean {
+  // Fan-out copies leave at once and cannot be replaced.
+  const identity = shard.machine.identity(commandPartitionId(frame.payload));
+  if (identity === undefined) return false;
+  if (identity.settings.feeds.length === 0 && !shard.machine.catalog?.topics.owns(identity)) {
+    return false;
+  }
+  const message = `Cannot debounce in queue "${identity.queueName}", because it fans out: ` +
+    "publish the debounced message to each target queue instead";
+  rejectRequest(link, frame, "debounceUnsupported", message);
+  return true;
+}
+
+function rejectPublish(link: ClientLink, frame: Frame, shard: Shard, reply: Reply): void {
+  if (reply.kind === "refused") shard.counters.publishRejected(reply.reason);
+  rejectWithReply(link, frame, reply);
+}
+
+/** The message size limits of a partition. The queue's limit may be lower than the node's. */
+function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits): WireLimits {
+  const { messageBytesMax = 0 } = machine.identity(partitionId)?.settings ?? {};
+  const isSmaller = messageBytesMax > 0 && messageBytesMax < limits.messageBytesMax;
+  return isSmaller ? { ...limits, messageBytesMax } : limits;
+}
+
+/**
+ * A rejection that the state machine can give without going through the log. Skipped until the term
+ * has begun, because the state may be stale.
+ */
+function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): Reply | undefined {
+  if (!hasBegunTerm) return undefined;
+  return machine.earlyRejection({
+    sessionId: publishSessionId(command),
+    partitionId: commandPartitionId(command),
+    baseSequence: publishBaseSequence(command),
+    count: publishCount(command),
+    partitionCount: publishPartitionCount(command),
+    details: publishDetails(command),
+    failsWhenFull: failsWhenFull(command),
+    ...hasBatchMembers(command) && { batchMembers: new BatchMemberLabels(command) },
+  });
+}
+
+function settle(link: ClientLink, frame: Frame, shard: Shard): void {
+  if (shard.full) return rejectOverloaded(link, frame);
+  checkSettleCommand(frame.payload);
+  if (!hasFeature(shard.machine.level, "jobRecords") && hasResults(frame.payload)) {
+    return rejectUnsupported(link, frame, shard, "jobRecords");
+  }
+  if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
+    // Older versions support neither sessionless leases nor releasing a message without a failed
+    // attempt.
+    if (publishSessionId(frame.payload) === 0) {
+      return rejectRequest(
+        link,
+        frame,
+        "overloaded",
+        featureLevelMessage(FEATURES.sessionlessLeases, shard),
+      );
+    }
+    if (isReturn(frame.payload)) return rejectUnsupported(link, frame, shard, "sessionlessLeases");
+  }
+  proposeSettle(link, frame, shard);
+}
+
+function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
+  if (rejectWithoutCapacity(link, frame, shard, host)) return;
+  const tooLarge = checkSettleAndPublish(frame.payload, host.limits);
+  if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
+  const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
+  if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  proposeSettle(link, frame, shard);
+}
+
+/** The first feature that an ack with messages uses and the level lacks. */
+function missingForSettleAndPublish(command: Uint8Array, level: number): Feature | undefined {
+  if (!hasFeature(level, "jobBatches") && hasBatchMembers(publishedWith(command))) {
+    return "jobBatches";
+  }
+  if (!hasFeature(level, "sessionlessAckPublish") && publishSessionId(command) === 0) {
+    return "sessionlessAckPublish";
+  }
+  if (!hasFeature(level, "highPriorities") && hasHighPriority(publishedWith(command))) {
+    return "highPriorities";
+  }
+  if (!hasFeature(level, "jobRecords") && publishesWithResults(command)) return "jobRecords";
+  return undefined;
+}
+
+/** Rejects a publish if the shard is overloaded or disks are full. Returns whether it did. */
+function rejectWithoutCapacity(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  { diskCapacity: room }: ServingHost,
+): boolean {
+  if (shard.full) {
+    shard.counters.publishRejected("overloaded");
+    rejectOverloaded(link, frame);
+    return true;
+  }
+  const lacking = room.blockingNodes(shard.configuration);
+  if (lacking.length === 0) return false;
+  shard.counters.publishRejected("diskFull");
+  rejectDiskFull(link, frame, lacking);
+  return true;
+}
+
+/** Proposes the validated settle command in a frame. */
+function proposeSettle(link: ClientLink, frame: Frame, shard: Shard): void {
+  shard.propose(frame.payload, (outcome) => {
+    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    const { reply, term, index } = outcome;
+    if (reply.kind !== "settled") return rejectWithReply(link, frame, reply);
+    const partitionId = commandPartitionId(frame.payload);
+    const settled = { partitionId, term, index, statuses: reply.statuses };
+    link.send(encodeSettled(settled, frame.shard, frame.correlationId));
+  });
+}
