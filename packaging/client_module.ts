@@ -12,6 +12,7 @@ import { version } from "../broker/common/version.ts";
 import { exists } from "../cli/terminal/paths.ts";
 import type { ClientModule, ClientModules } from "../http/module/versions.ts";
 import { repositoryRoot } from "../tests/paths.ts";
+import { withoutInternalMembers } from "./public_types.ts";
 import { runProgram } from "./run_program.ts";
 
 const tools = { rollup: "npm:rollup@4.53.3", dts: "npm:rollup-plugin-dts@6.3.0" };
@@ -54,23 +55,28 @@ export async function makeClientModule(): Promise<ClientModule> {
 }
 
 /**
- * Bundles an entry point's type declarations. `deno bundle --declaration` omits types that modules
- * import from each other.
+ * Bundles an entry point's public type declarations. `deno bundle --declaration` omits types that
+ * modules import from each other.
  *
  * @param external The import specifiers to keep.
  */
 export async function bundleTypes(entry = "mod.ts", external: string[] = []): Promise<string> {
   const [{ rollup }, { dts }] = await Promise.all([import(tools.rollup), import(tools.dts)]);
   const compilerOptions = { allowImportingTsExtensions: true, skipLibCheck: true, types: [] };
-  const types = await rollup({
-    input: repositoryRoot + entry,
-    external,
-    makeAbsoluteExternalsRelative: false,
-    plugins: [dts({ compilerOptions })],
-  });
-  // Needed for `await using`, whose types TypeScript loads only on request.
-  const banner = '/// <reference lib="esnext.disposable" />';
-  return (await types.generate({ banner })).output[0].code;
+  const bundle = async (input: string, banner = ""): Promise<string> => {
+    const plugins = [dts({ compilerOptions })];
+    const types = await rollup({ input, external, makeAbsoluteExternalsRelative: false, plugins });
+    return (await types.generate({ banner })).output[0].code;
+  };
+  const path = await Deno.makeTempFile({ prefix: "flowmq-types-", suffix: ".d.ts" });
+  try {
+    await Deno.writeTextFile(path, withoutInternalMembers(await bundle(repositoryRoot + entry)));
+    // The second pass drops the types that only internal members used. `await using` needs the
+    // banner, because TypeScript loads its types only on request.
+    return await bundle(path, '/// <reference lib="esnext.disposable" />');
+  } finally {
+    await Deno.remove(path);
+  }
 }
 
 /**

@@ -1,0 +1,66 @@
+/**
+ * Checks the type declarations of the npm package and of the module that nodes serve.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import { releasedFolder } from "../../packaging/client_module.ts";
+import { withoutInternalMembers } from "../../packaging/public_types.ts";
+import { runProgram } from "../../packaging/run_program.ts";
+
+Deno.test("internal members are removed whole, and constructors lose only hidden types", () => {
+  const declare = (...members: string[]) =>
+    `declare class Core {\n}\ndeclare class Job {\n${members.join("\n")}\n}\nexport { Job };\n`;
+  const kept = "    /** Public. */\n    ack(): void;";
+  const constructor = (core: string) =>
+    `    /** @ignore */\n    constructor(core: ${core}, next: (a: Job, b: number) => Job);`;
+  const types = withoutInternalMembers(declare(
+    constructor("Map<string, Core>"),
+    "    /**\n     * Internal.\n     *\n     * @ignore\n     */\n    get state(): {\n        a: 1;\n    };",
+    kept,
+    "    /** @ignore */\n    static leave(): void;",
+  ));
+  assertEquals(types.slice(types.indexOf("declare")), declare(constructor("Internal"), kept));
+});
+
+/** Lists the documented members of each exported class, as `[class, member]`. */
+function publicMembers(types: string): [string, string][] {
+  const classes = withoutInternalMembers(types).matchAll(/^declare class (\w+).*?^\}/gms);
+  const exported = new Set(/^export \{.*/m.exec(types)![0].match(/\w+/g));
+  return [...classes].filter(([, name]) => exported.has(name!)).flatMap(([body, name]) =>
+    [...body.matchAll(/^ {4}(?:readonly |get )?(?!constructor)(\w+)[(<:?]/gm)]
+      .map(([, member]): [string, string] => [name!, member!])
+  );
+}
+
+const PROGRAM = `
+import * as T from "./client.d.ts";
+declare const client: InstanceType<typeof T.Client>;
+declare const delivery: T.Delivery;
+export const lists: Promise<T.BatchStatus[]>[] = [client.batches("a"), client.batches.list("a")];
+export const batch: T.ConsumerBatch = new T.ConsumerBatch([delivery]);
+// @ts-expect-error: only connect() creates a client.
+new T.Client({ url: "localhost" });
+// @ts-expect-error: internal.
+client.liveReports();
+`;
+
+Deno.test("the published types have every public member of 0.4.0, and no internal one", async () => {
+  const script = 'import { bundleTypes } from "./packaging/client_module.ts";' +
+    "console.log(await bundleTypes());";
+  const types = await runProgram(Deno.execPath(), ["eval", "--no-lock", script]);
+  const ignored = types.matchAll(/@ignore\s+\*\/\n +(?! |constructor)(.*)/g);
+  assertEquals(Array.from(ignored, ([, member]) => member), []);
+  assertEquals(types.match(/\b(ClientCore|QueueHost|MessageMemory|letGo)\b/g), null);
+
+  const released = publicMembers(await Deno.readTextFile(`${releasedFolder}/0.4.0.d.ts`));
+  assertEquals(released.some(([name, member]) => name === "Queue" && member === "work"), true);
+  const uses = released.map(([name, member], i) => `export type M${i} = T.${name}["${member}"];`);
+  await using cleanup = new AsyncDisposableStack();
+  const directory = await Deno.makeTempDir({ prefix: "flowmq-types-" });
+  cleanup.defer(() => Deno.remove(directory, { recursive: true }));
+  await Deno.writeTextFile(`${directory}/client.d.ts`, types);
+  await Deno.writeTextFile(`${directory}/program.ts`, PROGRAM + uses.join("\n"));
+  await runProgram(Deno.execPath(), ["check", "--quiet", "program.ts"], directory);
+});
