@@ -146,7 +146,7 @@ export type {
 export type { TrendMinute } from "../wire/messages/trend_messages.ts";
 export type { Departure } from "../wire/messages/incoming_messages.ts";
 export type { KeyCounts } from "../queue/keys/key_counts.ts";
-export type { HappeningName } from "../queue/partition/history_events.ts";
+export type { HappeningName } from "../queue/features/history_events.ts";
 export type { KeyWait, LiveState, SeenState } from "../queue/partition/message_view.ts";
 export type { DeathNote, FormerMessage } from "../wire/commands/dead_letter.ts";
 export type { PartitionStats } from "../queue/partition/partition_stats.ts";

@@ -101,7 +101,7 @@ export {
 export { translateId } from "./tables/foreign_ids.ts";
 export { InvariantError } from "./structures/invariant.ts";
 export { DEFAULT_LIMITS, type MachineLimits } from "./format/limits.ts";
-export { LiveEntries } from "./messages/live_entries.ts";
+export { LiveEntries } from "./partition/live_entries.ts";
 export { type MachineRestorer, type PartitionMove, ShardMachine } from "./machine/machine.ts";
 export { type DryRunResult, RestoreDryRun } from "./machine/restore_dry_run.ts";
 export type { MachineCapture } from "./machine/machine_capture.ts";
@@ -115,7 +115,7 @@ export { laneKey, type TransferLane } from "./tables/outbox.ts";
 export type { PartitionStats } from "./partition/partition_stats.ts";
 export { type PartitionTask, taskCommand } from "./catalog/partition_task.ts";
 export type { PartitionView } from "./partition/partition_view.ts";
-export { Tally } from "./partition/tally.ts";
+export { Tally } from "./messages/tally.ts";
 export type * from "./format/member_list.ts";
 export type * from "./format/queue_info.ts";
 export {
@@ -154,4 +154,4 @@ export {
   jobSettingsOf,
 } from "./format/job_status.ts";
 export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
-export { ANY_JOB } from "./partition/job_table.ts";
+export { ANY_JOB } from "./features/job_table.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { ConsumersModel } from "./consumers_model.ts";
-import { HistoryEventKind } from "../partition/history_events.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import { type KeyModel, pace } from "./key_model.ts";
 import type { CommandOf } from "../format/commands.ts";
 import type { ModelConsumer, ModelMessage } from "./message_model.ts";

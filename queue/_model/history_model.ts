@@ -4,8 +4,8 @@
  * @module
  */
 
-import { type HistoryEvent, HistoryEventKind } from "../partition/history_events.ts";
-import type { HistoryReport } from "../partition/history.ts";
+import { type HistoryEvent, HistoryEventKind } from "../features/history_events.ts";
+import type { HistoryReport } from "../features/history.ts";
 import type { ModelShard } from "./model_shard.ts";
 
 /** An event in which only the offset is required. */

@@ -10,7 +10,7 @@ import { JOB_ID_HEADER, jobOrigin } from "../format/job_record.ts";
 import type { FoundJob, JobState } from "../format/job_status.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { DeathReason } from "../format/transfer.ts";
-import { HistoryEventKind } from "../partition/history_events.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import type { PartialEvent } from "./history_model.ts";
 import { resultFor } from "./job_steps.ts";
 import { isLive, isParked, type ModelMessage } from "./message_model.ts";

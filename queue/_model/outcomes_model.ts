@@ -6,7 +6,7 @@
  */
 
 import { backoffMs } from "../messages/backoff.ts";
-import { HistoryEventKind } from "../partition/history_events.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import type { PartialEvent } from "./history_model.ts";
 import type { KeyModel } from "./key_model.ts";
 import { isParked, type ModelMessage } from "./message_model.ts";

@@ -13,7 +13,7 @@ import type {
   PublishDetails,
   SettleCommand,
 } from "../format/commands.ts";
-import { HistoryEventKind } from "../partition/history_events.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import type { QueueState } from "../partition/partition.ts";
 import { CancellationsModel } from "./cancellations_model.ts";
 import { ConsumersModel } from "./consumers_model.ts";

@@ -6,7 +6,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { Command } from "../format/commands.ts";
-import { NO_SHARD, type PartitionShard } from "../partition/history.ts";
+import { NO_SHARD, type PartitionShard } from "../features/history.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { ShardMachine } from "../machine/machine.ts";
 import type { Reply } from "../format/replies.ts";

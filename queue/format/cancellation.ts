@@ -1,5 +1,5 @@
 /**
- * Job cancellation as plain data: see `queue/partition/cancellations.ts`.
+ * Job cancellation as plain data: see `queue/features/cancellations.ts`.
  *
  * @module
  */

@@ -11,7 +11,7 @@ import {
 } from "fast-check";
 import type { Command } from "./commands.ts";
 import type { MachineLimits } from "./limits.ts";
-import { LiveEntries } from "../messages/live_entries.ts";
+import { LiveEntries } from "../partition/live_entries.ts";
 import type { Schedule } from "./schedule.ts";
 import { queueSettings } from "./settings.ts";
 import { TestShard } from "../_model/test_shard.ts";

@@ -6,7 +6,7 @@
 
 import type { CancelReply } from "../format/cancellation.ts";
 import type { CommandOf } from "../format/commands.ts";
-import { CanceledStage } from "../partition/cancellations.ts";
+import { CanceledStage } from "../features/cancellations.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 

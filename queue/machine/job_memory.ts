@@ -5,7 +5,7 @@
  */
 
 import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../format/job_memory.ts";
-import type { JobBudget } from "../partition/job_table.ts";
+import type { JobBudget } from "../features/job_table.ts";
 import type { Partition } from "../partition/partition.ts";
 
 const QUEUES_MAX = 3;

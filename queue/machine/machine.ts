@@ -92,7 +92,7 @@ import { applyBackupCommand } from "./restore_commands.ts";
 import { changeShards, type ShardCount } from "./shard_count.ts";
 import type { TermHistory } from "../tables/term_history.ts";
 import { ShardTables } from "./shard_tables.ts";
-import { NULL_TALLY, type Tally } from "../partition/tally.ts";
+import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { reportProgress } from "./job_commands.ts";

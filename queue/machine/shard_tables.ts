@@ -15,7 +15,7 @@ import { DeadlineWatch } from "../tables/deadline_watch.ts";
 import { Departures } from "../moves/departures.ts";
 import { EffectBuffer } from "../messages/effects.ts";
 import { TopicCopies } from "../fanout/topic_copies.ts";
-import { HistoryBudget } from "../partition/history_budget.ts";
+import { HistoryBudget } from "../features/history_budget.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { MachineCapture } from "./machine_capture.ts";
@@ -51,11 +51,11 @@ import {
 } from "./table_parts.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import { Tombstones } from "../moves/tombstones.ts";
-import { NULL_TALLY } from "../partition/tally.ts";
+import { NULL_TALLY } from "../messages/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
 import { TermHistory } from "../tables/term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { JobBudget } from "../partition/job_table.ts";
+import { JobBudget } from "../features/job_table.ts";
 import { JobBatchIndex } from "./job_batch_index.ts";
 
 export class ShardTables {

@@ -5,7 +5,7 @@ import { JobsShard } from "../_model/jobs_shard.ts";
 import type { MessageDetails, SettleOperation } from "../format/commands.ts";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
-import { LiveEntries } from "../messages/live_entries.ts";
+import { LiveEntries } from "../partition/live_entries.ts";
 import { skippedTo } from "../structures/offset_gaps.ts";
 import { ShardMachine } from "./machine.ts";
 

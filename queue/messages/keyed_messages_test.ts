@@ -5,7 +5,7 @@ import { type MessageDetails, SettleOperation } from "../format/commands.ts";
 import { Consumer } from "./consumer.ts";
 import { EffectBuffer } from "./effects.ts";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
-import { NO_SHARD } from "../partition/history.ts";
+import { NO_SHARD } from "../features/history.ts";
 import type { MessageView } from "../partition/message_view.ts";
 import { Partition } from "../partition/partition.ts";
 import { partsOfPartition } from "../partition/partition_capture.ts";

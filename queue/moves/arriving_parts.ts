@@ -7,7 +7,7 @@
  * @module
  */
 
-import { shiftCancellations } from "../partition/cancellations.ts";
+import { shiftCancellations } from "../features/cancellations.ts";
 import { translateId } from "../tables/foreign_ids.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
 import { shiftRecords } from "../format/job_record.ts";

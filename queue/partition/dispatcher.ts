@@ -27,7 +27,7 @@ import {
   type PartitionConsumers,
 } from "../messages/consumer.ts";
 import type { EffectBuffer } from "../messages/effects.ts";
-import { HistoryEventKind } from "./history_events.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import { MessageState } from "../messages/message_table.ts";
@@ -38,7 +38,7 @@ import { PartitionRate, type RatePart } from "./partition_limits.ts";
 import type { ReceivedMessage } from "../format/replies.ts";
 import type { Retention } from "./retention.ts";
 import type { QueueSettings } from "../format/settings.ts";
-import type { Tally } from "./tally.ts";
+import type { Tally } from "../messages/tally.ts";
 
 /** The partition whose messages are delivered. */
 interface Owner extends LimitedPartition {

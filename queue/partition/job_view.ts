@@ -9,9 +9,9 @@ import type { FoundJob, JobState } from "../format/job_status.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
-import { isFailure, type JobTable } from "./job_table.ts";
+import { isFailure, type JobTable } from "../features/job_table.ts";
 import { replacementId } from "./debounce.ts";
-import { PARKED_DUE_MS } from "./parked_messages.ts";
+import { PARKED_DUE_MS } from "../features/parked_messages.ts";
 
 const STATES: { readonly [Ending in JobEnding]: JobState } = {
   acked: "completed",

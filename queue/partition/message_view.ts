@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { HappeningName } from "./history_events.ts";
+import type { HappeningName } from "../features/history_events.ts";
 
 /**
  * - `ready`: waits for a consumer;

@@ -16,11 +16,11 @@
 
 import { type SettleCommand, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
 import { backoffMs } from "../messages/backoff.ts";
-import { Cancellations } from "./cancellations.ts";
+import { Cancellations } from "../features/cancellations.ts";
 import { CANCELED_REQUEST } from "../format/cancellation.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { Copies, NewBatch } from "../fanout/copies.ts";
-import { HistoryEventKind } from "./history_events.ts";
+import { HistoryEventKind } from "../features/history_events.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
@@ -28,14 +28,14 @@ import type { Messages } from "../messages/messages.ts";
 import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
-import { PARKED_DUE_MS, ParkedMessages } from "./parked_messages.ts";
+import { PARKED_DUE_MS, ParkedMessages } from "../features/parked_messages.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { deadLetterTargetOf, routeOf } from "../routing/dead_letter_route.ts";
 import type { Retention } from "./retention.ts";
-import type { Tally } from "./tally.ts";
+import type { Tally } from "../messages/tally.ts";
 import type { DeathCause, DeathReason } from "../format/transfer.ts";
 import { type JobEnding, jobOrigin } from "../format/job_record.ts";
-import type { JobTable } from "./job_table.ts";
+import type { JobTable } from "../features/job_table.ts";
 import type { JobBatches } from "../batches/job_batches.ts";
 
 interface Owner {

@@ -12,7 +12,7 @@ import type { PartitionConsumers } from "../messages/consumer.ts";
 import type { WaitingCopies } from "../fanout/copies.ts";
 import { drainByDueTime } from "../messages/delayed_messages.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-import type { HistoryState } from "./history.ts";
+import type { HistoryState } from "../features/history.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import type { KeysCapture } from "../messages/keyed_messages.ts";
 import {
@@ -30,13 +30,13 @@ import { type MessageRanges, NO_ROWS, type RangesState } from "../messages/messa
 import type { MessageTable } from "../messages/message_table.ts";
 import { type Messages, type MessagesState, NO_MESSAGES } from "../messages/messages.ts";
 import type { Outcomes } from "./outcomes.ts";
-import { type ParkedGroup, partsOfParked } from "./parked_messages.ts";
+import { type ParkedGroup, partsOfParked } from "../features/parked_messages.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
 import type { Retention } from "./retention.ts";
 import { type Deduplicator, type DedupState, NO_DEDUP } from "../messages/deduplicator.ts";
-import { type JobsCapture, partsOfJobs } from "./job_table.ts";
+import { type JobsCapture, partsOfJobs } from "../features/job_table.ts";
 import type { JobBatchPart } from "../format/job_batch.ts";
 
 export interface PartitionTables {

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { PartitionShard } from "./history.ts";
+import type { PartitionShard } from "../features/history.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";

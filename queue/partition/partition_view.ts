@@ -7,9 +7,9 @@
 
 import type { KeyCountsPage, KeyRange } from "../keys/key_counts.ts";
 import type { Consumer } from "../messages/consumer.ts";
-import { type HappeningName, HistoryEventKind } from "./history_events.ts";
+import { type HappeningName, HistoryEventKind } from "../features/history_events.ts";
 import type { Copies } from "../fanout/copies.ts";
-import type { History, HistoryReport, PartitionShard } from "./history.ts";
+import type { History, HistoryReport, PartitionShard } from "../features/history.ts";
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
@@ -35,12 +35,12 @@ import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import type { Deduplicator, DedupScope } from "../messages/deduplicator.ts";
-import type { Cancellations } from "./cancellations.ts";
-import { PARKED_DUE_MS, type ParkedMessages } from "./parked_messages.ts";
+import type { Cancellations } from "../features/cancellations.ts";
+import { PARKED_DUE_MS, type ParkedMessages } from "../features/parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { FoundJob } from "../format/job_status.ts";
-import type { JobTable } from "./job_table.ts";
+import type { JobTable } from "../features/job_table.ts";
 import { replacementId } from "./debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
 

@@ -6,7 +6,7 @@ import { assertEquals } from "@std/assert";
 import { SettleOperation } from "../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { EffectBuffer } from "../messages/effects.ts";
-import { NO_SHARD, type PartitionShard } from "./history.ts";
+import { NO_SHARD, type PartitionShard } from "../features/history.ts";
 import { Partition } from "./partition.ts";
 import { partsOfPartition } from "./partition_capture.ts";
 import type { PartitionContent } from "../format/machine_snapshot.ts";

@@ -11,7 +11,7 @@
 import type { Copies } from "../fanout/copies.ts";
 import { FeedCopies } from "../fanout/feed_copies.ts";
 import { TopicCopies } from "../fanout/topic_copies.ts";
-import { History, type PartitionShard } from "./history.ts";
+import { History, type PartitionShard } from "../features/history.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MessageLocation } from "./message_view.ts";
 import type { IsNeeded, MessageRanges } from "../messages/message_ranges.ts";

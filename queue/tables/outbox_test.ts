@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { type Command, SettleStatus } from "../format/commands.ts";
 import { FEATURES } from "../format/feature_level.ts";
-import { LiveEntries } from "../messages/live_entries.ts";
+import { LiveEntries } from "../partition/live_entries.ts";
 import { ShardMachine } from "../machine/machine.ts";
 import { Outbox } from "./outbox.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../format/queue_name.ts";

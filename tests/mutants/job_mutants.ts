@@ -33,7 +33,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "snapshot-omits-the-newest-job-records",
     breaks: "a result survives a restart from a snapshot",
     edits: [{
-      file: "queue/partition/job_records.ts",
+      file: "queue/features/job_records.ts",
       find: "return this.#chunks.map(({ bytes, start, end })",
       replace: "return this.#chunks.slice(0, -1).map(({ bytes, start, end })",
     }],
@@ -44,7 +44,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "progress-overwrites-the-result",
     breaks: "a job that reported progress returns its own result",
     edits: [{
-      file: "queue/partition/job_records.ts",
+      file: "queue/features/job_records.ts",
       find: "bytes.set(result, errorAt + error.length + progress.length);",
       replace: "bytes.set(result, errorAt + error.length);",
     }],
@@ -55,7 +55,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "late-ack-of-a-canceled-job-succeeds",
     breaks: "the ack of a canceled job is rejected",
     edits: [{
-      file: "queue/partition/cancellations.ts",
+      file: "queue/features/cancellations.ts",
       find: "return this.#delivered.get(offset) ?? this.#undelivered.get(offset);",
       replace: "return this.#undelivered.get(offset);",
     }],

@@ -96,7 +96,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "replays-what-was-acked-after-the-question",
     breaks: "a retried replay does not replay a message twice",
     edits: [{
-      file: "queue/partition/history_events.ts",
+      file: "queue/features/history_events.ts",
       find: "if (chunk.index[at]! > untilIndex) return;",
       replace: "",
     }],
@@ -107,7 +107,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "gives-the-log-of-its-history-back",
     breaks: "messages that can be replayed stay in the log",
     edits: [{
-      file: "queue/messages/live_entries.ts",
+      file: "queue/partition/live_entries.ts",
       find: "const isKept = has(replayable, offset) || has(replaying, offset);",
       replace: "const isKept = false;",
     }],

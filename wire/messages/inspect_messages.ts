@@ -6,7 +6,7 @@
 
 import type { JobMemory } from "../../queue/format/job_memory.ts";
 import type { KeyCounts } from "../../queue/keys/key_counts.ts";
-import type { HistoryReport } from "../../queue/partition/history.ts";
+import type { HistoryReport } from "../../queue/features/history.ts";
 import type {
   KeyWait,
   LiveState,

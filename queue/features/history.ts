@@ -35,7 +35,7 @@ import { OffsetSet } from "../structures/offset_set.ts";
 import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
-import { NULL_TALLY, type Tally } from "./tally.ts";
+import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { JobBudget, type JobShard } from "./job_table.ts";
 
 /** The shard state that a partition and its history depend on. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { MachineLimits } from "../format/limits.ts";
-import { LiveEntries } from "../messages/live_entries.ts";
+import { LiveEntries } from "../partition/live_entries.ts";
 import type { Reply } from "../format/replies.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";

@@ -1,5 +1,5 @@
 /**
- * Measures the memory of stored results: `deno run --v8-flags=--expose-gc queue/partition/job_records_bench.ts`.
+ * Measures the memory of stored results: `deno run --v8-flags=--expose-gc queue/features/job_records_bench.ts`.
  *
  * @module
  */
