@@ -49,11 +49,11 @@
  * ## Where to read
  *
  * 1. `machine.ts` and `shard_tables.ts`: applying a command; the tables.
- * 2. `partition.ts`: the lifecycle of a message. `partition_commands.ts` calls it for clients.
+ * 2. `lifecycle.ts`: the life of a message. `partition_commands.ts` calls it for clients, and the
+ *    features in `features.ts` observe it.
  * 3. The parts of a partition: `messages.ts` manages message states, and `message_table.ts` stores
  *    them. Each state has a list: `fresh_messages.ts`, `ready_lists.ts`, `delayed_messages.ts`,
- *    `lease_table.ts`. `dispatcher.ts` and `consumer.ts` choose the consumer; `outcomes.ts` and
- *    `backoff.ts` handle the result of a delivery.
+ *    `lease_table.ts`. `dispatcher.ts` and `consumer.ts` choose the consumer.
  * 4. The underlying data structures: `message_ranges.ts` with `batch_index.ts` (log locations),
  *    `expiry_index.ts` and `held_bytes.ts`, all built on `range_index.ts`; `offset_set.ts`,
  *    `pages.ts`, `rank_heap.ts`, `slot_index.ts`, `step_codec.ts`.

@@ -11,7 +11,6 @@
 
 import type { PartitionInfo, QueueInfo, ShardMachine, StoredUser } from "../../queue/mod.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
-import { withRenumberedHistory } from "../../queue/moves/restored_history.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { commandPartitionId } from "../../wire/mod.ts";
 import { packMessages, packState } from "../reconcilers/packed_partition.ts";
@@ -227,7 +226,7 @@ export class Restorer {
     const running = runningBatchesOf(from.machine, oldId);
     const { closedMs, calendarAheadMs, parts } = from.close(oldId);
     const ageMs = Math.max(0, Math.round(cluster.now() - from.dateOf(closedMs)));
-    const saved = withRenumberedHistory(withLaterExpiry(parts(), running, ageMs));
+    const saved = withLaterExpiry(parts(), running, ageMs);
     const { pausesSchedules, nameOf } = this.plan;
     const restored = restoredParts(saved, { oldId, queue, partition, pausesSchedules, nameOf });
     const times = { closedMs, calendarAheadMs };

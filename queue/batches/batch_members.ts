@@ -167,12 +167,12 @@ export class BatchMembers {
     if (range !== undefined) this.#count(range, outcome, 1);
   }
 
-  /** Counts the members that a purge has removed. Only the leased messages are left. */
-  purged(): void {
+  /** Counts the members that a purge removes: all but the leased ones. */
+  purging(outcome: MemberOutcome): void {
     const leased = Map.groupBy(this.#messages.leases.offsets(), (offset) => this.#rangeOf(offset));
     for (const range of this.#ranges) {
       const count = range.live - (leased.get(range)?.length ?? 0);
-      if (count > 0) this.#count(range, MemberOutcome.canceled, count);
+      if (count > 0) this.#count(range, outcome, count);
     }
   }
 

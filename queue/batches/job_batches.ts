@@ -14,21 +14,14 @@ import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";
 import { BatchMembers, type MembersOwner, PART_COUNTS_MAX } from "./batch_members.ts";
 import { JobBatch } from "./job_batch.ts";
-import { MemberCounts, MemberOutcome } from "./member_counts.ts";
+import { MemberCounts, type MemberOutcome } from "./member_counts.ts";
 import { MemberPlaces } from "./member_places.ts";
 
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 
-/** The outcome of a member, by the terminal state of its message. */
-const OUTCOMES = {
-  acked: MemberOutcome.succeeded,
-  dead: MemberOutcome.failed,
-  expired: MemberOutcome.failed,
-  dropped: MemberOutcome.failed,
-  removed: MemberOutcome.canceled,
-  canceled: MemberOutcome.canceled,
-  replaced: MemberOutcome.skipped,
-} as const;
+interface BatchesOwner extends MembersOwner {
+  releaseHeld(offset: number): void;
+}
 
 interface Clock {
   readonly nowMs: number;
@@ -40,7 +33,7 @@ export class JobBatches {
   readonly places = new MemberPlaces();
   /** The finished batches whose sources do not have their verdict yet. */
   readonly unannounced = new Set<JobBatch>();
-  readonly #partition: MembersOwner;
+  readonly #partition: BatchesOwner;
   readonly #messages: Messages;
   readonly #clock: Clock;
   /** By offset, ascending. */
@@ -54,7 +47,7 @@ export class JobBatches {
   #reportCount = 0;
   #heldCount = 0;
 
-  constructor(partition: MembersOwner, messages: Messages, clock: Clock) {
+  constructor(partition: BatchesOwner, messages: Messages, clock: Clock) {
     this.members = new BatchMembers(partition, messages);
     this.#partition = partition;
     this.#messages = messages;
@@ -138,7 +131,7 @@ export class JobBatches {
   finish(batch: JobBatch, state: "completed" | "failed" | "canceled", reason?: string): void {
     this.#close(batch, state);
     batch.reason = reason;
-    this.#messages.requeue(batch.offset, 0, this.#clock.nowMs);
+    this.#partition.releaseHeld(batch.offset);
   }
 
   /** Drops the sources of a finished batch. */
@@ -154,16 +147,18 @@ export class JobBatches {
   }
 
   /** Call when a message ends. */
-  ended(offset: number, state: keyof typeof OUTCOMES): void {
-    this.members.ended(offset, OUTCOMES[state]);
+  ending(offset: number, outcome: MemberOutcome): void {
+    this.members.ended(offset, outcome);
     const batch = this.#live.get(offset);
     if (batch !== undefined) this.#retain(batch);
   }
 
-  /** Call after all waiting messages were removed. */
-  purged(): void {
-    this.members.purged();
-    for (const [offset, batch] of this.#live) if (!this.#messages.has(offset)) this.#retain(batch);
+  /** Call before all waiting messages are removed. */
+  purging(outcome: MemberOutcome): void {
+    this.members.purging(outcome);
+    for (const [offset, batch] of this.#live) {
+      if (this.#messages.isWaiting(offset)) this.#retain(batch);
+    }
   }
 
   /** Does up to `countMax` steps of due work, and returns their number. */

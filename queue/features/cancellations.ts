@@ -11,6 +11,7 @@
  */
 
 import { CANCELLATION_BOUNDS } from "../format/cancellation.ts";
+import type { FeatureHost, PartitionFeature } from "./feature.ts";
 
 /** How far a message had come when it was canceled. Stored in snapshots. */
 export const CanceledStage = {
@@ -90,14 +91,12 @@ export class Cancellations {
     return rows;
   }
 
-  static restore(rows: Float64Array): Cancellations {
-    const cancellations = new Cancellations();
+  restore(rows: Float64Array): void {
     for (let at = 0; at < rows.length; at += ROW_FIELDS) {
       const record = { stage: rows[at + 1]!, token: rows[at + 2]!, untilMs: rows[at + 3]! };
-      cancellations.#tableOf(record.stage).set(rows[at]!, record);
+      this.#tableOf(record.stage).set(rows[at]!, record);
     }
-    cancellations.#findDeadline();
-    return cancellations;
+    this.#findDeadline();
   }
 
   #tableOf(stage: number): Map<number, CancellationRecord> {
@@ -111,7 +110,60 @@ export class Cancellations {
   }
 }
 
-/** Translates snapshot rows to a shard whose log time is `shiftMs` ahead. */
-export function shiftCancellations(rows: Float64Array, shiftMs: number): Float64Array {
-  return rows.map((value, at) => at % ROW_FIELDS === ROW_FIELDS - 1 ? value + shiftMs : value);
+export const CANCELLATIONS: PartitionFeature<Cancellations> = {
+  create: () => new Cancellations(),
+  isEnabled: null,
+  needsSetting: false,
+  applySettings: null,
+  isUnused: (records) => records.firstDeadlineMs === Infinity,
+  isIdle: () => false,
+  release: null,
+  published: null,
+  delivered: null,
+  released: null,
+  failed: null,
+  parked: null,
+  due: null,
+  ending: null,
+  purging: null,
+  drained: null,
+  renewed: (records, { shard }) => records.renew(shard.nowMs),
+  arrived: null,
+  deadlines: {
+    firstMs: (records) => records.firstDeadlineMs,
+    advance(records, _, nowMs) {
+      records.dropExpired(nowMs);
+      return 0;
+    },
+  },
+  outbox: null,
+  retention: null,
+  checkInvariants: null,
+  capture: null,
+  parts: {},
+  header: {
+    capture: (records) => ({ canceled: records.capture() }),
+    isIn: (part) => part.canceled !== undefined,
+    restore: (records, part) => records.restore(part.canceled!),
+    moved: (part, { shiftMs }) => ({
+      canceled: part.canceled!.map((value, at) =>
+        at % ROW_FIELDS === ROW_FIELDS - 1 ? value + shiftMs : value
+      ),
+    }),
+  },
+};
+
+/** Records the cancellation of a live message, if a lease holder or a retry may need it. */
+export function recordCancellation(
+  { features, messages, shard }: FeatureHost,
+  offset: number,
+  isRunning: boolean,
+  token: number,
+): void {
+  const wasDelivered = messages.deliveryCountOf(offset) > 0;
+  if (!wasDelivered && token === 0) return;
+  const { running, requeued, undelivered } = CanceledStage;
+  const stage = isRunning ? running : wasDelivered ? requeued : undelivered;
+  const leaseEndMs = isRunning ? messages.leases.deadlineAt(messages.leaseOf(offset)) : 0;
+  features.ensure(CANCELLATIONS).add(offset, stage, token, Math.max(shard.nowMs, leaseEndMs));
 }

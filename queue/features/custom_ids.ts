@@ -5,7 +5,7 @@
  * @module
  */
 
-import { PART_ITEMS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
+import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
 
 /** The approximate memory use of an id without its text. */
 const ENTRY_BYTES = 120;
@@ -67,7 +67,9 @@ function bytesOf(id: string): number {
   return ENTRY_BYTES + 2 * id.length;
 }
 
-export function* partsOfCustomIds({ offsets, ids }: CustomIdsCapture): Generator<SnapshotPart> {
+export function* partsOfCustomIds(
+  { offsets, ids }: CustomIdsCapture,
+): Generator<PartOf<"customIds">> {
   for (let at = 0; at < ids.length; at += PART_ITEMS_MAX) {
     const end = at + PART_ITEMS_MAX;
     yield { kind: "customIds", offset: offsets.slice(at, end), id: ids.slice(at, end) };

@@ -207,13 +207,16 @@ export class History {
     detail?: string,
   ): void {
     const { sessionId = 0, consumerId = 0 } = by ?? {};
-    if (kind === HistoryEventKind.acked && this.#windowMs > 0) {
-      this.#replayable.add(offset);
-      this.#low = Math.min(this.#low, offset);
-    }
     // Sessionless leases have no consumer to record.
     const consumer = sessionId === 0 ? 0 : consumerId;
     this.#add(kind, offset, 1, sessionId, consumer, deliveryCount, detail);
+  }
+
+  /** Retains a message for replay until the event of its ack, which must follow, is evicted. */
+  keep(offset: number): void {
+    if (this.#windowMs === 0) return;
+    this.#replayable.add(offset);
+    this.#low = Math.min(this.#low, offset);
   }
 
   /** Records one event for consecutive messages. */

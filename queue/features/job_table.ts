@@ -18,7 +18,7 @@ import {
   type RecordsPause,
 } from "../format/job_record.ts";
 import type { MessageLabels } from "../format/feeds.ts";
-import { PART_ITEMS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
+import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
@@ -93,6 +93,8 @@ export interface JobShard {
   readonly jobBudget: JobBudget;
   readonly effects: { readonly jobsEnded: { push(partitionId: number, offset: number): unknown } };
 }
+
+export type JobPart = PartOf<"jobNotes" | "jobRecords" | "customIds">;
 
 /** A captured job table. */
 export interface JobsCapture {
@@ -304,8 +306,7 @@ export class JobTable implements RecordObserver {
     if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
   }
 
-  capture(): JobsCapture | undefined {
-    if (this.isEmpty) return undefined;
+  capture(): JobsCapture {
     const customIds = this.#customIds.capture();
     return {
       notes: [...this.#notes],
@@ -315,7 +316,7 @@ export class JobTable implements RecordObserver {
     };
   }
 
-  restore(part: Extract<SnapshotPart, { kind: "jobNotes" | "jobRecords" | "customIds" }>): void {
+  restore(part: JobPart): void {
     if (part.kind === "customIds") {
       return part.id.forEach((id, at) => this.identify(part.offset[at]!, id));
     }
@@ -384,7 +385,7 @@ function bytesOf({ error = "", progress = "" }: JobNote): number {
 /** Generates the snapshot parts for a captured table. */
 export function* partsOfJobs(
   { notes, records, pause, customIds }: JobsCapture,
-): Generator<SnapshotPart> {
+): Generator<JobPart> {
   const sorted = notes.toSorted(([a], [b]) => a - b);
   for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
     yield {

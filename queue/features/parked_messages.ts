@@ -2,15 +2,16 @@
  * Dead letters that wait in their partition for outbox capacity.
  *
  * A **parked** message is delayed with no due time, so it is never delivered again and costs
- * nothing while it waits. Completed transfers make room for it (`outcomes.ts`).
+ * nothing while it waits. Completed transfers make room for it (`lifecycle.ts`).
  *
  * @module
  */
 
-import { PART_RUNS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
+import { PART_RUNS_MAX, type PartOf } from "../format/machine_snapshot.ts";
 import type { DeathCause } from "../format/transfer.ts";
 import { invariant } from "../structures/invariant.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
+import type { PartitionFeature } from "./feature.ts";
 
 /** The due time of a parked message. */
 export const PARKED_DUE_MS = Infinity;
@@ -64,11 +65,15 @@ export class ParkedMessages {
     }
   }
 
+  clear(): void {
+    this.#groups.clear();
+  }
+
   capture(): readonly ParkedGroup[] {
     return Array.from(this.groups, ({ cause, offsets }) => ({ cause, offsets: offsets.capture() }));
   }
 
-  restore(part: Extract<SnapshotPart, { kind: "parked" }>): void {
+  restore(part: PartOf<"parked">): void {
     this.#offsetsOf(part.cause, part.firstOffset).restore(part);
   }
 
@@ -92,8 +97,49 @@ export class ParkedMessages {
   }
 }
 
+export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
+  create: () => new ParkedMessages(),
+  isEnabled: null,
+  needsSetting: false,
+  applySettings: null,
+  isUnused: (parked) => parked.isEmpty,
+  isIdle: (parked) => parked.isEmpty,
+  release: null,
+  published: null,
+  delivered: null,
+  released: null,
+  failed: null,
+  parked: null,
+  due: null,
+  ending(parked, host, offset) {
+    if (host.isParked(offset)) parked.delete(offset);
+  },
+  purging: (parked) => parked.clear(),
+  drained: null,
+  renewed: null,
+  arrived: null,
+  deadlines: null,
+  outbox: {
+    isWaiting: (parked) => !parked.isEmpty,
+    send: (_, host) => host.sendParked(host.shard.nowMs),
+  },
+  retention: null,
+  checkInvariants: (parked, host) => parked.checkInvariants((offset) => host.isParked(offset)),
+  capture: (parked) => partsOfParked(parked.capture()),
+  parts: {
+    parked: {
+      restore: (parked, part) => parked.restore(part),
+      moved: null,
+      restored: null,
+      retains: null,
+      needs: { feature: "parkedDeadLetters", subject: "Pending dead letters" },
+    },
+  },
+  header: null,
+};
+
 /** Generates the snapshot parts for captured groups. */
-export function* partsOfParked(groups: readonly ParkedGroup[]): Generator<SnapshotPart> {
+function* partsOfParked(groups: readonly ParkedGroup[]): Generator<PartOf<"parked">> {
   for (const { cause, offsets } of groups) {
     for (const runs of offsets.runs(PART_RUNS_MAX)) yield { kind: "parked", cause, ...runs };
   }

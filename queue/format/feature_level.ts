@@ -20,7 +20,7 @@ export const FEATURES = {
   storedLevel: 1,
   /** Messages with a delivery date, and schedules, follow the wall clock (`cluster_clock.ts`). */
   calendar: 1,
-  /** Poison candidates are delivered alone (`outcomes.ts`). */
+  /** Poison candidates are delivered alone (`lifecycle.ts`). */
   poisonCandidates: 1,
   /** Leases and sessions that are due together expire in batches (`dueAtOnce` in `limits.ts`). */
   boundedExpiry: 1,
@@ -108,7 +108,7 @@ export const FEATURES = {
   promotions: 3,
   /** A job can be canceled in any state (`cancelJob`). */
   cancellations: 3,
-  /** A dead letter has the stack trace of its last error (`outcomes.ts`). */
+  /** A dead letter has the stack trace of its last error (`lifecycle.ts`). */
   errorStacks: 3,
   /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */
   directReplies: 3,

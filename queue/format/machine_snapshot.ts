@@ -147,6 +147,9 @@ export type PartitionContent =
   /** Messages whose fan-out copies wait for outbox capacity, ascending. */
   | CopiesPart & { readonly kind: "copies" };
 
+/** The parts of some kinds. */
+export type PartOf<Kind extends SnapshotPart["kind"]> = Extract<SnapshotPart, { kind: Kind }>;
+
 /** The first part: the shard header. */
 export interface ShardPart {
   readonly kind: "shard";
@@ -393,7 +396,7 @@ export interface PartitionPart extends PartitionIdentity {
   readonly unfailed?: Float64Array;
   /** Recent cancellations: see `cancellations.ts`. */
   readonly canceled?: Float64Array;
-  /** Poison candidates, ascending: see `outcomes.ts`. */
+  /** Poison candidates, ascending: see `lifecycle.ts`. */
   readonly suspects?: Float64Array;
   readonly dead?: number;
   readonly expired?: number;

@@ -6,7 +6,7 @@
 
 import type { CancelReply } from "../format/cancellation.ts";
 import type { CommandOf } from "../format/commands.ts";
-import { CanceledStage } from "../features/cancellations.ts";
+import { CanceledStage, CANCELLATIONS } from "../features/cancellations.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
@@ -17,12 +17,12 @@ export function cancelJob(
   { offset, token, replyTo }: CommandOf<"cancelJob">,
 ): CancelReply {
   const kind = "cancellation";
-  const outcome = partition.cancel(offset, token, replyTo);
+  const outcome = partition.lifecycle.cancel(offset, token, replyTo);
   if (outcome !== undefined) {
     tables.touch(partition);
     return { kind, outcome };
   }
-  const { cancellations } = partition;
+  const cancellations = partition.features.get(CANCELLATIONS);
   const record = cancellations?.get(offset);
   if (record === undefined) {
     return { kind, outcome: "finished", ...(cancellations?.isFull ? { isUncertain: true } : {}) };

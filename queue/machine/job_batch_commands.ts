@@ -16,6 +16,7 @@ import { MemberCounts } from "../batches/member_counts.ts";
 import type { Partition } from "../partition/partition.ts";
 import { queueFull } from "./admission.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { BATCHES } from "../features/batches.ts";
 
 type JobBatchCommand = CommandOf<
   "createBatch" | "sealBatch" | "cancelBatch" | "reportBatch" | "finishMembers" | "batchAnnounced"
@@ -178,7 +179,7 @@ function create(
     onFailure,
     expiresAtMs,
   };
-  const state = partition.ensureJobBatches();
+  const state = partition.features.ensure(BATCHES);
   if (hasFeature(tables.level, "memberLists")) state.places.open(offset);
   return replyWith(state.open(fields));
 }

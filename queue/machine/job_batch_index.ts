@@ -10,6 +10,7 @@ import type { JobBatch } from "../batches/job_batch.ts";
 import type { MemberPlace } from "../format/job_batch.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
+import { BATCHES } from "../features/batches.ts";
 
 /** Table sizes. */
 interface Usage {
@@ -92,7 +93,7 @@ export class JobBatchIndex {
     const state = partition.jobBatches!;
     if (state.isEmpty) {
       this.remove(partition);
-      return partition.dropJobBatches();
+      return partition.features.discard(BATCHES);
     }
     const usage = {
       live: state.batches.size - state.retainedCount,

@@ -23,7 +23,7 @@ export function ackRejection(
 ): Reply | undefined {
   const { queueName, number, settings: { resultBytesMax } } = partition.identity;
   // A retry of an ack that was applied stores nothing, and must succeed.
-  const isNew = (offset: number) => !partition.isSettled(offset);
+  const isNew = (offset: number) => !partition.lifecycle.isSettled(offset);
   // The first byte of a result is its type.
   const at =
     results?.findIndex(({ length }, at) => length - 1 > resultBytesMax && isNew(offsets[at]!)) ??
@@ -93,10 +93,11 @@ export function reportProgress(tables: ShardTables, command: CommandOf<"reportPr
     );
   }
   const statuses = new Uint8Array(offsets.length);
+  const claimant = { sessionId, consumerId };
   let hasFit = true;
   for (const [at, offset] of offsets.entries()) {
-    if (!partition.isHeldBy(sessionId, consumerId, offset, deliveryCounts[at]!)) {
-      statuses[at] = partition.lostStatus(offset);
+    if (partition.lifecycle.ownership(claimant, offset, deliveryCounts[at]!) !== "held") {
+      statuses[at] = partition.lifecycle.lostStatus(offset);
     } else if (!jobs.annotate(offset, { progress: values[at]! })) hasFit = false;
   }
   return hasFit ? { kind: "settled", statuses } : recordsFull(tables, "jobRecordsFull");

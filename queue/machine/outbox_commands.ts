@@ -50,15 +50,15 @@ export function settleAndPublish(
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   const consumer = session?.consumer(consumerId, partitionId);
+  const claimant = isSessionless ? command : consumer;
+  const { lifecycle } = partition;
   let isLost = false;
   for (let at = 0; at < offsets.length; at++) {
     const offset = offsets[at]!;
-    const isHeld = isSessionless
-      ? partition.canAckSessionless(consumerId, offset, deliveryCounts[at]!)
-      : consumer !== undefined && partition.isHeld(consumer, offset, deliveryCounts[at]!);
-    const status = isHeld ? SettleStatus.notDone : partition.lostStatus(offset);
+    const isHeld = lifecycle.ownership(claimant, offset, deliveryCounts[at]!) !== "lost";
+    const status = isHeld ? SettleStatus.notDone : lifecycle.lostStatus(offset);
     const isGone = isSessionless && status === SettleStatus.leaseLost &&
-      partition.isSettled(offset);
+      lifecycle.isSettled(offset);
     statuses[at] = isGone ? SettleStatus.gone : status;
     isLost ||= !isHeld;
   }
@@ -89,7 +89,7 @@ export function settleAndPublish(
   tables.touch(partition);
   return {
     kind: "settled",
-    statuses: partition.settle(
+    statuses: lifecycle.settle(
       consumer,
       {
         ...isSessionless && { sessionId, consumerId },
@@ -120,7 +120,10 @@ function storeReplies(
   const partition = place && tables.partition(place.id);
   if (partition === undefined || partition.isFull) return false;
   const { bytes, labels } = replies;
-  partition.publish(targets.length, bytes, index, term, undefined, tables.nowMs, 0, labels);
+  partition.publish(
+    { count: targets.length, bytes, entryIndex: index, term, labels },
+    tables.nowMs,
+  );
   tables.touch(partition);
   return true;
 }
@@ -163,17 +166,15 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
   // The reconciler continues with small transfers.
   if (mustFit && !partition.fits(count, bytes)) return { kind: "transferred", takenId };
   const { index, term } = meta;
-  const firstOffset = partition.publish(
+  const { firstOffset } = partition.publish({
     count,
     bytes,
-    index,
+    entryIndex: index,
     term,
     details,
-    tables.nowMs,
-    0,
-    command.labels ?? (partition.identity.isTopic ? returningLabels(command) : undefined),
-    batchMembers && arrivingMembers(tables, batchMembers, true, count),
-  );
+    labels: command.labels ?? (partition.identity.isTopic ? returningLabels(command) : undefined),
+    members: batchMembers && arrivingMembers(tables, batchMembers, true, count),
+  }, tables.nowMs);
   if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   if (customIds !== undefined) partition.identifyJobs(firstOffset, customIds);
   tables.transferMarks.set(partitionId, sourceShard, lastId);

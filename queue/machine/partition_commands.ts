@@ -45,6 +45,7 @@ import {
 import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
 import { LOST_MESSAGE_CAUSE } from "../format/job_status.ts";
+import { HISTORY } from "../features/history_feature.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCommand): Reply {
@@ -113,18 +114,18 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   const { index, term, timestampMs: publishedAtMs } = meta;
   const admitted = command.failsWhenFull ? admittedCount(partition, command) : count;
   const stored = admitted < count && deadLettersRejected(partition) ? count : admitted;
-  const firstOffset = stored === 0 ? partition.nextOffset : partition.publish(
-    stored,
-    stored === count ? bytes : stored * Math.ceil(bytes / count),
-    index,
+  const batch = stored === 0 ? undefined : partition.publish({
+    count: stored,
+    bytes: stored === count ? bytes : stored * Math.ceil(bytes / count),
+    entryIndex: index,
     term,
-    stored > admitted ? detailsBelow(admitted, details) : details,
-    tables.nowMs,
+    details: stored > admitted ? detailsBelow(admitted, details) : details,
     sessionId,
-    command.labels,
-    batchMembers && arrivingMembers(tables, batchMembers, false, admitted),
-  );
-  let repeats = stored === 0 ? undefined : partition.repeats;
+    labels: command.labels,
+    members: batchMembers && arrivingMembers(tables, batchMembers, false, admitted),
+  }, tables.nowMs);
+  const firstOffset = batch?.firstOffset ?? partition.nextOffset;
+  let repeats = batch?.repeats;
   if (stored > admitted) partition.overflowFrom(firstOffset + admitted);
   if (customIds !== undefined) {
     for (let position = admitted; position < count; position++) customIds.delete(position);
@@ -191,7 +192,7 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   }
   // A closed consumer has no leases, but its retried acks still get the right response.
   const consumer = session?.consumer(consumerId, partitionId);
-  return { kind: "settled", statuses: partition.settle(consumer, command, tables.nowMs) };
+  return { kind: "settled", statuses: partition.lifecycle.settle(consumer, command, tables.nowMs) };
 }
 
 /** Cancels one message, or removes or promotes it unless it is leased. */
@@ -213,22 +214,24 @@ export function changeMessage(
     return refused("messageNotFound", `Message ${id} not found: ${why}`);
   }
   if (command.kind === "cancelJob") return cancelJob(tables, partition, command);
-  if (partition.isLeased(offset)) {
+  const { lifecycle } = partition;
+  const state = lifecycle.stateOf(offset);
+  if (state === "leased" || state === "reserved") {
     return refused(
       "messageLeased",
       `Message ${id} is leased to a consumer: it can be ${isRemoval ? "removed" : "promoted"} ` +
         "after the lease ends",
     );
   }
-  if (!isRemoval && partition.jobBatches?.isHeld(offset)) {
+  if (!isRemoval && state === "held") {
     return refused(
       "batchRunning",
       `Message ${id} is the completion job of a running batch. To run it now, cancel the batch`,
     );
   }
   const outcome = isRemoval
-    ? partition.removeMessage(offset) ? "done" : "gone"
-    : partition.promoteMessage(offset, tables.nowMs);
+    ? lifecycle.remove(offset) ? "done" : "gone"
+    : lifecycle.promote(offset, tables.nowMs);
   if (outcome === "gone") {
     return refused(
       "messageGone",
@@ -351,7 +354,7 @@ export function purgePartition(tables: ShardTables, command: CommandOf<"purgePar
   const { partitionId, leased = false } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
-  const count = partition.purge(leased);
+  const count = partition.lifecycle.purge(leased);
   tables.touch(partition);
   return { kind: "purged", count };
 }
@@ -382,7 +385,7 @@ export function retirePartition(tables: ShardTables, command: CommandOf<"retireP
     );
   }
   if (ifUnused && consumers > 0) return refused("queueInUse", `${what}: it has consumers`);
-  if (ifEmpty && (ready + delayed + leased > 0 || partition.waitsForOutbox)) {
+  if (ifEmpty && (ready + delayed + leased > 0 || partition.features.waitsForOutbox)) {
     return refused("queueNotEmpty", `${what}: it has messages`);
   }
   tables.retire(partition);
@@ -412,7 +415,8 @@ export function replay(tables: ShardTables, command: CommandOf<"replay">): Reply
   ) {
     return refused("invalidArgument", "A replay command has a number out of range");
   }
-  const { history, identity: { queueName, settings } } = partition;
+  const { queueName, settings } = partition.identity;
+  const history = partition.features.get(HISTORY);
   if (history === undefined || settings.historyMs === 0) {
     return refused(
       "noHistory",

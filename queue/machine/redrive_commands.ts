@@ -125,7 +125,7 @@ export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDea
     nextOffset,
     limit - redrive.moved,
   );
-  partition.freeEnded();
+  partition.lifecycle.freeEnded();
   tables.touch(partition);
   // If a dead letter did not fit in the outbox, those after it are scanned again.
   const skipped = command.skipped?.map((some) => ({
@@ -183,7 +183,7 @@ function send(
         scannedTo = Math.min(scannedTo, offset);
         continue;
       }
-      const place = taken.size < countMax ? partition.extract(offset) : undefined;
+      const place = taken.size < countMax ? partition.lifecycle.extract(offset) : undefined;
       if (place === undefined) continue;
       outbox.post(target, place.entryIndex, place.position, "redrive");
       taken.add(offset);

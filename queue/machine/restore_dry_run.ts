@@ -9,11 +9,12 @@
  */
 
 import type { ArriveStateCommand } from "../format/commands.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { FEATURES, hasFeature } from "../format/feature_level.ts";
 import { SNAPSHOT_VERSION, type SnapshotPart } from "../format/machine_snapshot.ts";
 import { queueSettings } from "../format/settings.ts";
 import { restoredId } from "../tables/foreign_ids.ts";
 import { ShardMachine } from "./machine.ts";
+import { isFeaturePart, rulesOf } from "../partition/features.ts";
 
 /**
  * The result of a dry run. `behind` means that the shard has not applied the preceding state yet,
@@ -39,21 +40,13 @@ export class RestoreDryRun {
   /** Dry-runs the next command. */
   try(command: ArriveStateCommand): DryRunResult {
     try {
-      const mayPark = hasFeature(this.#shard.level, "parkedDeadLetters");
-      if (!mayPark && command.parts.some(({ kind }) => kind === "parked")) {
-        return { problem: "Pending dead letters need feature level 3. Finish the upgrade first" };
-      }
-      const hasBatches = command.parts.some(({ kind }) =>
-        kind === "jobBatches" || kind === "batchSources" || kind === "batchMembers"
-      );
-      if (hasBatches && !hasFeature(this.#shard.level, "jobBatches")) {
-        return { problem: "Job batches need feature level 3. Finish the upgrade first" };
-      }
-      const hasLists = command.parts.some(({ kind }) =>
-        kind === "memberPlaces" || kind === "memberLists"
-      );
-      if (hasLists && !hasFeature(this.#shard.level, "memberLists")) {
-        return { problem: "These job batches need feature level 4. Finish the upgrade first" };
+      for (const part of command.parts) {
+        const needs = isFeaturePart(part) ? rulesOf(part).needs : null;
+        if (needs === null || hasFeature(this.#shard.level, needs.feature)) continue;
+        const level = FEATURES[needs.feature];
+        return {
+          problem: `${needs.subject} need feature level ${level}. Finish the upgrade first`,
+        };
       }
       if (command.after === 0) this.#stage = undefined;
       const result = this.#apply(command, this.#stage ??= this.#setUp());

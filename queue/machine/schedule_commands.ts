@@ -169,12 +169,12 @@ export function fireSchedule(
       return OK;
     }
   }
-  const firstOffset = partition.publish(1, bytes, index, term, details, tables.nowMs, 0, labels);
+  const message = { count: 1, bytes, entryIndex: index, term, details, labels };
+  const { firstOffset, repeats } = partition.publish(message, tables.nowMs);
   const customIds = arrivingCustomIds(tables, partition, 1, labels);
   // A schedule cannot wait for memory, so its job then runs without the id.
   if (customIds && !customIdsRejection(tables)) partition.identifyJobs(firstOffset, customIds);
   tables.touch(partition);
-  const { repeats } = partition;
   const receipt = { firstOffset, count: 1, index, term, publishedAtMs, duplicate: false };
   return { kind: "published", ...receipt, ...(repeats === undefined ? {} : { repeats }) };
 }

@@ -15,7 +15,7 @@ import type { AccessTable } from "../tables/access.ts";
 import type { CommandMeta, CommandOf } from "../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import type { Failure } from "../partition/outcomes.ts";
+import type { Failure } from "../features/feature.ts";
 import type { Partition } from "../partition/partition.ts";
 import { limitReached, OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { Session } from "../sessions/session_table.ts";
@@ -223,14 +223,14 @@ function changeLeases(
 ): void {
   for (let at = 0; at + 1 < unseen.length; at += 2) {
     const offset = unseen[at]!;
-    if (partition.isHeld(consumer, offset, unseen[at + 1]!)) {
-      partition.dispatcher.undo(offset, nowMs);
+    if (partition.lifecycle.ownership(consumer, offset, unseen[at + 1]!) === "held") {
+      partition.lifecycle.withdraw(offset, nowMs);
     }
   }
   if (unseen.length > 0) {
     partition.refresh(consumer);
     // A message whose TTL had passed is gone now.
-    partition.freeEnded();
+    partition.lifecycle.freeEnded();
   }
   if (pull === true && consumer.isStopped) partition.dispatcher.pull(consumer, nowMs, effects);
 }

@@ -179,7 +179,7 @@ export class ShardTables {
   sendPending(freed: readonly string[]): void {
     // A deadline may have parked messages earlier in this command, after the index was updated.
     for (const partition of this.#touched) {
-      if (partition.waitsForOutbox) this.#waitingForOutbox.add(partition);
+      if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     }
     if (this.#waitingForOutbox.size === 0) return;
     for (const partition of this.waitingForOutbox) {
@@ -256,7 +256,7 @@ export class ShardTables {
   removePartition(partition: Partition): void {
     const { id } = partition.identity;
     this.partitions.delete(partition);
-    partition.releaseBudgets();
+    partition.features.notify("release");
     this.#draining.delete(partition);
     this.#moving.delete(partition);
     this.#waitingForOutbox.delete(partition);
@@ -404,7 +404,7 @@ export class ShardTables {
         "Partitions with a pending move are indexed",
       );
       invariant(
-        this.#waitingForOutbox.has(partition) === partition.waitsForOutbox,
+        this.#waitingForOutbox.has(partition) === partition.features.waitsForOutbox,
         "Partitions that wait for the outbox are indexed",
       );
       this.#checkConsumers(partition);
@@ -417,7 +417,7 @@ export class ShardTables {
   /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #watchOrQuiesce(partition: Partition): void {
     if (partition.jobBatches !== undefined) this.jobBatches.update(partition);
-    if (partition.waitsForOutbox) this.#waitingForOutbox.add(partition);
+    if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);
     if (this.partitions.quiesce(partition)) this.#watch.unwatch(partition);
     else this.#watch.watch(partition);

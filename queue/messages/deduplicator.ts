@@ -45,9 +45,6 @@ export interface DedupState {
   readonly remembered: DedupWindowCapture | undefined;
 }
 
-/** The capture of every partition without deduplication keys. */
-export const NO_DEDUP: DedupState = { alive: undefined, remembered: undefined };
-
 /** The deduplication state of one partition. */
 export class Deduplicator {
   readonly #ranges: MessageRanges;
@@ -71,6 +68,10 @@ export class Deduplicator {
   /** The deduplication windows. */
   get windows(): DedupWindows {
     return this.#windows ??= new DedupWindows(this.#budget);
+  }
+
+  get isEmpty(): boolean {
+    return this.#liveKeys === undefined && this.#windows === undefined;
   }
 
   /** Whether any deduplication window is open, or ended but is not yet freed. */
@@ -174,7 +175,6 @@ export class Deduplicator {
   }
 
   capture(): DedupState {
-    if (this.#liveKeys === undefined && this.#windows === undefined) return NO_DEDUP;
     return { alive: this.#liveKeys?.capture(), remembered: this.#windows?.capture() };
   }
 

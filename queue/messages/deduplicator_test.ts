@@ -7,6 +7,8 @@ import { Partition } from "../partition/partition.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { DedupBudget } from "./dedup_windows.ts";
 import { deadLetteringShard } from "../_model/test_shard.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import type { Duplicate } from "../format/replies.ts";
 
 const { ack, nack, reject } = SettleOperation;
 const LEASE_MS = 1_000;
@@ -16,6 +18,7 @@ class Bench {
   readonly partition: Partition;
   readonly consumer = new Consumer(1, 1, 1, 1);
   readonly #effects = new EffectBuffer();
+  repeats: Duplicate[] | undefined;
   #entryIndex = 100;
   buried = 0;
   outboxIsFull = false;
@@ -44,8 +47,14 @@ class Bench {
   publish(nowMs: number, ...asked: MessageDetails[]): Record<number, number> {
     const { length } = asked;
     const details = { hasOptions: true, at: (at: number) => asked[at]! };
-    this.partition.publish(length, length * 10, this.#entryIndex++, 7, details, nowMs);
-    const repeats = this.partition.repeats ?? [];
+    this.repeats = this.partition.publish({
+      count: length,
+      bytes: length * 10,
+      entryIndex: this.#entryIndex++,
+      term: 7,
+      details,
+    }, nowMs).repeats;
+    const repeats = this.repeats ?? [];
     return Object.fromEntries(repeats.map(({ position, offset }) => [position, offset]));
   }
 
@@ -65,7 +74,7 @@ class Bench {
 
   settle(operation: SettleOperation, offset: number, deliveryCount: number, nowMs: number): void {
     const words = { operation, offsets: [offset], deliveryCounts: [deliveryCount] };
-    this.partition.settle(this.consumer, words, nowMs);
+    this.partition.lifecycle.settle(this.consumer, words, nowMs);
   }
 }
 
@@ -108,7 +117,7 @@ Deno.test("a purge frees the deduplication keys of waiting messages, but not of 
   const bench = new Bench();
   bench.publish(0, { unique: "u" }, { unique: "v" }, { unique: "w", delayMs: 500 });
   assertEquals(bench.dispatch(0), [0]);
-  bench.partition.purge();
+  bench.partition.lifecycle.purge();
   assertEquals(
     bench.publish(0, { unique: "u" }, { unique: "v" }, { unique: "w" }),
     { 0: 0 },
@@ -119,7 +128,7 @@ Deno.test("removing a message by its id frees its deduplication key", () => {
   for (const delayMs of [0, 500]) {
     const bench = new Bench();
     bench.publish(0, { unique: "u", delayMs });
-    assertEquals(bench.partition.removeMessage(0), true);
+    assertEquals(bench.partition.lifecycle.remove(0), true);
     assertEquals(bench.isFree(0), true);
   }
 });
@@ -200,10 +209,10 @@ Deno.test("deduplication keys are dropped when all messages have ended", () => {
   const bench = new Bench();
   bench.publish(0, ...Array.from({ length: 1_000 }, (_, at) => ({ unique: `${at}` })));
   bench.dispatch(0);
-  bench.partition.purge();
+  bench.partition.lifecycle.purge();
   assertEquals(bench.publish(0, { unique: "0" }), { 0: 0 });
   bench.settle(ack, 0, 1, 0);
-  assertEquals(bench.partition.capture(0).uniques.alive, undefined);
+  assertEquals(bench.partition.features.get(DEDUPLICATION)?.capture().alive, undefined);
 });
 
 Deno.test("with uniqueUntil delivery, a key blocks duplicates until the delivery and is free afterward", () => {
@@ -253,7 +262,7 @@ Deno.test("a deduplication window starts at the first message", () => {
 Deno.test("only the affected message is rejected for a digest conflict or a full deduplication window", () => {
   const bench = new Bench();
   const asked = { unique: "u", uniqueForMs: 1_000 };
-  const refusalsOf = () => bench.partition.repeats?.map(({ refusal }) => refusal);
+  const refusalsOf = () => bench.repeats?.map(({ refusal }) => refusal);
   bench.publish(0, { ...asked, uniqueDigest: "1" });
   bench.publish(1, { ...asked, uniqueDigest: "2" }, { ...asked, uniqueDigest: "1" }, asked, {});
   assertEquals(refusalsOf(), ["uniqueConflict", undefined, undefined]);
@@ -269,7 +278,7 @@ Deno.test("a partition becomes idle when its deduplication windows have ended", 
   const bench = new Bench();
   bench.partition.detach(bench.consumer, undefined, 0);
   bench.publish(0, { unique: "u", uniqueForMs: 15_000 });
-  assertEquals(bench.partition.purge(), 1);
+  assertEquals(bench.partition.lifecycle.purge(), 1);
   assertEquals([bench.partition.idlePart, bench.partition.firstDeadlineMs], [undefined, 20_000]);
   bench.partition.advanceTime(20_000, 100);
   assertEquals(bench.partition.firstDeadlineMs, undefined);

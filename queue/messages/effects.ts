@@ -31,7 +31,7 @@ export interface ConsumerRef {
 }
 
 /**
- * A poison candidate (see `outcomes.ts`) that is reserved for a consumer until it has settled
+ * A poison candidate (see `lifecycle.ts`) that is reserved for a consumer until it has settled
  * everything else. The broker ignores this effect; tests use it to check the dispatch order.
  */
 export interface ReservedEffect extends ConsumerRef {

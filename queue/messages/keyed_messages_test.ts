@@ -54,7 +54,13 @@ class Bench {
       return key === "-" ? more : { ...more, key };
     };
     const details = { hasOptions: Object.keys(more).length > 0, at };
-    this.partition.publish(list.length, 1, 100 + this.names.length, 1, details, this.nowMs);
+    this.partition.publish({
+      count: list.length,
+      bytes: 1,
+      entryIndex: 100 + this.names.length,
+      term: 1,
+      details,
+    }, this.nowMs);
     this.names.push(...list);
   }
 
@@ -100,7 +106,7 @@ class Bench {
       ...(delayMs === undefined ? {} : { delayMs }),
     };
     const request = consumer === undefined ? { sessionId: 0, consumerId: 0, ...words } : words;
-    this.partition.settle(consumer, request, this.nowMs);
+    this.partition.lifecycle.settle(consumer, request, this.nowMs);
   }
 
   /** Acks the deliveries repeatedly until no message is left. */
@@ -200,10 +206,10 @@ Deno.test("order key: the next message is delivered however the previous one end
   assertEquals(bench.dispatch(), "a3", "a2 has expired");
   bench.pass(1_000);
   assertEquals(bench.dispatch(), "a4", "the lease of a3 has ended, and it is dead");
-  bench.partition.removeMessage(4);
+  bench.partition.lifecycle.remove(4);
   bench.settle(consumer, ack, "a4");
   assertEquals(bench.dispatch(), "a6", "a5 was removed");
-  assertEquals(bench.partition.purge(), 1);
+  assertEquals(bench.partition.lifecycle.purge(), 1);
   bench.settle(consumer, ack, "a6");
   bench.publish("a8");
   assertEquals(bench.dispatch(), "a8");
@@ -465,7 +471,7 @@ Deno.test("key runs: after a purge and edits, nothing overtakes a held message",
   bench.publish("a1 a2 a3 a4 b1");
   assertEquals(bench.receive(3), "a1 a2 a3");
   bench.settle(undefined, nack, "a2");
-  assertEquals(bench.partition.purge(), 3);
+  assertEquals(bench.partition.lifecycle.purge(), 3);
   bench.publish("a5 a6");
   bench.settle(undefined, nack, "a1");
   assertEquals(bench.receive(9), "a1x2");
@@ -502,7 +508,14 @@ Deno.test("very many messages of one key, or of as many keys, are delivered one 
     const consumer = bench.consumer(1_000);
     const count = 100_000;
     const at = (position: number) => ({ key: String(position % keys) });
-    const publish = () => bench.partition.publish(count, 1, 100, 1, { hasOptions: false, at }, 0);
+    const publish = () =>
+      bench.partition.publish({
+        count,
+        bytes: 1,
+        entryIndex: 100,
+        term: 1,
+        details: { hasOptions: false, at },
+      }, 0);
     publish();
     let next = 0;
     while (next < 5_000) {
@@ -512,7 +525,7 @@ Deno.test("very many messages of one key, or of as many keys, are delivered one 
       const offsets = offset.slice(0, count);
       for (const one of offsets) assertEquals(one, next++);
       const words = { operation: ack, offsets, deliveryCounts: offsets.map(() => 1) };
-      bench.partition.settle(consumer, words, 0);
+      bench.partition.lifecycle.settle(consumer, words, 0);
     }
   }
 });

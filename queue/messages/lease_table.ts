@@ -8,7 +8,7 @@
  *
  * A **sessionless** lease can be settled by any caller that presents its offset and delivery count.
  * A **shared** lease is a sessionless lease that belongs to every caller that has ever received the
- * message in that mode (`outcomes.ts`). Each has its own duration, so these leases are in a heap
+ * message in that mode (`lifecycle.ts`). Each has its own duration, so these leases are in a heap
  * instead of a lane.
  *
  * A **lone** lease, a consumer's lease in a table without slots, is stored in the table itself and

@@ -75,6 +75,13 @@ export class MessageRanges {
     this.held.dropBelow(low, end);
   }
 
+  /** Returns a message's log location, valid until the next lookup. */
+  locate(offset: number): { readonly entryIndex: number; readonly position: number } {
+    const { batches } = this;
+    batches.locate(offset);
+    return batches;
+  }
+
   /**
    * Whether to compact the rows of messages that are gone but follow a long-lived one, which keeps
    * `dropBelow` from freeing them. In a busy queue, they would soon dominate memory. Compaction

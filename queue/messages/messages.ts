@@ -1,5 +1,5 @@
 /**
- * The messages of a partition and their states.
+ * Stores the messages of a partition, by state. `lifecycle.ts` decides the transitions.
  *
  * ```text
  *   publish ──▶ fresh ───▶ leased ───▶ end

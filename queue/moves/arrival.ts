@@ -120,7 +120,7 @@ export class Arrival {
 
   /** Discards the partition, as when its queue was deleted. */
   abandon(): void {
-    this.#partition?.releaseBudgets();
+    this.#partition?.features.notify("release");
   }
 
   /** Captures it as snapshot parts. */

@@ -7,32 +7,25 @@
  * @module
  */
 
-import { shiftCancellations } from "../features/cancellations.ts";
-import { translateId } from "../tables/foreign_ids.ts";
+import type { Move } from "../features/feature.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
-import { shiftRecords } from "../format/job_record.ts";
-import { shiftedJobBatchPart } from "./job_batch_parts.ts";
+import { isFeaturePart, movedFeatureFields, rulesOf } from "../partition/features.ts";
+import { translateId } from "../tables/foreign_ids.ts";
 
 /** How the target shard of a move differs from the source shard. */
-export interface ShardDifference {
+export interface ShardDifference extends Omit<Move, "sessionIn"> {
   readonly from: number;
   readonly to: number;
-  /** How far the target's log time is ahead of the source's. */
-  readonly shiftMs: number;
-  /** In a restore: the age of the backup. Jobs keep the dates at which they ended. */
-  readonly backup?: { readonly ageMs: number; readonly restoredMs: number };
-  /** The index of the entry that carries the part. */
-  readonly index: number;
-  /** The Raft term of the entry that contains a message in the target shard. */
-  termOf(offset: number): number;
 }
 
 /** The number of fields per batch in a producer window. The last one is the publish time. */
 const BATCH_FIELDS = 5;
 
 export function arrivingPart(part: SnapshotPart, difference: ShardDifference): SnapshotPart {
-  const { from, to, shiftMs, index, termOf } = difference;
+  const { from, to, shiftMs, index } = difference;
   const sessionIn = (id: number) => id === 0 ? 0 : translateId(to, id, from);
+  const move = { ...difference, sessionIn };
+  if (isFeaturePart(part)) return rulesOf(part).moved?.(part, move) ?? part;
   const later = (times: Float64Array) => times.map((ms) => ms + shiftMs);
   switch (part.kind) {
     case "sessions":
@@ -78,7 +71,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       const { movingTo: _, expiredToMs, rateFullAtMs, restsUntilMs, ...rest } = part;
       return {
         ...rest,
-        ...(part.canceled && { canceled: shiftCancellations(part.canceled, shiftMs) }),
+        ...movedFeatureFields(part, move),
         ...(expiredToMs === undefined ? {} : { expiredToMs: expiredToMs + shiftMs }),
         ...(rateFullAtMs === undefined ? {} : { rateFullAtMs: rateFullAtMs + shiftMs }),
         ...(restsUntilMs === undefined ? {} : { restsUntilMs: restsUntilMs + shiftMs }),
@@ -96,16 +89,6 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       // Shift the magnitude: 0 means never, and a message's own TTL is stored negated
       // (`expiry_index.ts`).
       return { ...part, expiresAtMs: part.expiresAtMs.map((ms) => ms + Math.sign(ms) * shiftMs) };
-    case "uniques":
-      return {
-        ...part,
-        term: part.offset.map(termOf),
-        ...(part.burstAtMs && { burstAtMs: later(part.burstAtMs) }),
-      };
-    // The index and term stay those of the old shard, so that a duplicate gets the original
-    // receipt.
-    case "remembered":
-      return { ...part, endsMs: part.endsMs.map((ms) => ms + shiftMs) };
     case "keyRests":
     case "keyRates":
       return { ...part, atMs: later(part.atMs) } satisfies KeyTimes & { kind: string };
@@ -114,36 +97,6 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       return { ...part, deadlineMs: later(part.deadlineMs) };
     case "delayed":
       return { ...part, dueMs: later(part.dueMs) };
-    case "jobRecords": {
-      const { backup } = difference;
-      const pause = backup
-        ? { forMs: (part.pause?.forMs ?? 0) + backup.ageMs, untilMs: backup.restoredMs }
-        : part.pause && { ...part.pause, untilMs: part.pause.untilMs + shiftMs };
-      const records = shiftRecords(part.records, shiftMs - (backup?.ageMs ?? 0));
-      return { ...part, records, ...pause && { pause } };
-    }
-    case "jobBatches":
-    case "batchReports":
-    case "batchSources":
-    case "batchMembers":
-    case "memberPlaces":
-    case "memberLists":
-      return shiftedJobBatchPart(part, shiftMs);
-    case "history":
-      return {
-        ...part,
-        beganMs: part.beganMs + shiftMs,
-        feedMs: part.feedMs + shiftMs,
-        clients: part.clients.map(([id, name]) => [sessionIn(id), name]),
-      };
-    case "happenings":
-      return {
-        ...part,
-        // Replays select events by log index, so the events need an index in this shard's log.
-        index: part.index.map(() => index),
-        atMs: later(part.atMs),
-        sessionId: part.sessionId.map(sessionIn),
-      };
     // These parts contain no log time, log index or session id, and need no translation.
     case "passed":
     case "sizes":
@@ -152,12 +105,6 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "keyRuns":
     case "returned":
     case "dated":
-    case "parked":
-    case "jobNotes":
-    case "customIds":
-    case "replayable":
-    case "replaying":
-    case "copies":
     case "transferMarks":
     // These never move with a partition.
     case "shard":

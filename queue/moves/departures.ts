@@ -197,7 +197,7 @@ export class DepartureRestorer {
   finish(): Departure {
     const { closedMs, calendarAheadMs } = this.#head;
     invariant(this.#partition !== undefined, "A departure has a partition");
-    this.#partition.releaseBudgets();
+    this.#partition.features.notify("release");
     return { partition: this.#partition, otherParts: this.#otherParts, closedMs, calendarAheadMs };
   }
 }

@@ -12,7 +12,7 @@
 import { restoredId } from "../tables/foreign_ids.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
-import { restoredJobBatchPart } from "./job_batch_parts.ts";
+import { isFeaturePart, rulesOf } from "../partition/features.ts";
 
 /** The target of a partition's restore. */
 export interface RestoreTarget {
@@ -36,7 +36,14 @@ export function* restoredParts(
   /** Maps the backup's id of each restored session to its new id. */
   const sessionIds = new Map<number, number>();
   let schedulesBefore = 0;
+  const restore = { nameOf: place.nameOf, sessionNumbers: new Map<number, number>() };
   for (const part of parts) {
+    if (isFeaturePart(part)) {
+      const { restored } = rulesOf(part);
+      const translated = restored === null ? part : restored(part, restore);
+      if (translated !== undefined) yield translated;
+      continue;
+    }
     switch (part.kind) {
       case "sessions": {
         const sessions = part.sessions.flatMap((session) => {
@@ -75,21 +82,6 @@ export function* restoredParts(
       // Redrives are not restored: the operator decides again what to do with the dead letters.
       case "redrives":
         break;
-      case "jobBatches":
-      case "batchReports":
-      case "batchSources":
-      case "batchMembers":
-      case "memberPlaces":
-      case "memberLists":
-        yield restoredJobBatchPart(part, place.nameOf);
-        break;
-      case "copies": {
-        // Pending fan-out copies are dropped if their target queue is not restored. The command
-        // reports them (`broker/restore/restore_scope.ts`).
-        const name = place.nameOf(part.queue);
-        if (name !== undefined) yield { ...part, queue: name };
-        break;
-      }
       case "partition": {
         const { id: queueId, name: queueName, settings, paused } = queue;
         yield {

@@ -2,7 +2,7 @@
  * Delivers ready messages to consumers.
  *
  * Consumers with credit get one message each, round-robin (`consumer.ts`). A poison candidate
- * (`outcomes.ts`) is delivered alone. If its consumer still holds other messages, the candidate is
+ * (`lifecycle.ts`) is delivered alone. If its consumer still holds other messages, the candidate is
  * leased to it, but delivered only after those are settled. A consumer can opt out of this
  * (`noIsolation`).
  *
@@ -27,24 +27,20 @@ import {
   type PartitionConsumers,
 } from "../messages/consumer.ts";
 import type { EffectBuffer } from "../messages/effects.ts";
-import { HistoryEventKind } from "../features/history_events.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type { Messages } from "../messages/messages.ts";
-import type { Outcomes } from "./outcomes.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { PartitionRate, type RatePart } from "./partition_limits.ts";
 import type { ReceivedMessage } from "../format/replies.ts";
-import type { Retention } from "./retention.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Tally } from "../messages/tally.ts";
 
 /** The partition whose messages are delivered. */
 interface Owner extends LimitedPartition {
   readonly tally: Tally;
-  /** Frees the state of ended messages. */
-  freeEnded(): void;
 }
 
 /** The options of a sessionless receive. */
@@ -57,8 +53,7 @@ interface DispatcherTables {
   readonly ranges: MessageRanges;
   readonly messages: Messages;
   readonly consumers: PartitionConsumers;
-  readonly outcomes: Outcomes;
-  readonly retention: Retention;
+  readonly lifecycle: Lifecycle;
 }
 
 type DispatcherPart = Pick<PartitionPart, "redelivered" | "delivered"> & RatePart;
@@ -81,16 +76,14 @@ export class Dispatcher {
   readonly #ranges: MessageRanges;
   readonly #messages: Messages;
   readonly #consumers: PartitionConsumers;
-  readonly #outcomes: Outcomes;
-  readonly #retention: Retention;
+  readonly #lifecycle: Lifecycle;
 
   constructor(partition: Owner, tables: DispatcherTables) {
     this.#partition = partition;
     this.#ranges = tables.ranges;
     this.#messages = tables.messages;
     this.#consumers = tables.consumers;
-    this.#outcomes = tables.outcomes;
-    this.#retention = tables.retention;
+    this.#lifecycle = tables.lifecycle;
   }
 
   /** The partition's share of the queue's rate limit. */
@@ -120,7 +113,7 @@ export class Dispatcher {
    * notifies draining consumers if nothing is ready.
    */
   dispatch(nowMs: number, effects: EffectBuffer): void {
-    if (this.#outcomes.poisonCandidates.size > 0) this.#deliverPoisonCandidates(nowMs, effects);
+    if (this.#lifecycle.poisonCandidates.size > 0) this.#deliverPoisonCandidates(nowMs, effects);
     this.#deliverReady(nowMs, effects);
     if (this.rate.isLimited) this.#updateThrottle(nowMs);
     const { paused, id } = this.#partition.identity;
@@ -137,16 +130,11 @@ export class Dispatcher {
     this.#consumers.refresh(consumer);
   }
 
-  /** Requeues a consumer's delivery as if it had not happened. */
-  undo(offset: number, nowMs: number): void {
-    this.#outcomes.withdraw(offset, nowMs);
-  }
-
   #deliverReady(nowMs: number, effects: EffectBuffer): void {
     const { paused, settings: { starvationLimit } } = this.#partition.identity;
     const { ring } = this.#consumers;
     const messages = this.#messages;
-    const { poisonCandidates } = this.#outcomes;
+    const { poisonCandidates } = this.#lifecycle;
     for (
       let consumer = ring.head;
       consumer !== undefined && messages.ready > 0 && !paused;
@@ -156,22 +144,27 @@ export class Dispatcher {
       if (offset === undefined) break;
       const isCandidate = poisonCandidates.size > 0 && poisonCandidates.has(offset) &&
         consumer.isolatesPoison;
-      if (isCandidate) consumer = ring.firstIdle;
-      const deliveryCount = messages.lease(offset, consumer, nowMs);
       if (isCandidate) {
-        consumer.poisonCandidate = offset;
-        consumer.isCandidatePending = consumer.held > 1;
-        ring.leave(consumer);
-        if (consumer.isCandidatePending) {
-          effects.reserve(consumer, offset);
-          continue;
-        }
+        this.#isolate(offset, ring.firstIdle, nowMs, effects);
+        continue;
       }
-      this.#deliver(consumer, offset, deliveryCount, nowMs, effects);
-      if (isCandidate) continue;
+      const deliveryCount = this.#lifecycle.deliver(offset, consumer, nowMs);
+      this.#send(consumer, offset, deliveryCount, nowMs, effects);
       if (consumer.held < consumer.prefetch) ring.rotate();
       else ring.leave(consumer);
     }
+  }
+
+  /** Gives a poison candidate to a consumer, which gets no other message meanwhile. */
+  #isolate(offset: number, consumer: Consumer, nowMs: number, effects: EffectBuffer): void {
+    this.#consumers.ring.leave(consumer);
+    if (consumer.held > 0) {
+      this.#lifecycle.reserve(offset, consumer, nowMs);
+      return effects.reserve(consumer, offset);
+    }
+    const deliveryCount = this.#lifecycle.deliver(offset, consumer, nowMs);
+    consumer.poisonCandidate = offset;
+    this.#send(consumer, offset, deliveryCount, nowMs, effects);
   }
 
   /** An upper bound for the number of messages that `receive` can lease. */
@@ -190,24 +183,23 @@ export class Dispatcher {
    */
   receive(request: ReceiveRequest, nowMs: number): ReceivedMessage[] {
     const { countMax, leaseMs, shared, keyRuns } = request;
-    const messages = this.#messages;
-    const { leases } = messages;
+    const { leases } = this.#messages;
     const holder = shared ? leases.sharedHolder : leases.sessionlessHolder;
     const { batches } = this.#ranges;
     const received: ReceivedMessage[] = [];
     const count = this.#hasDeliverableCandidate(nowMs) ? 1 : countMax;
     for (const offset of this.#offer(nowMs, keyRuns === true).take(count)) {
-      const deliveryCount = messages.lease(offset, holder, nowMs, leaseMs);
-      this.#countDelivery(holder, offset, deliveryCount, nowMs);
+      const deliveryCount = this.#lifecycle.deliver(offset, holder, nowMs, leaseMs);
+      this.#countDelivery(deliveryCount, nowMs);
       batches.locate(offset);
       const { entryIndex, position } = batches;
       received.push({ offset, deliveryCount, entryIndex, position });
     }
     if (leaseMs <= INSTANT_LEASE_MS) {
       for (const { offset } of received) {
-        this.#outcomes.failLease(offset, holder, nowMs, "leaseExpired");
+        this.#lifecycle.loseLease(offset, holder, nowMs, "leaseExpired");
       }
-      this.#partition.freeEnded();
+      this.#lifecycle.freeEnded();
     }
     return received;
   }
@@ -224,14 +216,9 @@ export class Dispatcher {
     if (part.rateFullAtMs !== undefined) this.#ownRate.restore(part);
   }
 
-  /** Releases a poison candidate that is leased but not yet delivered. */
-  withdraw(consumer: Consumer, nowMs: number): void {
-    this.#outcomes.withdraw(consumer.poisonCandidate, nowMs);
-  }
-
   /** Checks that no delivery is outstanding. */
   checkInvariants(): void {
-    const { poisonCandidates } = this.#outcomes;
+    const { poisonCandidates } = this.#lifecycle;
     for (const consumer of this.#consumers.all) {
       invariant(
         consumer.poisonCandidate === NO_POISON_CANDIDATE
@@ -259,34 +246,25 @@ export class Dispatcher {
    * that cannot be delivered.
    */
   #deliverPoisonCandidates(nowMs: number, effects: EffectBuffer): void {
-    const messages = this.#messages;
     let isWithdrawn = false;
     for (const consumer of this.#consumers.all) {
       if (!consumer.isCandidatePending) continue;
       if (this.#partition.identity.paused || !consumer.receiving || consumer.prefetch === 0) {
-        this.withdraw(consumer, nowMs);
+        this.#lifecycle.withdraw(consumer.poisonCandidate, nowMs);
         this.#consumers.refresh(consumer);
         isWithdrawn = true;
       } else if (consumer.held === 1) {
-        consumer.isCandidatePending = false;
-        const { poisonCandidate } = consumer;
-        messages.leases.extend(messages.leaseOf(poisonCandidate), nowMs);
-        this.#deliver(
-          consumer,
-          poisonCandidate,
-          messages.deliveryCountOf(poisonCandidate),
-          nowMs,
-          effects,
-        );
+        const deliveryCount = this.#lifecycle.deliverReserved(consumer, nowMs);
+        this.#send(consumer, consumer.poisonCandidate, deliveryCount, nowMs, effects);
       }
     }
     // A released candidate whose TTL had passed is gone now.
-    if (isWithdrawn) this.#partition.freeEnded();
+    if (isWithdrawn) this.#lifecycle.freeEnded();
   }
 
   /** Whether a poison candidate is ready and not blocked by its key. */
   #hasDeliverableCandidate(nowMs: number): boolean {
-    const { poisonCandidates } = this.#outcomes;
+    const { poisonCandidates } = this.#lifecycle;
     const { table, keyed } = this.#messages;
     return poisonCandidates.size > 0 &&
       poisonCandidates.values().some((offset) =>
@@ -334,14 +312,14 @@ export class Dispatcher {
     else this.rate.wake();
   }
 
-  #deliver(
+  #send(
     consumer: Consumer,
     offset: number,
     deliveryCount: number,
     nowMs: number,
     effects: EffectBuffer,
   ): void {
-    this.#countDelivery(consumer, offset, deliveryCount, nowMs);
+    this.#countDelivery(deliveryCount, nowMs);
     if (!effects.hasClients) return;
     const { batches } = this.#ranges;
     batches.locate(offset);
@@ -349,14 +327,13 @@ export class Dispatcher {
     effects.deliver(consumer, offset, deliveryCount, entryIndex, position);
   }
 
-  /** Records a delivery in the rate limit, the counters and the history. */
-  #countDelivery(consumer: Consumer, offset: number, deliveryCount: number, nowMs: number): void {
+  /** Records a delivery in the rate limit and the counters. */
+  #countDelivery(deliveryCount: number, nowMs: number): void {
     if (this.rate.isLimited) this.rate.use(nowMs);
     if (deliveryCount > 1) {
       this.redelivered++;
       this.#partition.tally.redelivered++;
     }
     this.delivered++;
-    this.#retention.history?.record(HistoryEventKind.leased, offset, consumer, deliveryCount);
   }
 }

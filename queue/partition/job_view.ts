@@ -6,12 +6,19 @@
 
 import { type JobEnding, type JobNote, jobOrigin } from "../format/job_record.ts";
 import type { FoundJob, JobState } from "../format/job_status.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
-import type { Messages } from "../messages/messages.ts";
-import { NO_SLOT } from "../structures/slot_index.ts";
-import { isFailure, type JobTable } from "../features/job_table.ts";
-import { replacementId } from "./debounce.ts";
-import { PARKED_DUE_MS } from "../features/parked_messages.ts";
+import { replacementId } from "../features/debounce.ts";
+import { isFailure } from "../features/job_table.ts";
+import { JOBS } from "../features/jobs.ts";
+import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
+
+const LIVE_STATES: { readonly [State in LifecycleState]: JobState } = {
+  ready: "waiting",
+  delayed: "delayed",
+  held: "delayed",
+  parked: "failed",
+  reserved: "running",
+  leased: "running",
+};
 
 const STATES: { readonly [Ending in JobEnding]: JobState } = {
   acked: "completed",
@@ -33,13 +40,13 @@ const STATES: { readonly [Ending in JobEnding]: JobState } = {
  * @param home The number of the partition that the job was published to.
  */
 export function findJob(
-  identity: PartitionIdentity,
-  messages: Messages,
-  jobs: JobTable | undefined,
+  lifecycle: Lifecycle,
   firstOffset: number,
-  home: number = identity.number,
+  home: number = lifecycle.identity.number,
   followsRedrives = true,
 ): FoundJob {
+  const { identity, messages } = lifecycle;
+  const jobs = lifecycle.features.get(JOBS);
   const { number, settings: { resultTtlMs } } = identity;
   const linked = followsRedrives ? jobs?.linkOf(jobOrigin(home, firstOffset)) : undefined;
   const offset = linked ?? firstOffset;
@@ -47,14 +54,12 @@ export function findJob(
   if (linked === undefined && (home !== number || !messages.wasPublished(offset))) {
     return { ...head, state: "unknown" };
   }
-  if (messages.has(offset)) {
+  const liveState = lifecycle.stateOf(offset);
+  if (liveState !== undefined) {
     const attempts = messages.deliveryCountOf(offset);
-    const live = { ...head, attempts, ...detailsOf(jobs?.noteOf(offset)) };
-    if (messages.leaseOf(offset) !== NO_SLOT) return { ...live, state: "running" };
-    const dueAtMs = messages.table.dueMsOf(offset);
-    if (dueAtMs === undefined) return { ...live, state: "waiting" };
-    if (dueAtMs === PARKED_DUE_MS) return { ...live, state: "failed" };
-    return { ...live, state: "delayed", dueAtMs };
+    const state = LIVE_STATES[liveState];
+    const live = { ...head, attempts, ...detailsOf(jobs?.noteOf(offset)), state };
+    return state === "delayed" ? { ...live, dueAtMs: messages.table.dueMsOf(offset)! } : live;
   }
   const record = jobs?.recordOf(offset);
   if (record === undefined) return { ...head, state: "unrecorded" };
@@ -73,17 +78,16 @@ export function findJob(
 
 /** Finds the newest unfinished job with a custom id, or else the newest finished one. */
 export function findCustomJob(
-  identity: PartitionIdentity,
-  messages: Messages,
-  jobs: JobTable | undefined,
+  lifecycle: Lifecycle,
   customId: string,
 ): FoundJob {
   let [newest, pending] = [-1, -1];
-  for (newest of jobs?.offsetsOf(customId) ?? []) {
-    if (messages.has(newest) && messages.table.dueMsOf(newest) !== PARKED_DUE_MS) pending = newest;
+  for (newest of lifecycle.features.get(JOBS)?.offsetsOf(customId) ?? []) {
+    if (!lifecycle.isSettled(newest)) pending = newest;
   }
-  if (newest >= 0) return findJob(identity, messages, jobs, pending >= 0 ? pending : newest);
-  return { offset: 0, resultTtlMs: identity.settings.resultTtlMs, attempts: 0, state: "unknown" };
+  if (newest >= 0) return findJob(lifecycle, pending >= 0 ? pending : newest);
+  const { resultTtlMs } = lifecycle.identity.settings;
+  return { offset: 0, resultTtlMs, attempts: 0, state: "unknown" };
 }
 
 function detailsOf(

@@ -1,6 +1,6 @@
 /**
  * Finds the log entries that are still needed: those with a message that is waiting, leased, in
- * transit to another queue, or retained for replay.
+ * transit to another queue, or retained by a feature.
  *
  * Message bodies exist only in the log, so these entries must be kept; no other entry is ever read
  * again. They are computed from the stream of snapshot parts.
@@ -17,22 +17,19 @@ import type {
 } from "../format/machine_snapshot.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
+import { isFeaturePart, rulesOf } from "./features.ts";
 
 /** The state collected so far from one partition's snapshot parts. */
 interface PartialPartition {
   readonly partition: PartitionPart;
   readonly runs: BatchRun[];
   /**
-   * Messages that are leased, delayed, or ready but not fresh (`fresh_messages.ts`), and those with
-   * pending fan-out copies.
+   * Messages that are leased, delayed, or ready but not fresh (`fresh_messages.ts`), and those that
+   * a feature retains.
    */
   readonly known: OffsetSet;
   /** Messages above `freshOffset` that are not fresh. */
   readonly passed: OffsetSet;
-  /** Acked messages that the history keeps. */
-  readonly replayable: OffsetSet;
-  /** Acked messages that are being replayed. */
-  readonly replaying: OffsetSet;
 }
 
 /** Finds the needed entries. Pass all parts to `take`, and call `step` until it returns `false`. */
@@ -62,6 +59,11 @@ export class LiveEntries {
   }
 
   take(part: SnapshotPart): void {
+    if (isFeaturePart(part)) {
+      const runs = rulesOf(part).retains?.(part);
+      if (runs !== undefined && this.#current !== undefined) addRuns(this.#current.known, runs);
+      return;
+    }
     switch (part.kind) {
       case "partition":
         this.#endPartition();
@@ -70,8 +72,6 @@ export class LiveEntries {
           runs: [],
           known: new OffsetSet(),
           passed: new OffsetSet(),
-          replayable: new OffsetSet(),
-          replaying: new OffsetSet(),
         };
         return;
       case "transfers":
@@ -96,12 +96,7 @@ export class LiveEntries {
         if (this.#current !== undefined) addAll(this.#current.known, part.offset);
         return;
       case "passed":
-      case "replayable":
-      case "replaying":
-        this.#current?.[part.kind].restore(part);
-        return;
-      case "copies":
-        if (this.#current !== undefined) addRuns(this.#current.known, part);
+        this.#current?.passed.restore(part);
         return;
       case "end":
         this.end();
@@ -132,20 +127,17 @@ export class LiveEntries {
    * Reports each entry of a partition that has a needed message. Yields after every 1,024 batches.
    */
   *#search(
-    { partition, runs, known, passed, replayable, replaying }: PartialPartition,
+    { partition, runs, known, passed }: PartialPartition,
   ): Generator<void> {
     const { freshOffset, nextOffset, gaps = NO_GAPS } = partition;
     let lastOffset = -1;
     let lastIndex = 0;
-    /** Whether the set has a message of the previous batch, which ends at `end`. */
-    const has = (set: OffsetSet, end: number) => set.next(lastOffset, end) < end;
     /** Reports the previous batch if it is needed, and starts the next one at `offset`. */
     const pass = (offset: number, entryIndex: number) => {
       if (lastOffset >= 0) {
         const isFresh =
           nextOutside(gaps, passed, Math.max(lastOffset, freshOffset), offset) < offset;
-        const isKept = has(replayable, offset) || has(replaying, offset);
-        if (isFresh || isKept || has(known, offset)) this.#found(lastIndex);
+        if (isFresh || known.next(lastOffset, offset) < offset) this.#found(lastIndex);
       }
       lastOffset = offset;
       lastIndex = entryIndex;
@@ -161,7 +153,7 @@ export class LiveEntries {
   }
 }
 
-/** Adds the offsets that the set lacks. A message is listed once per fan-out target partition. */
+/** Adds the offsets that the set lacks. Features may list a message more than once. */
 function addRuns(set: OffsetSet, runs: OffsetRuns): void {
   for (const [start, end] of offsetRanges(runs)) set.addRange(start, end);
 }

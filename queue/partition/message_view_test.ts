@@ -141,13 +141,14 @@ Deno.test("scan() skips a billion ended messages in large steps", () => {
   const consumer = new Consumer(1, 1, 1, 1);
   consumer.receiving = true;
   partition.attach(consumer, 0);
-  const publish = (count: number) => partition.publish(count, 1, ++index, 1, undefined, 0);
+  const publish = (count: number) =>
+    partition.publish({ count, bytes: 1, entryIndex: ++index, term: 1 }, 0);
   let index = 0;
   publish(1);
   partition.dispatcher.dispatch(0, new EffectBuffer());
   const count = 1_000_000_000;
   publish(count);
-  partition.purge();
+  partition.lifecycle.purge();
   publish(1);
   const found: number[] = [];
   let steps = 0;

@@ -9,10 +9,8 @@
  */
 
 import type { PartitionConsumers } from "../messages/consumer.ts";
-import type { WaitingCopies } from "../fanout/copies.ts";
 import { drainByDueTime } from "../messages/delayed_messages.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-import type { HistoryState } from "../features/history.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import type { KeysCapture } from "../messages/keyed_messages.ts";
 import {
@@ -29,15 +27,11 @@ import {
 import { type MessageRanges, NO_ROWS, type RangesState } from "../messages/message_ranges.ts";
 import type { MessageTable } from "../messages/message_table.ts";
 import { type Messages, type MessagesState, NO_MESSAGES } from "../messages/messages.ts";
-import type { Outcomes } from "./outcomes.ts";
-import { type ParkedGroup, partsOfParked } from "../features/parked_messages.ts";
+import type { FeaturesCapture } from "./features.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
-import type { Retention } from "./retention.ts";
-import { type Deduplicator, type DedupState, NO_DEDUP } from "../messages/deduplicator.ts";
-import { type JobsCapture, partsOfJobs } from "../features/job_table.ts";
-import type { JobBatchPart } from "../format/job_batch.ts";
 
 export interface PartitionTables {
   readonly identity: PartitionIdentity;
@@ -45,9 +39,7 @@ export interface PartitionTables {
   readonly messages: Messages;
   readonly consumers: PartitionConsumers;
   readonly dispatcher: Dispatcher;
-  readonly outcomes: Outcomes;
-  readonly uniques: Deduplicator;
-  readonly retention: Retention;
+  readonly lifecycle: Lifecycle;
   readonly growth: PartitionGrowth | undefined;
 }
 
@@ -58,19 +50,12 @@ export interface PartitionState {
   readonly ring: Uint32Array;
   readonly ranges: RangesState;
   readonly messages: MessagesState;
-  readonly parked: readonly ParkedGroup[] | undefined;
-  readonly uniques: DedupState;
-  readonly history: HistoryState | undefined;
-  readonly jobs: JobsCapture | undefined;
-  /** Pending fan-out copies. */
-  readonly copies: readonly WaitingCopies[];
-  readonly jobBatches: readonly JobBatchPart[] | undefined;
+  readonly features: FeaturesCapture;
 }
 
-const NO_COPIES: readonly WaitingCopies[] = [];
-
 export function capturePartition(tables: PartitionTables, nowMs: number): PartitionState {
-  const { identity, messages, dispatcher, outcomes, retention, growth } = tables;
+  const { identity, messages, dispatcher, lifecycle, growth } = tables;
+  const features = lifecycle.features.capture();
   const { nextOffset, freshOffset, bytesPublished, ...rest } = messages.part;
   const { consumers, ring } = tables.consumers.capture();
   return {
@@ -83,18 +68,14 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
       bytesPublished,
       ...dispatcher.part,
       ...rest,
-      ...outcomes.part,
+      ...lifecycle.part,
+      ...features.header,
     },
     consumers,
     ring,
     ranges: tables.ranges.capture(),
     messages: messages.capture(nowMs),
-    parked: outcomes.parked?.capture(),
-    uniques: tables.uniques.capture(),
-    history: retention.history?.capture(),
-    jobs: outcomes.jobs?.capture(),
-    copies: retention.copies?.capture() ?? NO_COPIES,
-    jobBatches: outcomes.jobBatches?.capture(),
+    features,
   };
 }
 
@@ -107,16 +88,15 @@ export function* partsOfPartition(state: PartitionState): Generator<SnapshotPart
   }
   if (ring.length > 0) yield { kind: "ring", consumers: ring };
   // Most partitions are empty, and even generators that yield nothing take time.
-  const isEmpty = state.messages === NO_MESSAGES && state.ranges === NO_ROWS &&
-    state.uniques === NO_DEDUP && state.history === undefined && state.copies.length === 0;
-  if (!isEmpty) yield* partsOfContents(state);
-  if (state.jobBatches !== undefined) yield* state.jobBatches;
-  if (state.jobs !== undefined) yield* partsOfJobs(state.jobs);
+  const isEmpty = state.messages === NO_MESSAGES && state.ranges === NO_ROWS;
+  if (!isEmpty) yield* partsOfRanges(state);
+  for (const parts of state.features.before) yield* parts;
+  if (!isEmpty) yield* partsOfMessages(state.messages);
+  for (const parts of state.features.after) yield* parts;
 }
 
-function* partsOfContents(state: PartitionState): Generator<SnapshotPart> {
-  const { batches, expiries, sizes } = state.ranges;
-  const { table, passed, lines, delayed, leases, loose, keys } = state.messages;
+function* partsOfRanges({ ranges, messages: { passed } }: PartitionState): Generator<SnapshotPart> {
+  const { batches, expiries, sizes } = ranges;
   for (const run of batches.runs(PART_BATCHES_MAX)) yield { kind: "batches", ...run };
   for (const runs of passed.runs(PART_RUNS_MAX)) yield { kind: "passed", ...runs };
   for (const { firstOffset, value } of expiries.parts()) {
@@ -125,9 +105,10 @@ function* partsOfContents(state: PartitionState): Generator<SnapshotPart> {
   for (const { firstOffset, value } of sizes.parts()) {
     yield { kind: "sizes", firstOffset, bytes: value };
   }
-  const { alive, remembered } = state.uniques;
-  for (const part of alive?.parts() ?? []) yield { kind: "uniques", ...part };
-  for (const part of remembered?.parts() ?? []) yield { kind: "remembered", ...part };
+}
+
+function* partsOfMessages(messages: MessagesState): Generator<SnapshotPart> {
+  const { table, lines, delayed, leases, loose, keys } = messages;
   if (keys !== undefined) {
     for (const offsets of keyedIn(table)) {
       const { dueMs: _, ...rows } = rowsOf(table, offsets);
@@ -173,13 +154,6 @@ function* partsOfContents(state: PartitionState): Generator<SnapshotPart> {
     yield { kind: "delayed", dueMs: rows.dueMs, ...waitingIn(rows) };
   }
   for (const runs of delayed.dated.runs(PART_RUNS_MAX)) yield { kind: "dated", ...runs };
-  if (state.parked !== undefined) yield* partsOfParked(state.parked);
-  if (state.history !== undefined) yield* partsOfHistory(state.history);
-  for (const { target, offsets, ...growth } of state.copies) {
-    for (const runs of offsets.runs(PART_RUNS_MAX)) {
-      yield { kind: "copies", ...target, ...growth, ...runs };
-    }
-  }
 }
 
 /**
@@ -231,17 +205,6 @@ function* timesIn(heap: RankHeap): Generator<KeyTimes> {
     }
     yield { hash, atMs };
   }
-}
-
-function* partsOfHistory(state: HistoryState): Generator<SnapshotPart> {
-  const { clients, ...part } = state.part;
-  // Emit at least one part, even without clients.
-  for (let at = 0; at === 0 || at < clients.length; at += PART_LEASES_MAX) {
-    yield { kind: "history", ...part, clients: clients.slice(at, at + PART_LEASES_MAX) };
-  }
-  yield* state.happenings.parts();
-  for (const runs of state.replayable.runs(PART_RUNS_MAX)) yield { kind: "replayable", ...runs };
-  for (const runs of state.replaying.runs(PART_RUNS_MAX)) yield { kind: "replaying", ...runs };
 }
 
 /** Reads the table rows of some messages. A delivery in progress is not counted. */

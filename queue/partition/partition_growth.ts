@@ -9,28 +9,19 @@
  * @module
  */
 
-import type { PartitionShard } from "../features/history.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import type { FeatureHost } from "../features/feature.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";
-import type { Messages } from "../messages/messages.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
-import type { Deduplicator } from "../messages/deduplicator.ts";
-
-/** The partition. Its `growingFrom` is set. */
-interface Owner {
-  readonly identity: PartitionIdentity;
-}
 
 /** The growth fields of the partition's snapshot header. */
 type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom">;
 
 export class PartitionGrowth {
-  readonly #partition: Owner;
-  readonly #messages: Messages;
-  readonly #dedup: Deduplicator;
-  readonly #shard: Pick<PartitionShard, "nowMs" | "level">;
+  /** Its `growingFrom` is set. */
+  readonly #partition: FeatureHost;
   /** In an old partition: it is drained when the messages below this offset are gone. */
   #drainTo: number | undefined;
   /**
@@ -39,17 +30,9 @@ export class PartitionGrowth {
    */
   readonly #inheritedFrom = new Set<number>();
 
-  constructor(
-    partition: Owner,
-    messages: Messages,
-    uniques: Deduplicator,
-    shard: Pick<PartitionShard, "nowMs" | "level">,
-  ) {
+  constructor(partition: FeatureHost) {
     this.#partition = partition;
-    this.#messages = messages;
-    this.#dedup = uniques;
-    this.#shard = shard;
-    if (!this.isNew) this.#drainTo = messages.nextOffset;
+    if (!this.isNew) this.#drainTo = partition.messages.nextOffset;
   }
 
   /** Whether the partition is one of those being added. */
@@ -71,11 +54,10 @@ export class PartitionGrowth {
   get isDrained(): boolean {
     const end = this.#drainTo;
     if (end === undefined) return false;
-    const messages = this.#messages;
+    const { messages, features, shard: { nowMs } } = this.#partition;
     if (messages.lowOffset >= end) return true;
     // The cheap checks come first: the last one may scan all delayed messages.
-    const { nowMs } = this.#shard;
-    if (this.#dedup.hasLiveKeysBelow(end, nowMs)) return false;
+    if (features.get(DEDUPLICATION)?.hasLiveKeysBelow(end, nowMs)) return false;
     // A message delayed only by the queue's default delay keeps its position in its key's order, so
     // it is not exempt.
     const { delayMs } = this.#partition.identity.settings;
@@ -102,7 +84,8 @@ export class PartitionGrowth {
    */
   inherit(from: number, texts: Iterable<DedupWindow>, isLast: boolean): void {
     if (!this.isNew || this.#inheritedFrom.has(from)) return;
-    this.#dedup.inherit(texts, this.#shard.nowMs, this.#shard.level);
+    const { features, shard } = this.#partition;
+    features.ensure(DEDUPLICATION).inherit(texts, shard.nowMs, shard.level);
     if (isLast) this.#inheritedFrom.add(from);
   }
 
@@ -122,7 +105,7 @@ export class PartitionGrowth {
 
   checkInvariants(): void {
     invariant(
-      this.#messages.isHolding === this.isNew && !(this.isNew && this.mustDrain),
+      this.#partition.messages.isHolding === this.isNew && !(this.isNew && this.mustDrain),
       "A partition of a growing queue either holds messages back or drains",
     );
   }

@@ -8,7 +8,7 @@ import { hasFeature } from "../format/feature_level.ts";
 import type { HeldBytes } from "../messages/held_bytes.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
-import type { Outcomes } from "./outcomes.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { hasByteLimit, type QueueSettings } from "../format/settings.ts";
 
@@ -93,7 +93,7 @@ export class PartitionLimits {
    * Drops the oldest ready messages while the limits on ready messages are exceeded.
    * Returns whether it did.
    */
-  dropExcessReady(outcomes: Pick<Outcomes, "overflow">, nowMs: number): boolean {
+  dropExcessReady(lifecycle: Pick<Lifecycle, "overflow">, nowMs: number): boolean {
     const max = this.#ready;
     const messages = this.#messages;
     const { ready: before } = messages;
@@ -101,7 +101,7 @@ export class PartitionLimits {
     while (
       messages.ready > max.count || this.#held.bytes > max.bytes && this.#readyBytes > max.bytes
     ) {
-      outcomes.overflow(messages.oldestReady, nowMs);
+      lifecycle.overflow(messages.oldestReady, nowMs);
     }
     return messages.ready < before;
   }

@@ -13,32 +13,27 @@ import type {
 } from "../format/machine_snapshot.ts";
 import type { PartitionTables } from "./partition_capture.ts";
 import type { Session } from "../sessions/session_table.ts";
-import type { JobBatches } from "../batches/job_batches.ts";
+import { isFeaturePart } from "./features.ts";
 
 /** The sessions of a shard, restored before its partitions. */
 export interface RestoredSessions {
   get(id: number): Pick<Session, "state" | "addConsumer"> | undefined;
 }
 
-interface Owner {
-  ensureJobBatches(): JobBatches;
-}
-
 export class PartitionRestorer {
   readonly #tables: PartitionTables;
   readonly #sessions: RestoredSessions;
-  readonly #partition: Owner;
   /** In snapshot order. */
   readonly #consumers: Consumer[] = [];
 
-  constructor(tables: PartitionTables, sessions: RestoredSessions, partition: Owner) {
-    this.#partition = partition;
+  constructor(tables: PartitionTables, sessions: RestoredSessions) {
     this.#tables = tables;
     this.#sessions = sessions;
   }
 
   take(part: PartitionContent): void {
-    const { messages, consumers } = this.#tables;
+    const { messages, consumers, lifecycle } = this.#tables;
+    if (isFeaturePart(part)) return lifecycle.features.restore(part);
     switch (part.kind) {
       case "consumers":
         for (const saved of part.consumers) this.#restoreConsumer(saved);
@@ -60,8 +55,6 @@ export class PartitionRestorer {
       case "delayed":
       case "dated":
         return messages.restorePart(part);
-      case "parked":
-        return this.#tables.outcomes.ensureParked().restore(part);
       case "leases":
         return this.#restoreLeases(part);
       case "looseLeases":
@@ -69,32 +62,6 @@ export class PartitionRestorer {
           part,
           () => part.shared ? messages.leases.sharedHolder : messages.leases.sessionlessHolder,
         );
-      case "uniques":
-        return this.#tables.uniques.liveKeys.restore(part);
-      case "remembered":
-        return this.#tables.uniques.windows.restore(part);
-      case "jobNotes":
-      case "jobRecords":
-      case "customIds":
-        // A backup may be restored into a queue that keeps no job records.
-        return this.#tables.outcomes.jobs?.restore(part);
-      case "history":
-        return this.#tables.retention.ensureHistory().restore(part);
-      case "happenings":
-        return this.#tables.retention.ensureHistory().restoreEvents(part);
-      case "replayable":
-        return this.#tables.retention.ensureHistory().restoreReplayable(part);
-      case "replaying":
-        return this.#tables.retention.ensureHistory().restoreReplaying(part);
-      case "jobBatches":
-      case "batchReports":
-      case "batchSources":
-      case "batchMembers":
-      case "memberPlaces":
-      case "memberLists":
-        return this.#partition.ensureJobBatches().restore(part);
-      case "copies":
-        return this.#tables.retention.ensureCopies().restore(part);
       default:
         unreachable(part);
     }
@@ -120,7 +87,7 @@ export class PartitionRestorer {
   }
 
   #restoreLeases(part: LeaseSnapshot): void {
-    const { messages, outcomes: { poisonCandidates } } = this.#tables;
+    const { messages, lifecycle: { poisonCandidates } } = this.#tables;
     messages.restoreLeases(part, (at) => this.#consumerAt(part.holder[at]!));
     for (const [at, offset] of part.offset.entries()) {
       const consumer = this.#consumerAt(part.holder[at]!);

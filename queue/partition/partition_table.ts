@@ -16,6 +16,7 @@ import type { PartitionState } from "./partition_capture.ts";
 import { flowOf, type PartitionStats, statsOf } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { sharedSettings } from "../format/settings.ts";
+import { hasFeatureFields } from "./features.ts";
 
 export class PartitionTable {
   /** In the order of their creation in this shard. */
@@ -119,8 +120,8 @@ export class PartitionTable {
     this.#partitions.set(part.id, { ...part, settings: sharedSettings(part.settings) });
     // The reconcilers poll growing and moving partitions, and find only those that are awake.
     if (part.growingFrom !== undefined || part.movingTo !== undefined) this.wake(part.id);
-    // Its records of cancellations must expire.
-    else if (part.canceled !== undefined) this.wake(part.id);
+    // The state of a feature may have deadlines.
+    else if (hasFeatureFields(part)) this.wake(part.id);
   }
 
   /** Reduces a partition to its snapshot header, if it is idle. */

@@ -4,6 +4,7 @@ import { Partition } from "./partition.ts";
 import { PartitionTable } from "./partition_table.ts";
 import { queueSettings, sharedSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
+import { HISTORY } from "../features/history_feature.ts";
 
 function partitionWith(settings = queueSettings()): Partition {
   const names = { id: 1, queueId: 1, queueName: "jobs", number: 0 };
@@ -18,13 +19,16 @@ Deno.test("PartitionTable keeps a partition in memory only while it has consumer
   partition.attach(consumer, 0);
   assert(!table.quiesce(partition));
   partition.detach(consumer, undefined, 0);
-  partition.publish(3, 30, 7, 1, undefined, 0);
+  partition.publish({ count: 3, bytes: 30, entryIndex: 7, term: 1 }, 0);
   assert(!table.quiesce(partition));
-  partition.purge();
+  partition.lifecycle.purge();
   assert(table.quiesce(partition));
   assertEquals([table.size, table.busy.size, table.findBusy(1)], [1, 0, undefined]);
   assertEquals(table.peek(1)?.stats(), partition.stats());
-  assertEquals(table.wake(1)?.publish(1, 10, 8, 1, undefined, 0), 3);
+  assertEquals(
+    table.wake(1)?.publish({ count: 1, bytes: 10, entryIndex: 8, term: 1 }, 0).firstOffset,
+    3,
+  );
   assertEquals(table.busy.size, 1);
 
   const remembers = new PartitionTable((part) => Partition.restore(part));
@@ -42,7 +46,7 @@ Deno.test("PartitionTable.create() stores the same idle form as a partition that
   // The field order must match, because the state hash depends on it.
   assertEquals(JSON.stringify(table.capture(0)), JSON.stringify(created));
   table.create({ ...partitionWith().identity, id: 2, settings: queueSettings({ historyMs: 9 }) });
-  assertEquals(table.findBusy(2)?.history?.replaying, 0);
+  assertEquals(table.findBusy(2)?.features.get(HISTORY)?.replaying, 0);
 });
 
 Deno.test("Idle partitions have the same state as busy ones, including on a restarted replica", () => {

@@ -41,11 +41,17 @@ class Bench {
     const details = asked.length === 0
       ? undefined
       : { hasOptions: true, at: (at: number) => asked[at] ?? {} };
-    this.partition.publish(count, count * 10, this.#entryIndex++, 1, details, nowMs);
+    this.partition.publish({
+      count,
+      bytes: count * 10,
+      entryIndex: this.#entryIndex++,
+      term: 1,
+      details,
+    }, nowMs);
   }
 
   publishBytes(count: number, bytes: number): void {
-    this.partition.publish(count, bytes, this.#entryIndex++, 1, undefined, 0);
+    this.partition.publish({ count, bytes, entryIndex: this.#entryIndex++, term: 1 }, 0);
   }
 
   /** The deliveries as "consumer:offset", with an "xN" suffix for a redelivery. */
@@ -73,7 +79,7 @@ class Bench {
   ): number[] {
     const deliveryCounts = offsets.map(() => count);
     const words = { operation, offsets, deliveryCounts, ...more };
-    return [...this.partition.settle(consumer, words, nowMs)];
+    return [...this.partition.lifecycle.settle(consumer, words, nowMs)];
   }
 }
 
@@ -111,7 +117,7 @@ Deno.test("Partition.dispatch() delivers requeued messages first, lowest offset 
   assertEquals(bench.dispatch(0), "1:1x3 1:2x2");
 });
 
-Deno.test("Partition.settle() applies only to the exact delivery", () => {
+Deno.test("Partition.lifecycle.settle() applies only to the exact delivery", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   const two = bench.consumer(2, 1);
@@ -126,7 +132,7 @@ Deno.test("Partition.settle() applies only to the exact delivery", () => {
   }
 });
 
-Deno.test("Partition.settle() handles undelivered, unpublished and invalid offsets", () => {
+Deno.test("Partition.lifecycle.settle() handles undelivered, unpublished and invalid offsets", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   bench.publish(2);
@@ -143,7 +149,7 @@ Deno.test("Partition.settle() handles undelivered, unpublished and invalid offse
   assertEquals(bench.partition.stats().acked, 0);
 });
 
-Deno.test("Partition.settle() applies a duplicate offset in one command after the first", () => {
+Deno.test("Partition.lifecycle.settle() applies a duplicate offset in one command after the first", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   bench.publish(3);
@@ -166,7 +172,7 @@ Deno.test("Partition.advanceTime() expires a lease at its deadline, and not befo
   assertEquals(bench.dispatch(1_500), "1:0x2");
 });
 
-Deno.test("Partition.settle() with extend restarts a lease", () => {
+Deno.test("Partition.lifecycle.settle() with extend restarts a lease", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   bench.publish(2);
@@ -276,7 +282,7 @@ Deno.test("Partition.stats() counts every state", () => {
     repeated: 0,
   };
   assertEquals(bench.partition.stats(), { ...counts, purged: 0, dropped: 0 });
-  bench.partition.purge();
+  bench.partition.lifecycle.purge();
   assertEquals(bench.partition.stats(), { ...counts, purged: 3, dropped: 0, ready: 0 });
   bench.dispatch(0);
   bench.publish(1);
@@ -285,13 +291,13 @@ Deno.test("Partition.stats() counts every state", () => {
   assertEquals(bench.partition.stats().redelivered, 1);
 });
 
-Deno.test("Partition.purge() removes unleased messages and their batch records", () => {
+Deno.test("Partition.lifecycle.purge() removes unleased messages and their batch records", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   for (let batch = 0; batch < 5; batch++) bench.publish(2);
   assertEquals(bench.dispatch(0), "1:0 1:1 1:2");
   bench.settle(one, nack, [0]);
-  assertEquals(bench.partition.purge(), 8);
+  assertEquals(bench.partition.lifecycle.purge(), 8);
   assertEquals(bench.dispatch(0), "");
   assertEquals(bench.settle(one, nack, [1]), [0]);
   assertEquals(bench.dispatch(0), "1:1x2");
@@ -300,7 +306,7 @@ Deno.test("Partition.purge() removes unleased messages and their batch records",
   bench.settle(one, ack, [1, 2], 2);
   assertEquals(bench.settle(one, ack, [2]), [0]);
   assertEquals(bench.dispatch(0), "1:10");
-  assertEquals(bench.partition.purge(), 0);
+  assertEquals(bench.partition.lifecycle.purge(), 0);
   assertEquals([...bench.partition.capture(0).ranges.batches.runs(1)].length, 1);
 });
 
@@ -400,7 +406,7 @@ Deno.test("Partition.isFull at the byte limit, counting leased messages", () => 
   limit(72, 2);
   assertEquals(bench.partition.isFull, true);
   bench.dispatch(0);
-  assertEquals(bench.partition.purge(), 3);
+  assertEquals(bench.partition.lifecycle.purge(), 3);
   assertEquals(held(), 11 + 4, "leased messages stay");
   bench.partition.checkInvariants();
   limit(0, 3);
@@ -462,14 +468,12 @@ Deno.test("Partition keeps little state for ended messages that follow a long-li
   const effects = new EffectBuffer();
   for (let offset = 1; offset < 30_000; offset++) {
     // Each message has its own batch, size and expiry time, so that none shares a row.
-    bench.partition.publish(
-      1,
-      10 + offset % 2,
-      100 + 2 * offset + offset % 2,
-      1,
-      undefined,
-      offset,
-    );
+    bench.partition.publish({
+      count: 1,
+      bytes: 10 + offset % 2,
+      entryIndex: 100 + 2 * offset + offset % 2,
+      term: 1,
+    }, offset);
     bench.partition.dispatcher.dispatch(offset, effects);
     if (offset % 10_000 === 5_000) {
       bench.settle(busy, nack, [offset], 1, offset, { delayMs: 500_000 });
@@ -506,7 +510,7 @@ Deno.test("Partition does not scan the ended messages when a long-lived one befo
   // A linear scan would take minutes.
   const count = 100_000_000_000;
   bench.publish(count);
-  assertEquals(bench.partition.purge(), count);
+  assertEquals(bench.partition.lifecycle.purge(), count);
   bench.publish(2);
   bench.consumer(2, 1);
   assertEquals(bench.dispatch(0), `2:${count + 1}`);
@@ -521,7 +525,7 @@ Deno.test("Partition does not scan ended messages in the invariant check that ru
   bench.publish(1);
   assertEquals(bench.dispatch(0), "1:0");
   bench.publish(100_000_000_000);
-  bench.partition.purge();
+  bench.partition.lifecycle.purge();
   bench.partition.checkInvariants();
 });
 
@@ -552,7 +556,7 @@ Deno.test("Partition.capture() is unaffected by later changes", () => {
   ]);
 });
 
-Deno.test("Partition.settle() with nack delays a message with exponential backoff", () => {
+Deno.test("Partition.lifecycle.settle() with nack delays a message with exponential backoff", () => {
   const bench = new Bench({ backoffFirstMs: 100, backoffJitterPercent: 0 });
   const one = bench.consumer(1, 2);
   bench.publish(2);
@@ -604,7 +608,7 @@ Deno.test("Partition.detach() redelivers a lost consumer's messages immediately,
   assertEquals(bench.dispatch(50), "2:0x2 2:1x2 2:2x2");
 });
 
-Deno.test("Partition.settle() with reject dead-letters a message immediately, with the consumer's reason", () => {
+Deno.test("Partition.lifecycle.settle() with reject dead-letters a message immediately, with the consumer's reason", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   bench.publish(2);
@@ -674,7 +678,13 @@ Deno.test("Partition retries dead-lettering an expired message while the outbox 
     bench.partition.identity,
     deadLetteringShard((death) => !isFull && deaths.push(death) > 0),
   );
-  partition.publish(2, 20, 1, 1, { hasOptions: true, at: () => ({ ttlMs: 10 }) }, 0);
+  partition.publish({
+    count: 2,
+    bytes: 20,
+    entryIndex: 1,
+    term: 1,
+    details: { hasOptions: true, at: () => ({ ttlMs: 10 }) },
+  }, 0);
   partition.advanceTime(10, 9);
   partition.checkInvariants();
   assertEquals([partition.ready, partition.stats().delayed], [0, 2]);
@@ -710,7 +720,7 @@ Deno.test("Partition.removeMessage() removes only a waiting message", () => {
   const one = bench.consumer(1, 1);
   bench.publish(5, 0, {}, {}, { delayMs: 50 }, { priority: 1 });
   assertEquals(bench.dispatch(0), "1:3");
-  assertEquals([3, 2, 1, 1, 9].map((offset) => bench.partition.removeMessage(offset)), [
+  assertEquals([3, 2, 1, 1, 9].map((offset) => bench.partition.lifecycle.remove(offset)), [
     false,
     true,
     true,

@@ -8,11 +8,9 @@
 import type { KeyCountsPage, KeyRange } from "../keys/key_counts.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import { type HappeningName, HistoryEventKind } from "../features/history_events.ts";
-import type { Copies } from "../fanout/copies.ts";
-import type { History, HistoryReport, PartitionShard } from "../features/history.ts";
+import type { HistoryReport } from "../features/history.ts";
 import { hashKey, NO_KEY } from "../structures/key_hash.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
-import type { MessageRanges } from "../messages/message_ranges.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type {
   ConsumerInfo,
@@ -29,20 +27,22 @@ import type {
   PartitionFlow,
   ScanOptions,
 } from "./message_view.ts";
-import type { Messages } from "../messages/messages.ts";
 import { type PartitionState, partsOfPartition } from "./partition_capture.ts";
 import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
-import type { Deduplicator, DedupScope } from "../messages/deduplicator.ts";
-import type { Cancellations } from "../features/cancellations.ts";
-import { PARKED_DUE_MS, type ParkedMessages } from "../features/parked_messages.ts";
+import type { DedupScope } from "../messages/deduplicator.ts";
+import { PARKED_DUE_MS, PARKING } from "../features/parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { FoundJob } from "../format/job_status.ts";
-import type { JobTable } from "../features/job_table.ts";
-import { replacementId } from "./debounce.ts";
+import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
+import { CANCELLATIONS } from "../features/cancellations.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import { HISTORY } from "../features/history_feature.ts";
+import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
+import { neededOffsets } from "./retention.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
 const STEPS_MAX = 16_384;
@@ -57,9 +57,6 @@ const EVENT_NAMES = new Map<number, HappeningName>(
 interface VisiblePartition {
   readonly identity: PartitionIdentity;
   readonly consumers: ReadonlySet<Consumer>;
-  readonly history: History | undefined;
-  readonly copies: Copies | undefined;
-  readonly jobs: JobTable | undefined;
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
   readonly dispatcher: {
@@ -70,23 +67,19 @@ interface VisiblePartition {
   capture(nowMs: number): PartitionState;
 }
 
-/** The tables of a partition that its view reads. */
-export interface VisibleTables {
-  readonly ranges: MessageRanges;
-  readonly messages: Messages;
-  readonly outcomes: {
-    readonly parked: ParkedMessages | undefined;
-    releasesOf(offset: number): number;
-    readonly cancellations: Cancellations | undefined;
-  };
-  readonly uniques: Deduplicator;
-  readonly sessions: PartitionShard["sessions"];
-}
+const VISIBLE_STATES: { readonly [State in LifecycleState]: LiveState } = {
+  ready: "ready",
+  delayed: "delayed",
+  held: "delayed",
+  parked: "delayed",
+  reserved: "leased",
+  leased: "leased",
+};
 
 /** A view of a partition, valid until the next command. */
 export class PartitionView {
   readonly #partition: VisiblePartition;
-  readonly #tables: VisibleTables;
+  readonly #lifecycle: Lifecycle;
   readonly #nowMs: number;
   /**
    * By key hash: the leased message, and the delayed retry, that blocks the key. Each map is
@@ -95,9 +88,9 @@ export class PartitionView {
   #leased: ReadonlyMap<number, KeyBlockView> | undefined;
   #returned: ReadonlyMap<number, KeyBlockView> | undefined;
 
-  constructor(partition: VisiblePartition, tables: VisibleTables, nowMs: number) {
+  constructor(partition: VisiblePartition, lifecycle: Lifecycle, nowMs: number) {
     this.#partition = partition;
-    this.#tables = tables;
+    this.#lifecycle = lifecycle;
     this.#nowMs = nowMs;
   }
 
@@ -111,19 +104,17 @@ export class PartitionView {
 
   /** The status of a job: see {@linkcode findJob}. */
   job(offset: number, home?: number): FoundJob {
-    return findJob(this.identity, this.#tables.messages, this.#partition.jobs, offset, home);
+    return findJob(this.#lifecycle, offset, home);
   }
 
   customJob(customId: string): FoundJob {
-    return findCustomJob(this.identity, this.#tables.messages, this.#partition.jobs, customId);
+    return findCustomJob(this.#lifecycle, customId);
   }
 
   /** The status of exactly this message, even if its job was redriven. */
   messageStatus(offset: number): FoundJob {
     return findJob(
-      this.identity,
-      this.#tables.messages,
-      this.#partition.jobs,
+      this.#lifecycle,
       offset,
       undefined,
       false,
@@ -132,50 +123,55 @@ export class PartitionView {
 
   /** The number of a live message's deliveries that were released without a failure. */
   releasesOf(offset: number): number {
-    return this.#tables.outcomes.releasesOf(offset);
+    return this.#lifecycle.releasesOf(offset);
   }
 
   /** Whether a message was canceled recently. */
   isCanceled(offset: number): boolean {
-    return this.#tables.outcomes.cancellations?.get(offset) !== undefined;
+    return this.#lifecycle.features.get(CANCELLATIONS)?.get(offset) !== undefined;
   }
 
   /** Its leases, and its share of the queue's concurrency limit; `undefined` if there is none. */
   get concurrency(): { readonly leased: number; readonly share: number } | undefined {
     const share = this.#partition.dispatcher.concurrencyShare;
-    return share === Infinity ? undefined : { leased: this.#tables.messages.leases.size, share };
+    return share === Infinity ? undefined : { leased: this.#lifecycle.messages.leases.size, share };
   }
 
   /** The number of dead letters that wait for outbox capacity. */
   get parked(): number {
-    return this.#tables.outcomes.parked?.count ?? 0;
+    return this.#lifecycle.features.get(PARKING)?.count ?? 0;
   }
 
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */
   dedupScopeOf(offset: number, text: string): DedupScope | undefined {
-    return this.#tables.uniques.scopeOf(offset, text, this.identity.number, this.#nowMs);
+    return this.#lifecycle.features.get(DEDUPLICATION)?.scopeOf(
+      offset,
+      text,
+      this.identity.number,
+      this.#nowMs,
+    );
   }
 
   /** Whether a deduplication key has an open window. */
   hasDedupWindow(text: string): boolean {
-    const { uniques } = this.#tables;
-    return uniques.hasWindows && uniques.windows.find(text, this.#nowMs) !== undefined;
+    const dedup = this.#lifecycle.features.get(DEDUPLICATION);
+    return dedup?.hasWindows === true && dedup.windows.find(text, this.#nowMs) !== undefined;
   }
 
   /** When a message expires, in log time; `Infinity` for never. */
   expiryOf(offset: number): number {
-    return this.#tables.ranges.expiries.at(offset);
+    return this.#lifecycle.ranges.expiries.at(offset);
   }
 
   /** When a rate limit next allows a waiting message; `Infinity` if none is throttled. */
   get throttledUntilMs(): number {
-    const keyMs = this.#tables.messages.keyed?.firstDueMs ?? Infinity;
+    const keyMs = this.#lifecycle.messages.keyed?.firstDueMs ?? Infinity;
     return Math.min(this.#partition.dispatcher.rate.restsUntilMs, keyMs);
   }
 
   /** A capture of the deduplication window entries, unaffected by later commands. */
   dedupWindows(): Iterable<DedupWindow> {
-    return this.#partition.capture(this.#nowMs).uniques.remembered?.entries() ?? [];
+    return this.#lifecycle.features.get(DEDUPLICATION)?.capture().remembered?.entries() ?? [];
   }
 
   flow(): PartitionFlow {
@@ -189,7 +185,7 @@ export class PartitionView {
 
   /** The oldest live message. */
   get oldest(): MessageLocation | undefined {
-    const { lowOffset, nextOffset } = this.#tables.messages;
+    const { lowOffset, nextOffset } = this.#lifecycle.messages;
     return lowOffset === nextOffset ? undefined : this.#placeOf(lowOffset);
   }
 
@@ -198,7 +194,7 @@ export class PartitionView {
    * so the cost does not grow with the backlog.
    */
   get longestWait(): LongestWait {
-    const { readyHeads, table } = this.#tables.messages;
+    const { readyHeads, table } = this.#lifecycle.messages;
     let [oldest, requeuedAtMs] = [Infinity, Infinity];
     for (const offset of readyHeads) {
       const atMs = table.requeuedAtMsOf(offset);
@@ -235,9 +231,9 @@ export class PartitionView {
 
   /** The messages delivered to a consumer and not yet settled, sorted by offset. */
   heldBy(consumer: Consumer): HeldMessage[] {
-    const { messages } = this.#tables;
+    const { messages } = this.#lifecycle;
     return messages.leases.heldBy(consumer)
-      .filter((offset) => !consumer.isCandidatePending || offset !== consumer.poisonCandidate)
+      .filter((offset) => this.#lifecycle.stateOf(offset) !== "reserved")
       .map((offset) => ({
         ...this.#placeOf(offset),
         deliveryCount: messages.deliveryCountOf(offset),
@@ -246,57 +242,47 @@ export class PartitionView {
 
   /** Whether a message has or had this offset. */
   wasPublished(offset: number): boolean {
-    return this.#tables.messages.wasPublished(offset);
+    return this.#lifecycle.messages.wasPublished(offset);
   }
 
   /** Whether a message is ready, delayed or leased; `undefined` if it is not live. */
   stateOf(offset: number): LiveState | undefined {
-    const { messages } = this.#tables;
-    if (!messages.has(offset)) return undefined;
-    const state = messages.table.stateOf(offset);
-    if (state === MessageState.leased) return "leased";
-    return state === MessageState.delayed ? "delayed" : "ready";
+    const state = this.#lifecycle.stateOf(offset);
+    return state && VISIBLE_STATES[state];
   }
 
   /** Scans the live messages. */
   scan({ fromOffset, state, key, priority, messagesMax, offsetsMax }: ScanOptions): MessagePage {
-    const { lowOffset, nextOffset } = this.#tables.messages;
-    const first = this.#tables.messages.unskipped(Math.max(fromOffset, lowOffset));
+    const { lowOffset, nextOffset } = this.#lifecycle.messages;
+    const first = this.#lifecycle.messages.unskipped(Math.max(fromOffset, lowOffset));
     const end = Math.min(nextOffset, first + offsetsMax);
     const hash = key === undefined ? NO_KEY : hashKey(key);
     const wanted = state && MessageState[state];
     const messages: MessageView[] = [];
     let next = end;
     let steps = 0;
-    for (const offset of this.#tables.messages.offsets(first, end, wanted)) {
+    for (const offset of this.#lifecycle.messages.offsets(first, end, wanted)) {
       const hasPriority = priority === undefined ||
-        this.#tables.messages.table.priorityOf(offset) === priority;
+        this.#lifecycle.messages.table.priorityOf(offset) === priority;
       if (hasPriority && this.#mayHaveKey(offset, hash)) messages.push(this.#view(offset));
       if (++steps < STEPS_MAX && messages.length < messagesMax) continue;
       next = offset + 1;
       break;
     }
-    next = this.#tables.messages.unskipped(next);
+    next = this.#lifecycle.messages.unskipped(next);
     return { messages, nextOffset: next < nextOffset ? next : undefined };
   }
 
-  /**
-   * The messages that are still needed, sorted by offset: live, retained by the history, or with
-   * pending fan-out copies.
-   */
+  /** The messages that are live or that a feature retains, sorted by offset. */
   needed(fromOffset: number, countMax: number): MessageLocation[] {
-    const live = this.#tables.messages.offsets(fromOffset).take(countMax);
-    const kept = this.#keptFrom(fromOffset, this.#partition.history).take(countMax);
-    const copied = this.#keptFrom(fromOffset, this.#partition.copies).take(countMax);
-    return [...new Set([...live, ...kept, ...copied])].sort((a, b) => a - b).slice(0, countMax)
-      .map((offset) => this.#placeOf(offset));
+    return neededOffsets(this.#lifecycle, fromOffset, countMax).map((one) => this.#placeOf(one));
   }
 
   /** Returns a message that is live, or acked and retained by the history. */
   find(offset: number): MessageView | undefined {
     const [live] = this.scan({ fromOffset: offset, messagesMax: 1, offsetsMax: 1 }).messages;
     if (live?.offset === offset) return live;
-    const { history } = this.#partition;
+    const history = this.#lifecycle.features.get(HISTORY);
     if (history === undefined || !history.keeps(offset)) return undefined;
     const deliveryCount = history.of(offset).at(-1)?.deliveryCount ?? 0;
     return { ...this.#placeOf(offset), state: "acked", deliveryCount };
@@ -307,16 +293,16 @@ export class PartitionView {
    * keys.
    */
   keyCounts(range: KeyRange = ALL_KEYS): KeyCountsPage | undefined {
-    return this.#tables.messages.keyed?.counts(this.#nowMs, range);
+    return this.#lifecycle.messages.keyed?.counts(this.#nowMs, range);
   }
 
   get history(): HistoryReport | undefined {
-    return this.#partition.history?.report;
+    return this.#lifecycle.features.get(HISTORY)?.report;
   }
 
   /** The retained events of a message; `undefined` if the partition has no history. */
   historyOf(offset: number): MessageHistory | undefined {
-    const { history } = this.#partition;
+    const history = this.#lifecycle.features.get(HISTORY);
     if (history === undefined) return undefined;
     const happenings = history.of(offset).map((event): MessageHappening => {
       const { kind, atMs, index, sessionId, consumerId, deliveryCount, detail } = event;
@@ -342,26 +328,15 @@ export class PartitionView {
     return partsOfPartition(this.#partition.capture(this.#nowMs));
   }
 
-  /** Yields the offsets retained for replay or fan-out, ascending. */
-  *#keptFrom(
-    from: number,
-    retainer: { nextKept(from: number, end: number): number } | undefined,
-  ): Generator<number> {
-    const next = (from: number) => retainer?.nextKept(from, this.#tables.messages.nextOffset);
-    for (let offset = next(from) ?? Infinity; offset < Infinity; offset = next(offset + 1)!) {
-      yield offset;
-    }
-  }
-
   #find(sessionId: number, consumerId: number): Consumer | undefined {
-    return this.#tables.sessions.get(sessionId)?.consumer(consumerId, this.identity.id);
+    return this.#lifecycle.shard.sessions.get(sessionId)?.consumer(consumerId, this.identity.id);
   }
 
   #info(consumer: Consumer): ConsumerInfo {
     const { sessionId, consumerId, held, receiving } = consumer;
     const prefetch = consumer.isStandby ? 0 : consumer.prefetch;
-    const { clientName } = this.#tables.sessions.get(sessionId)!;
-    const oldest = this.#tables.messages.leases.oldestOf(consumer);
+    const { clientName } = this.#lifecycle.shard.sessions.get(sessionId)!;
+    const oldest = this.#lifecycle.messages.leases.oldestOf(consumer);
     const heldSinceMs = oldest === NO_SLOT ? undefined : this.#leaseView(oldest).sinceMs;
     return { sessionId, clientName, consumerId, prefetch, held, heldSinceMs, receiving };
   }
@@ -371,12 +346,12 @@ export class PartitionView {
    */
   #mayHaveKey(offset: number, hash: number): boolean {
     if (hash === NO_KEY) return true;
-    const known = this.#tables.messages.table.hashOf(offset);
+    const known = this.#lifecycle.messages.table.hashOf(offset);
     return known === NO_KEY || known === hash;
   }
 
   #view(offset: number): MessageView {
-    const { messages } = this.#tables;
+    const { messages } = this.#lifecycle;
     const place = this.#placeOf(offset);
     const deliveryCount = messages.deliveryCountOf(offset);
     const lease = messages.leaseOf(offset);
@@ -391,18 +366,18 @@ export class PartitionView {
 
   /** A parked message has no due time, but clients expect one, so it is always due shortly. */
   #dueMsOf(offset: number): number | undefined {
-    const dueMs = this.#tables.messages.table.dueMsOf(offset);
+    const dueMs = this.#lifecycle.messages.table.dueMsOf(offset);
     return dueMs === PARKED_DUE_MS ? this.#nowMs + FULL_RETRY_MS : dueMs;
   }
 
   #placeOf(offset: number): MessageLocation {
-    const { batches } = this.#tables.ranges;
+    const { batches } = this.#lifecycle.ranges;
     batches.locate(offset);
     return { offset, entryIndex: batches.entryIndex, position: batches.position };
   }
 
   #leaseView(slot: number): LeaseView {
-    const { leases } = this.#tables.messages;
+    const { leases } = this.#lifecycle.messages;
     const { sessionId, consumerId } = leases.holderAt(slot);
     const endsAtMs = leases.deadlineAt(slot);
     return { sessionId, consumerId, sinceMs: endsAtMs - leases.durationAt(slot), endsAtMs };
@@ -410,7 +385,7 @@ export class PartitionView {
 
   /** What blocks a ready message, other than a lack of consumers. */
   #blockOf(offset: number): KeyBlockView | undefined {
-    const { messages } = this.#tables;
+    const { messages } = this.#lifecycle;
     if (messages.isHeldBack(offset)) return { by: "growing" };
     const { keyed } = messages;
     const block = keyed?.blockOf(offset, this.#nowMs);
@@ -425,7 +400,7 @@ export class PartitionView {
 
   /** The block caused by an earlier message with the same key. */
   #waitFor(offset: number): KeyBlockView {
-    const { table } = this.#tables.messages;
+    const { table } = this.#lifecycle.messages;
     const untilMs = this.#dueMsOf(offset);
     return untilMs === undefined
       ? { by: "leased", offset, lease: this.#leaseView(table.leaseOf(offset)) }
@@ -440,7 +415,7 @@ export class PartitionView {
 
   /** For each key, the message that has been leased longest. */
   #longestHeld(): ReadonlyMap<number, KeyBlockView> {
-    const { table, leases } = this.#tables.messages;
+    const { table, leases } = this.#lifecycle.messages;
     const longest = new Map<number, KeyBlockView & { readonly by: "leased" }>();
     for (const offset of leases.offsets()) {
       const hash = table.hashOf(offset);
@@ -454,7 +429,7 @@ export class PartitionView {
 
   /** For each key, the delayed retry that is due last. */
   #lastToReturn(offsets: Iterable<number>): ReadonlyMap<number, KeyBlockView> {
-    const { table } = this.#tables.messages;
+    const { table } = this.#lifecycle.messages;
     const last = new Map<number, KeyBlockView & { readonly by: "returned" }>();
     for (const offset of offsets) {
       const untilMs = this.#dueMsOf(offset)!;

@@ -51,7 +51,13 @@ class Bench {
 
   publish(count: number, key?: (position: number) => string): void {
     const details = key && { hasOptions: false, at: (at: number) => ({ key: key(at) }) };
-    this.partition.publish(count, count, this.#entryIndex++, 1, details, this.nowMs);
+    this.partition.publish({
+      count,
+      bytes: count,
+      entryIndex: this.#entryIndex++,
+      term: 1,
+      details,
+    }, this.nowMs);
   }
 
   /** Simulates the timeout of a worker's session. */
@@ -62,7 +68,7 @@ class Bench {
   settle(worker: Consumer, offset: number, operation: SettleOperation = ack): void {
     const slot = this.partition.view().heldBy(worker).find((one) => one.offset === offset)!;
     const words = { operation, offsets: [offset], deliveryCounts: [slot.deliveryCount] };
-    assertEquals([...this.partition.settle(worker, words, this.nowMs)], [0]);
+    assertEquals([...this.partition.lifecycle.settle(worker, words, this.nowMs)], [0]);
   }
 
   dispatch(): string {

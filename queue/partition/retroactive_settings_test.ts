@@ -27,7 +27,13 @@ class Rig {
 
   publish(nowMs: number, asked: MessageDetails = {}, count = 1): void {
     const details = { hasOptions: true, at: () => asked };
-    this.partition.publish(count, count, this.#entryIndex++, 1, details, nowMs);
+    this.partition.publish({
+      count,
+      bytes: count,
+      entryIndex: this.#entryIndex++,
+      term: 1,
+      details,
+    }, nowMs);
   }
 
   edit(nowMs: number, change: Partial<QueueSettings>): void {
@@ -107,7 +113,7 @@ Deno.test("a purge ends deduplication windows only with purgeDeduplication", () 
     const rig = new Rig({ purgeDeduplication });
     const asked = { unique: "u", uniqueForMs: 5_000 };
     rig.publish(0, asked);
-    rig.partition.purge();
+    rig.partition.lifecycle.purge();
     assertEquals(rig.dedupBudget.bytes === 0, purgeDeduplication);
     rig.publish(1, asked);
     assertEquals(rig.readyAt(1), purgeDeduplication ? 1 : 0);

@@ -117,7 +117,7 @@ export class Outbox {
   /**
    * Adds a dead letter. The caller removes the message from its partition in the same command; its
    * entry stays in the log for the outbox. Returns `false` if the outbox is full. The message then
-   * stays where it is (`queue/partition/outcomes.ts`).
+   * stays where it is (`queue/partition/lifecycle.ts`).
    */
   deadLetter(death: DeadLetterRecord, deadLetterQueue: string): boolean {
     if (this.freeCapacity <= 0) return false;

@@ -55,9 +55,9 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     name: "dead-lettered-member-counts-as-succeeded",
     breaks: "a dead-lettered member counts as failed",
     edits: [{
-      file: "queue/batches/job_batches.ts",
-      find: "dead: MemberOutcome.failed,",
-      replace: "dead: MemberOutcome.succeeded,",
+      file: "queue/partition/lifecycle.ts",
+      find: 'job: "deathReason", member: failed',
+      replace: 'job: "deathReason", member: succeeded',
     }],
     foundBy: "cluster",
     needs: ["batches", "deliveryLimit"],

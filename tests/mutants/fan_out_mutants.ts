@@ -22,10 +22,9 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     name: "forgets-where-copied-messages-are",
     breaks: "a message stays in the log until its last copy is in the outbox",
     edits: [{
-      file: "queue/partition/retention.ts",
-      find:
-        "    return this.#copies === undefined ? keptOffset : Math.min(keptOffset, this.#copies.lowest);\n",
-      replace: "    return keptOffset;\n",
+      file: "queue/features/fan_out.ts",
+      find: "lowest: (copies) => copies.lowest,",
+      replace: "lowest: () => Infinity,",
     }],
     foundBy: MODEL_TEST,
     why: "the outbox of a simulated cluster never fills up",

@@ -66,7 +66,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "debounce-ignores-the-maximum-wait",
     breaks: "a burst is delivered after debounceMaxMs at the latest",
     edits: [{
-      file: "queue/partition/debounce.ts",
+      file: "queue/features/debounce.ts",
       find: "const burstAtMs = earlier?.burstAtMs ?? nowMs;",
       replace: "const burstAtMs = nowMs;",
     }],
@@ -88,7 +88,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: "debounced-key-outlives-its-delivery",
     breaks: "the delivery of a debounced message frees its deduplication key",
     edits: [{
-      file: "queue/partition/debounce.ts",
+      file: "queue/features/debounce.ts",
       find: "{ offset, term, endsAtDelivery: true, burstAtMs }",
       replace: "{ offset, term, burstAtMs }",
     }],

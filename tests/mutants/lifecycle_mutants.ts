@@ -12,7 +12,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "delivers-before-it-is-due",
     breaks: "a delayed message is delivered when log time reaches its due time, and not before",
     edits: [{
-      file: "queue/partition/partition.ts",
+      file: "queue/partition/lifecycle.ts",
       find: "messages.due(nowMs)",
       replace: "messages.due(nowMs + 50)",
     }],
@@ -23,9 +23,9 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "delivers-what-has-expired",
     breaks: "a message that is requeued after its TTL expires",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "    if (this.#ranges.isExpired(offset, nowMs)) " +
-        "return this.#expire(offset, deliveryCount, nowMs);\n",
+      file: "queue/partition/lifecycle.ts",
+      find:
+        "    if (this.ranges.isExpired(offset, nowMs)) return this.#expire(offset, deliveryCount, nowMs);\n",
       replace: "",
     }],
     foundBy: "cluster",
@@ -58,7 +58,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "dies-one-delivery-too-late",
     breaks: "a message is dead-lettered when delivery number maxDeliveries fails",
     edits: [{
-      file: "queue/partition/outcomes.ts",
+      file: "queue/partition/lifecycle.ts",
       find: "failures >= maxDeliveries &&",
       replace: "failures > maxDeliveries &&",
     }],
@@ -125,7 +125,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "leaves-unique-texts-out-of-the-snapshot",
     breaks: "a snapshot contains the deduplication keys",
     edits: [{
-      file: "queue/partition/partition_capture.ts",
+      file: "queue/features/deduplication.ts",
       find: 'for (const part of alive?.parts() ?? []) yield { kind: "uniques", ...part };',
       replace: "",
     }],
@@ -147,10 +147,9 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     name: "a-release-counts-as-a-failure",
     breaks: "a release does not count toward dead-lettering",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "    this.#setReleaseCount(offset, (this.#releaseCounts.get(offset) ?? 0) + 1);\n",
-      replace:
-        "    if (delayMs === 0) this.#setReleaseCount(offset, (this.#releaseCounts.get(offset) ?? 0) + 1);\n",
+      file: "queue/partition/lifecycle.ts",
+      find: "this.#setReleaseCount(offset, this.releasesOf(offset) + 1);",
+      replace: "if (delayMs === 0) this.#setReleaseCount(offset, this.releasesOf(offset) + 1);",
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",

@@ -24,9 +24,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-shared-leases-disturb-consumers",
     breaks: "a shared lease cannot settle a message that is leased in another way",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "(holder ?? sharedHolder) === sharedHolder",
-      replace: "true",
+      file: "queue/partition/lifecycle.ts",
+      find: 'return holder === messages.leases.sharedHolder ? "held" : "lost";',
+      replace: 'return "held";',
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",
@@ -107,9 +107,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "gives-the-log-of-its-history-back",
     breaks: "messages that can be replayed stay in the log",
     edits: [{
-      file: "queue/partition/live_entries.ts",
-      find: "const isKept = has(replayable, offset) || has(replaying, offset);",
-      replace: "const isKept = false;",
+      file: "queue/features/history_feature.ts",
+      find:
+        "restoreReplayable(part),\n      moved: null,\n      restored: null,\n      retains: (part) => part,",
+      replace: "restoreReplayable(part), moved: null, restored: null, retains: null,",
     }],
     foundBy: MODEL_TEST,
     why: "segments are rarely rewritten in such a short run",
@@ -118,9 +119,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "leaves-the-history-out-of-the-snapshot",
     breaks: "a snapshot contains the history",
     edits: [{
-      file: "queue/partition/partition_capture.ts",
-      find: "if (state.history !== undefined) yield* partsOfHistory(state.history);",
-      replace: "",
+      file: "queue/features/history_feature.ts",
+      find: "partsOfHistory(history.capture())",
+      replace: "[]",
     }],
     foundBy: "cluster",
     needs: ["shortLog", "history"],
@@ -130,8 +131,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a poison candidate is its next consumer's only message",
     edits: [{
       file: "queue/partition/dispatcher.ts",
-      find: "consumer.isCandidatePending = consumer.held > 1;",
-      replace: "consumer.isCandidatePending = false;",
+      find: "if (consumer.held > 0) {",
+      replace: "if (false) {",
     }],
     foundBy: MODEL_TEST,
     why: "it needs several crashed workers and a busy one",
@@ -140,7 +141,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-others-die-with-a-lost-worker",
     breaks: "a lost consumer's message is dead-lettered only if it was its only one",
     edits: [{
-      file: "queue/partition/outcomes.ts",
+      file: "queue/partition/lifecycle.ts",
       find: "const isSpared = isCauseUnknown && !this.poisonCandidates.has(offset);",
       replace: "const isSpared = false;",
     }],
@@ -151,9 +152,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "delivers-what-was-removed",
     breaks: "a removed message is not delivered",
     edits: [{
-      file: "queue/partition/partition.ts",
-      find: 'this.#outcomes.end(offset, "removed");\n    this.freeEnded();',
-      replace: "this.#outcomes.purged++;",
+      file: "queue/partition/lifecycle.ts",
+      find: "this.#end(offset, ENDINGS.removed);\n    this.freeEnded();",
+      replace: "this.purged++;",
     }],
     foundBy: "cluster",
     needs: ["management"],
@@ -221,9 +222,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "accepts-a-stale-ack",
     breaks: "an ack applies only to its own delivery",
     edits: [{
-      file: "queue/partition/partition.ts",
-      find: "consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)",
-      replace: "consumer === undefined || this.#messages.leaseOf(offset) === NO_SLOT",
+      file: "queue/partition/lifecycle.ts",
+      find: "return isHolder && deliveryCount === newest ?",
+      replace: "return (sessionId === 0 ? isHolder && deliveryCount === newest : holder) ?",
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",
@@ -263,9 +264,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-gone-consumer-keeps-its-leases",
     breaks: "a closed consumer's messages are requeued at once",
     edits: [{
-      file: "queue/partition/partition.ts",
-      find: "for (const offset of leases.heldBy(consumer)) {",
-      replace: "for (const offset of [] as number[]) {",
+      file: "queue/partition/lifecycle.ts",
+      find: "of this.messages.leases.heldBy(consumer)) {",
+      replace: "of [] as number[]) {",
     }],
     foundBy: MODEL_TEST,
     why: "the leases expire before it checks",
@@ -276,7 +277,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "queue/partition/dispatcher.ts",
       find: "      if (consumer.held < consumer.prefetch) ring.rotate();",
-      replace: "      if (deliveryCount === 1) this.#outcomes.return(offset, consumer, nowMs);\n" +
+      replace:
+        '      if (deliveryCount === 1) this.#lifecycle.loseLease(offset, consumer, nowMs, "leaseExpired", 0);\n' +
         "      if (consumer.held < consumer.prefetch) ring.rotate();",
     }],
     foundBy: "cluster",
@@ -285,8 +287,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "extends-a-lease-in-words-only",
     breaks: "an extended lease gets its full time again",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "return this.#messages.leases.extend(this.#messages.leaseOf(offset), nowMs, leaseMs);",
+      file: "queue/partition/lifecycle.ts",
+      find: "return this.messages.leases.extend(this.messages.leaseOf(offset), nowMs, leaseMs);",
       replace: "return;",
     }],
     foundBy: "cluster",
@@ -335,9 +337,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "dead-messages-keep-their-bytes",
     breaks: "the bytes of a queue are those of the messages that wait or are leased",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "    this.#messages.end(offset);\n    if (this.#releaseCounts",
-      replace: '    this.#messages.end(offset, state !== "dead");\n    if (this.#releaseCounts',
+      file: "queue/partition/lifecycle.ts",
+      find: "this.messages.end(offset);",
+      replace: 'this.messages.end(offset, counter !== "dead");',
     }, {
       file: "queue/messages/messages.ts",
       find: "  end(offset: number): void {",
@@ -376,10 +378,10 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "forgets-what-comes-back-often",
     breaks: "a message is kept until it is acked, however often it is redelivered",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "    if (waitMs > 0) this.#messages.delay",
-      replace: "    if (deliveryCount > 3) return this.#messages.end(offset);\n" +
-        "    if (waitMs > 0) this.#messages.delay",
+      file: "queue/partition/lifecycle.ts",
+      find: "    if (waitMs > 0) this.messages.delay",
+      replace:
+        "    if (deliveryCount > 3) return this.messages.end(offset);\n    if (waitMs > 0) this.messages.delay",
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",
@@ -418,9 +420,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "a-failed-message-does-not-wait",
     breaks: "a message waits for its backoff before it is redelivered",
     edits: [{
-      file: "queue/partition/outcomes.ts",
-      find: "    if (waitMs > 0) this.#messages.delay",
-      replace: "    if (waitMs > 1e9) this.#messages.delay",
+      file: "queue/partition/lifecycle.ts",
+      find: "if (waitMs > 0) this.messages.delay",
+      replace: "if (waitMs > 1e9) this.messages.delay",
     }],
     foundBy: "cluster",
   },

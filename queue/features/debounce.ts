@@ -14,16 +14,8 @@
 import type { MessageDetails, PublishDetails } from "../format/commands.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupKeyOwner } from "../messages/dedup_key_table.ts";
-import type { Deduplicator } from "../messages/deduplicator.ts";
-import type { Messages } from "../messages/messages.ts";
-import type { Outcomes } from "./outcomes.ts";
-
-interface DebounceTables {
-  readonly identity: PartitionIdentity;
-  readonly messages: Messages;
-  readonly uniques: Deduplicator;
-  readonly outcomes: Outcomes;
-}
+import { DEDUPLICATION } from "./deduplication.ts";
+import type { FeatureHost } from "./feature.ts";
 
 /** The current form of a replacement's stored id: a restore may have renamed its queue. */
 export function replacementId({ queueName, number }: PartitionIdentity, stored: string): string {
@@ -32,13 +24,13 @@ export function replacementId({ queueName, number }: PartitionIdentity, stored: 
 
 /** Debounces the messages of one published batch. */
 export class Debouncer {
-  readonly #tables: DebounceTables;
+  readonly #host: FeatureHost;
   readonly #nowMs: number;
   /** By the offset of a replaced message: the offset of its replacement. */
-  readonly #replacements = new Map<number, number>();
+  readonly replacements = new Map<number, number>();
 
-  constructor(tables: DebounceTables, nowMs: number) {
-    this.#tables = tables;
+  constructor(host: FeatureHost, nowMs: number) {
+    this.#host = host;
     this.#nowMs = nowMs;
   }
 
@@ -56,31 +48,19 @@ export class Debouncer {
     const { unique, debounceMs = 0, debounceMaxMs = Infinity } = options;
     const nowMs = this.#nowMs;
     const earlier = this.#replacedBy(options);
-    if (earlier !== undefined) this.#replacements.set(earlier.offset, offset);
+    if (earlier !== undefined) this.replacements.set(earlier.offset, offset);
     const burstAtMs = earlier?.burstAtMs ?? nowMs;
-    this.#tables.uniques.assign(unique!, { offset, term, endsAtDelivery: true, burstAtMs }, nowMs);
+    const dedup = this.#host.features.ensure(DEDUPLICATION);
+    dedup.assign(unique!, { offset, term, endsAtDelivery: true, burstAtMs }, nowMs);
     return Math.min(nowMs + debounceMs, burstAtMs + debounceMaxMs);
-  }
-
-  /**
-   * Ends the replaced messages. This waits until the batch's publish is recorded, because some may
-   * belong to the batch.
-   */
-  endReplaced(): void {
-    const { outcomes, identity: { queueName, number } } = this.#tables;
-    for (const [offset, by] of this.#replacements) {
-      const id = `${queueName}/${number}/${by}`;
-      const result = outcomes.jobs && new TextEncoder().encode(id);
-      outcomes.end(offset, "replaced", undefined, undefined, id, result);
-    }
   }
 
   /** The message that a new one replaces, if any. */
   #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): DedupKeyOwner | undefined {
-    const { uniques, messages, outcomes } = this.#tables;
+    const { features, messages } = this.#host;
     const nowMs = this.#nowMs;
-    const earlier = uniques.undelivered(unique!, nowMs);
-    if (earlier === undefined || outcomes.isParked(earlier.offset)) return undefined;
+    const earlier = features.get(DEDUPLICATION)?.undelivered(unique!, nowMs);
+    if (earlier === undefined || this.#host.isParked(earlier.offset)) return undefined;
     const isDue = (messages.table.dueMsOf(earlier.offset) ?? nowMs) <= nowMs;
     const isBurstOver = nowMs >= (earlier.burstAtMs ?? nowMs) + debounceMaxMs;
     return isDue && isBurstOver ? undefined : earlier;

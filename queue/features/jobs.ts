@@ -1,0 +1,79 @@
+/**
+ * Connects the job records (`job_table.ts`) to a partition.
+ *
+ * @module
+ */
+
+import { shiftRecords } from "../format/job_record.ts";
+import type { DeathReason } from "../format/transfer.ts";
+import { NO_SLOT } from "../structures/slot_index.ts";
+import type { PartitionFeature } from "./feature.ts";
+import { type JobPart, JobTable, partsOfJobs } from "./job_table.ts";
+
+export const JOBS: PartitionFeature<JobTable, JobPart> = {
+  create: (host) => new JobTable(host, host.shard),
+  isEnabled: ({ settings }) => settings.resultTtlMs > 0,
+  needsSetting: true,
+  applySettings: null,
+  isUnused: (_, { identity }) => identity.settings.resultTtlMs === 0,
+  isIdle: (jobs) => jobs.isEmpty,
+  release: (jobs) => jobs.close(),
+  published: null,
+  delivered: null,
+  released: null,
+  failed: (jobs, _, offset, { event, reason }) =>
+    jobs.failed(offset, event === "nacked" || event === "rejected" ? reason : event),
+  parked: (jobs, _, offset, reason) => jobs.parked(offset, reason),
+  due: null,
+  ending(jobs, { messages }, offset, { job }, { attempts, detail, result }) {
+    const isCounted = attempts !== undefined && messages.leaseOf(offset) !== NO_SLOT;
+    jobs.end(
+      offset,
+      job === "deathReason" ? detail as DeathReason : job,
+      isCounted ? attempts : messages.deliveryCountOf(offset),
+      job === "replaced" ? new TextEncoder().encode(detail) : result,
+    );
+  },
+  purging: (jobs, { messages }) => jobs.purge(messages),
+  drained: null,
+  renewed: null,
+  arrived: null,
+  deadlines: {
+    firstMs: (jobs) => jobs.firstDeadlineMs,
+    advance: (jobs, _host, _nowMs, countMax) => jobs.dropExpired(countMax),
+  },
+  outbox: null,
+  retention: null,
+  checkInvariants: (jobs, { messages }) => jobs.checkInvariants(messages),
+  capture: (jobs) => jobs.isEmpty ? [] : partsOfJobs(jobs.capture()),
+  parts: {
+    jobNotes: {
+      restore: (jobs, part) => jobs.restore(part),
+      moved: null,
+      restored: null,
+      retains: null,
+      needs: null,
+    },
+    jobRecords: {
+      restore: (jobs, part) => jobs.restore(part),
+      moved: (part, { shiftMs, backup }) => {
+        const pause = backup
+          ? { forMs: (part.pause?.forMs ?? 0) + backup.ageMs, untilMs: backup.restoredMs }
+          : part.pause && { ...part.pause, untilMs: part.pause.untilMs + shiftMs };
+        const records = shiftRecords(part.records, shiftMs - (backup?.ageMs ?? 0));
+        return { ...part, records, ...pause && { pause } };
+      },
+      restored: null,
+      retains: null,
+      needs: null,
+    },
+    customIds: {
+      restore: (jobs, part) => jobs.restore(part),
+      moved: null,
+      restored: null,
+      retains: null,
+      needs: null,
+    },
+  },
+  header: null,
+};

@@ -1,0 +1,214 @@
+/**
+ * The features of a partition: the list of all, and those that one partition has.
+ *
+ * @module
+ */
+
+import { BATCHES } from "../features/batches.ts";
+import { CANCELLATIONS } from "../features/cancellations.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import { FAN_OUT } from "../features/fan_out.ts";
+import type {
+  FeatureHost,
+  FeatureStates,
+  Move,
+  PartitionFeature,
+  PartRules,
+} from "../features/feature.ts";
+import { HISTORY } from "../features/history_feature.ts";
+import { JOBS } from "../features/jobs.ts";
+import { PARKING } from "../features/parked_messages.ts";
+import type { PartitionContent, PartitionPart, SnapshotPart } from "../format/machine_snapshot.ts";
+
+/**
+ * Hooks run in the order of the rows. `deadlines` orders the work that is due, which shares a limit
+ * per command. `snapshot` orders the parts, with those of the messages at 0. Released logs and
+ * snapshots depend on all three orders, so a new feature comes last in each.
+ */
+const TABLE = [
+  { feature: HISTORY, deadlines: 2, snapshot: 2 },
+  // Before batches: a canceled job batch would end a replaced message a second time.
+  { feature: DEDUPLICATION, deadlines: 3, snapshot: -1 },
+  { feature: PARKING, deadlines: 0, snapshot: 1 },
+  { feature: BATCHES, deadlines: 1, snapshot: 4 },
+  { feature: FAN_OUT, deadlines: 0, snapshot: 3 },
+  { feature: JOBS, deadlines: 4, snapshot: 5 },
+  { feature: CANCELLATIONS, deadlines: 5, snapshot: 0 },
+] as const;
+
+type KindsOf<Feature> = Feature extends { parts: infer Parts } ? keyof Parts : never;
+
+/** The snapshot parts that belong to features. Code that handles all others is thus exhaustive. */
+export type FeaturePart = Extract<
+  PartitionContent,
+  { kind: KindsOf<(typeof TABLE)[number]["feature"]> }
+>;
+
+type AnyFeature = PartitionFeature<unknown, FeaturePart>;
+type AnyRules = PartRules<unknown, FeaturePart>;
+
+interface Row {
+  readonly feature: AnyFeature;
+  readonly deadlines: number;
+  readonly snapshot: number;
+}
+
+/** The cast is safe because a feature is called only with its own state and parts. */
+const ROWS = TABLE as unknown as readonly Row[];
+
+const OWNERS: ReadonlyMap<string, AnyFeature> = new Map(
+  ROWS.flatMap(({ feature }) => Object.keys(feature.parts).map((kind) => [kind, feature] as const)),
+);
+
+export function isFeaturePart(part: SnapshotPart): part is FeaturePart {
+  return OWNERS.has(part.kind);
+}
+
+export function rulesOf({ kind }: FeaturePart): AnyRules {
+  return OWNERS.get(kind)!.parts[kind] as AnyRules;
+}
+
+/** Whether a snapshot header has the state of a feature. */
+export function hasFeatureFields(part: PartitionPart): boolean {
+  return ROWS.some(({ feature }) => feature.header?.isIn(part));
+}
+
+/** Translates the features' fields of a snapshot header for another shard. */
+export function movedFeatureFields(part: PartitionPart, move: Move): Partial<PartitionPart> {
+  const moved = ROWS.map(({ feature: { header } }) =>
+    header?.isIn(part) && header.moved(part, move)
+  );
+  return Object.assign({}, ...moved);
+}
+
+export interface ActiveFeature extends Row {
+  readonly state: unknown;
+}
+
+/** The captured parts of the features, before and after those of the messages. */
+export interface FeaturesCapture {
+  readonly header: Partial<PartitionPart>;
+  readonly before: readonly Iterable<SnapshotPart>[];
+  readonly after: readonly Iterable<SnapshotPart>[];
+}
+
+const NONE: readonly ActiveFeature[] = [];
+const NO_CAPTURE: FeaturesCapture = { header: {}, before: [], after: [] };
+
+/** The features that one partition uses. The others cost neither memory nor time. */
+export class Features implements FeatureStates {
+  /** In table order. Replaced on every change, so a hook may add or discard features. */
+  active = NONE;
+  readonly #host: FeatureHost;
+
+  constructor(host: FeatureHost) {
+    this.#host = host;
+  }
+
+  get<State, Part extends PartitionContent>(of: PartitionFeature<State, Part>): State | undefined {
+    for (const { feature, state } of this.active) {
+      if (feature === of as unknown) return state as State;
+    }
+    return undefined;
+  }
+
+  ensure<State, Part extends PartitionContent>(of: PartitionFeature<State, Part>): State {
+    const known = this.get(of);
+    if (known !== undefined) return known;
+    const state = of.create(this.#host);
+    const { active } = this;
+    this.active = ROWS.flatMap((row) =>
+      row.feature === of as unknown
+        ? [{ ...row, state }]
+        : active.filter(({ feature }) => feature === row.feature)
+    );
+    return state;
+  }
+
+  discard<State, Part extends PartitionContent>(of: PartitionFeature<State, Part>): void {
+    const state = this.get(of);
+    if (state === undefined) return;
+    of.release?.(state, this.#host);
+    this.active = this.active.filter(({ feature }) => feature !== of as unknown);
+  }
+
+  discardUnused(): void {
+    for (const { feature, state } of this.active) {
+      if (feature.isUnused?.(state, this.#host)) this.discard(feature);
+    }
+  }
+
+  applySettings(): void {
+    for (const { feature } of ROWS) {
+      if (feature.isEnabled?.(this.#host.identity)) this.ensure(feature);
+    }
+    this.notify("applySettings");
+    this.discardUnused();
+  }
+
+  /** Calls a hook that has no arguments. */
+  notify(
+    hook: "applySettings" | "release" | "drained" | "renewed" | "arrived" | "checkInvariants",
+  ): void {
+    for (const { feature, state } of this.active) feature[hook]?.(state, this.#host);
+  }
+
+  get isIdle(): boolean {
+    for (const { feature, state } of this.active) if (!feature.isIdle(state)) return false;
+    return true;
+  }
+
+  get firstDeadlineMs(): number {
+    let firstMs = Infinity;
+    for (const { feature, state } of this.active) {
+      if (feature.deadlines !== null) firstMs = Math.min(firstMs, feature.deadlines.firstMs(state));
+    }
+    return firstMs;
+  }
+
+  /** Does about `countMax` steps of due work, and returns their number. */
+  advanceTime(nowMs: number, countMax: number): number {
+    let count = 0;
+    for (const { feature, state } of this.#sortedBy("deadlines")) {
+      count += feature.deadlines?.advance(state, this.#host, nowMs, countMax - count) ?? 0;
+    }
+    return count;
+  }
+
+  get waitsForOutbox(): boolean {
+    for (const { feature, state } of this.active) if (feature.outbox?.isWaiting(state)) return true;
+    return false;
+  }
+
+  sendPending(freed: readonly string[] | undefined): void {
+    for (const { feature, state } of this.active) feature.outbox?.send(state, this.#host, freed);
+  }
+
+  capture(): FeaturesCapture {
+    if (this.active.length === 0) return NO_CAPTURE;
+    const header = {};
+    const [before, after]: [Iterable<SnapshotPart>[], Iterable<SnapshotPart>[]] = [[], []];
+    for (const { feature, state, snapshot } of this.#sortedBy("snapshot")) {
+      Object.assign(header, feature.header?.capture(state));
+      if (feature.capture !== null) (snapshot < 0 ? before : after).push(feature.capture(state));
+    }
+    return { header, before, after };
+  }
+
+  restoreHeader(part: PartitionPart): void {
+    for (const { feature } of ROWS) {
+      if (feature.header?.isIn(part)) feature.header.restore(this.ensure(feature), part);
+    }
+  }
+
+  restore(part: FeaturePart): void {
+    const feature = OWNERS.get(part.kind)!;
+    const state = feature.needsSetting ? this.get(feature) : this.ensure(feature);
+    if (state !== undefined) rulesOf(part).restore(state, part);
+  }
+
+  #sortedBy(order: "deadlines" | "snapshot"): readonly ActiveFeature[] {
+    const { active } = this;
+    return active.length < 2 ? active : active.toSorted((a, b) => a[order] - b[order]);
+  }
+}

@@ -1,0 +1,44 @@
+import { assert, assertEquals } from "@std/assert";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import { HISTORY } from "../features/history_feature.ts";
+import { JOBS } from "../features/jobs.ts";
+import { PARKING } from "../features/parked_messages.ts";
+import { queueSettings } from "../format/settings.ts";
+import { Partition } from "./partition.ts";
+
+const IDENTITY = { id: 1, queueId: 1, queueName: "jobs", number: 0, paused: false, revision: 0 };
+const ONE = { count: 1, bytes: 1, entryIndex: 1, term: 1 };
+
+const featuresOf = ({ features }: Partition): unknown[] =>
+  features.active.map((one) => one.feature);
+
+Deno.test("a partition has a feature only while its settings enable it", () => {
+  const partition = new Partition({ ...IDENTITY, settings: queueSettings() });
+  partition.publish(ONE, 0);
+  assertEquals(featuresOf(partition), []);
+  const change = (settings: object) =>
+    partition.update({ paused: false, revision: 1, settings: queueSettings(settings) }, 0);
+  change({ resultTtlMs: 1_000 });
+  assertEquals(featuresOf(partition), [JOBS]);
+  change({ resultTtlMs: 1_000, historyMs: 1_000 });
+  assertEquals(featuresOf(partition), [HISTORY, JOBS]);
+  change({});
+  assertEquals(featuresOf(partition), []);
+});
+
+Deno.test("a feature that was created on demand is discarded with its last message", () => {
+  const partition = new Partition({ ...IDENTITY, settings: queueSettings() });
+  partition.publish({ ...ONE, details: { hasOptions: true, at: () => ({ unique: "a" }) } }, 0);
+  assertEquals(featuresOf(partition), [DEDUPLICATION]);
+  assert(partition.lifecycle.remove(0));
+  assertEquals(featuresOf(partition), []);
+  assert(partition.idlePart !== undefined);
+});
+
+// The type check fails if these become valid.
+type Parking = typeof PARKING;
+const { purging: _, ...withoutHook } = PARKING;
+// @ts-expect-error A hook is missing.
+withoutHook satisfies Parking;
+// @ts-expect-error A kind of part has no rules.
+({ ...PARKING, parts: {} }) satisfies Parking;

@@ -1,0 +1,878 @@
+/**
+ * The life of a message: every state, every transition, and every way to end.
+ * ARCHITECTURE.md has the diagram.
+ *
+ * `messages.ts` stores the states, and `dispatcher.ts` chooses who gets a message. Features
+ * (`features.ts`) observe the transitions through their hooks.
+ *
+ * When a consumer is lost or its leases expire, any of its messages may be the cause. Each of them
+ * counts a failure, but is dead-lettered for it only if it was delivered alone. When such failures
+ * bring a message to its last delivery, it becomes a **poison candidate**: it is delivered to a
+ * consumer that holds nothing else. If that consumer is lost too, this message was the cause.
+ *
+ * @module
+ */
+
+import { MemberOutcome } from "../batches/member_counts.ts";
+import { BATCHES } from "../features/batches.ts";
+import { CANCELLATIONS, recordCancellation } from "../features/cancellations.ts";
+import { Debouncer } from "../features/debounce.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import type {
+  EndDetails,
+  Ending,
+  FailedDelivery,
+  Failure,
+  FeatureHost,
+  NewMessages,
+  PublishedBatch,
+} from "../features/feature.ts";
+import type { PartitionShard } from "../features/history.ts";
+import { JOBS } from "../features/jobs.ts";
+import { PARKED_DUE_MS, PARKING } from "../features/parked_messages.ts";
+import { CANCELED_REQUEST } from "../format/cancellation.ts";
+import {
+  type MessageDetails,
+  type SettleCommand,
+  SettleOperation,
+  SettleStatus,
+  SHARED_CONSUMER_ID,
+} from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { jobOrigin } from "../format/job_record.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
+import type { PartitionPart } from "../format/machine_snapshot.ts";
+import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { QueueSettings } from "../format/settings.ts";
+import type { DeadLetterRecord, DeathCause, DeathReason } from "../format/transfer.ts";
+import { backoffMs } from "../messages/backoff.ts";
+import type { Consumer, PartitionConsumers } from "../messages/consumer.ts";
+import type { MessageRanges } from "../messages/message_ranges.ts";
+import type { Messages } from "../messages/messages.ts";
+import type { Tally } from "../messages/tally.ts";
+import { deadLetterTargetOf, routeOf } from "../routing/dead_letter_route.ts";
+import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
+import { invariant } from "../structures/invariant.ts";
+import { NO_SLOT } from "../structures/slot_index.ts";
+import { FULL_RETRY_MS } from "../tables/outbox.ts";
+import { Features } from "./features.ts";
+import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
+
+/** The state of a live message. Clients see `held` and `parked` as delayed, and `reserved` as leased. */
+export type LifecycleState =
+  /** Waits for a consumer. */
+  | "ready"
+  /** Waits for its due time, before its first delivery or a retry. */
+  | "delayed"
+  /** A completion job that waits for its batch. Stored as delayed until the batch expires. */
+  | "held"
+  /** A dead letter that waits for outbox capacity. Stored as delayed with no due time. */
+  | "parked"
+  /** A poison candidate whose consumer has not settled its other messages yet. Stored as leased. */
+  | "reserved"
+  | "leased";
+
+const { succeeded, failed, canceled, skipped } = MemberOutcome;
+const ACKED = { counter: "acked", event: "acked", member: succeeded } as const;
+const DROPPED = { counter: "dropped", event: "dropped", job: "dropped", member: failed } as const;
+const REMOVED = { counter: "purged", job: "removed", member: canceled } as const;
+
+/** Every way in which a message ends, with its counter, history event, job ending and batch outcome. */
+export const ENDINGS = {
+  acked: { ...ACKED, job: "acked", isReplayable: true },
+  redriven: { ...ACKED, job: "forwarded", isReplayable: true },
+  fannedOut: { ...ACKED, job: "forwarded" },
+  deadLettered: { counter: "dead", event: "dead", job: "deathReason", member: failed },
+  purged: { ...REMOVED, event: "purged", discardedBy: "A purge" },
+  removed: { ...REMOVED, event: "removed", discardedBy: "A removal by its id" },
+  canceled: {
+    counter: "purged",
+    event: "canceled",
+    job: "canceled",
+    member: canceled,
+    discardedBy: "A cancellation of the job or of its batch",
+  },
+  replaced: {
+    counter: "repeated",
+    event: "replaced",
+    job: "replaced",
+    member: skipped,
+    discardedBy: "Its replacement by a debounced message",
+  },
+  expired: {
+    counter: "expired",
+    event: "expired",
+    job: "discarded",
+    member: failed,
+    discardedBy: "Its TTL",
+  },
+  overflowed: { ...DROPPED, discardedBy: '`overflow: "dropOldest"`' },
+  discarded: { ...DROPPED, discardedBy: "Dead-lettering with `discardDeadLetters`" },
+  rejectedDeadLetter: { ...DROPPED, discardedBy: "A reject in a dead-letter queue" },
+  unrouted: { ...DROPPED, discardedBy: "A topic without a matching subscription" },
+} as const satisfies Record<string, Ending>;
+
+/** Who claims a lease. Session 0 stands for sessionless leases. */
+export interface Claimant {
+  readonly sessionId: number;
+  readonly consumerId?: number | undefined;
+}
+
+/** `expired` is a shared lease that has run out, but stays valid while the message waits. */
+export type Ownership = "held" | "expired" | "lost";
+
+/** A settle command without its routing fields. */
+export type SettleRequest =
+  & Omit<SettleCommand, "kind" | "partitionId" | "sessionId" | "consumerId">
+  & Partial<Pick<SettleCommand, "sessionId" | "consumerId">>;
+
+/** The fields of the partition's snapshot header for failures and ended messages. */
+type LifecyclePart = Pick<
+  PartitionPart,
+  "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects"
+>;
+
+interface Owner {
+  readonly identity: PartitionIdentity;
+  /** Whether its queue is a dead-letter queue, whose messages are not dead-lettered again. */
+  readonly isDeadLetterPartition: boolean;
+  readonly dispatcher: { readonly isAtConcurrencyLimit: boolean };
+  readonly tally: Tally;
+}
+
+interface LifecycleTables {
+  readonly ranges: MessageRanges;
+  readonly messages: Messages;
+  readonly consumers: PartitionConsumers;
+}
+
+const NO_DETAILS: EndDetails = {};
+const NOTHING_ENDED: LifecyclePart = {};
+
+export class Lifecycle implements FeatureHost {
+  // The counters of `ENDINGS`. That of acked messages is derived (`partition_stats.ts`).
+  dead = 0;
+  expired = 0;
+  dropped = 0;
+  purged = 0;
+  /** Includes the messages that deduplication did not store. */
+  repeated = 0;
+  /** The offsets of the poison candidates. */
+  poisonCandidates: Set<number> = NO_SET;
+  /** By offset: the number of deliveries that were released without a failure. Few have any. */
+  #releaseCounts: Map<number, number> = NO_MAP;
+
+  readonly features: Features = new Features(this);
+  readonly shard: PartitionShard;
+  readonly ranges: MessageRanges;
+  readonly messages: Messages;
+  readonly #consumers: PartitionConsumers;
+  readonly #partition: Owner;
+
+  constructor(partition: Owner, tables: LifecycleTables, shard: PartitionShard) {
+    this.#partition = partition;
+    this.ranges = tables.ranges;
+    this.messages = tables.messages;
+    this.#consumers = tables.consumers;
+    this.shard = shard;
+  }
+
+  get identity(): PartitionIdentity {
+    return this.#partition.identity;
+  }
+
+  // States
+
+  /** `undefined` if the message is not live. */
+  stateOf(offset: number): LifecycleState | undefined {
+    if (!this.messages.has(offset)) return undefined;
+    const holder = this.#holderOf(offset);
+    if (holder !== undefined) {
+      return holder.isCandidatePending && holder.poisonCandidate === offset ? "reserved" : "leased";
+    }
+    const dueMs = this.messages.table.dueMsOf(offset);
+    if (dueMs === undefined) return "ready";
+    if (dueMs === PARKED_DUE_MS) return "parked";
+    return this.features.get(BATCHES)?.isHeld(offset) ? "held" : "delayed";
+  }
+
+  /** Whether a message is parked. To consumers, it has already been dead-lettered. */
+  isParked(offset: number): boolean {
+    return this.features.get(PARKING) !== undefined && this.stateOf(offset) === "parked";
+  }
+
+  /** Whether a message can no longer be delivered. Accepts any number from a client. */
+  isSettled(offset: number): boolean {
+    // A skipped offset is that of a lost message, whose ack must not succeed.
+    if (this.messages.hasEnded(offset)) return this.messages.wasPublished(offset);
+    return Number.isSafeInteger(offset) && offset >= 0 && this.isParked(offset);
+  }
+
+  /**
+   * Whether a claimant owns a delivery. A lease is for one delivery count, except that a shared one
+   * accepts any past count, unless the message has been leased in another way since.
+   */
+  ownership(claimant: Claimant | undefined, offset: number, deliveryCount: number): Ownership {
+    const { messages } = this;
+    if (claimant === undefined || offset >= messages.nextOffset) return "lost";
+    const { sessionId, consumerId } = claimant;
+    const holder = this.#holderOf(offset);
+    const newest = messages.deliveryCountOf(offset);
+    if (sessionId !== 0 || consumerId !== SHARED_CONSUMER_ID) {
+      const isHolder = holder?.sessionId === sessionId &&
+        (sessionId === 0 || holder.consumerId === consumerId);
+      return isHolder && deliveryCount === newest ? "held" : "lost";
+    }
+    if (deliveryCount <= 0 || deliveryCount > newest) return "lost";
+    if (holder === undefined) return this.isParked(offset) ? "lost" : "expired";
+    return holder === messages.leases.sharedHolder ? "held" : "lost";
+  }
+
+  /** The status of a settle whose sender has lost the lease. */
+  lostStatus(offset: number): SettleStatus {
+    const isCanceled = this.features.get(CANCELLATIONS)?.get(offset) !== undefined;
+    return isCanceled ? SettleStatus.canceled : SettleStatus.leaseLost;
+  }
+
+  /** The number of a live message's deliveries that were released without a failure. */
+  releasesOf(offset: number): number {
+    return this.#releaseCounts.get(offset) ?? 0;
+  }
+
+  // Publishing
+
+  /** Appends a batch. Its messages become ready or delayed, unless they are duplicates. */
+  publish(given: NewMessages, nowMs: number): PublishedBatch {
+    const { messages } = this;
+    const { details } = given;
+    const { settings } = this.identity;
+    const batch = this.#append(given, nowMs);
+    const isPlain = details === undefined || !(details.hasOptions || messages.usesKeys);
+    if (!isPlain || messages.isHolding || settings.delayMs > 0) this.#applyDetails(batch, settings);
+    else messages.expireAfter(batch.firstOffset, settings.ttlMs, nowMs);
+    if (given.members !== undefined) this.features.ensure(BATCHES);
+    for (const { feature, state } of this.features.active) feature.published?.(state, this, batch);
+    return batch;
+  }
+
+  /** Appends the completion job of a batch. The queue's TTL and fan-out do not apply to it. */
+  publishHeld(bytes: number, entryIndex: number, options: MessageDetails): number {
+    // A TTL of its own, which no change of the queue's TTL shortens.
+    const at = () => ({ ...options, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
+    const given = { count: 1, bytes, entryIndex, term: 0, details: { hasOptions: true, at } };
+    const batch = this.#append(given, this.shard.nowMs);
+    this.#applyDetails(batch, { ...this.identity.settings, ttlMs: 0, retroactiveTtl: true });
+    for (const { feature, state } of this.features.active) feature.published?.(state, this, batch);
+    return batch.firstOffset;
+  }
+
+  #append(given: NewMessages, nowMs: number): PublishedBatch {
+    const firstOffset = this.messages.publish(given.count, given.bytes, given.entryIndex);
+    this.#partition.tally.published += given.count;
+    return { given, firstOffset, nowMs, repeats: undefined, replacements: undefined };
+  }
+
+  #applyDetails(batch: PublishedBatch, settings: QueueSettings): void {
+    const { given: { details, entryIndex: index, term }, firstOffset, nowMs } = batch;
+    const newest = { partition: this.identity.number, firstOffset, index, term, nowMs };
+    const isDuplicate = (offset: number, key: string, options: MessageDetails): boolean => {
+      const found = this.features.ensure(DEDUPLICATION).duplicateOf(offset, key, options, newest);
+      if (found === undefined) return false;
+      (batch.repeats ??= []).push(found);
+      this.repeated++;
+      return true;
+    };
+    let debouncer: Debouncer | undefined;
+    const debounce = (offset: number, options: MessageDetails): number =>
+      (debouncer ??= new Debouncer(this, nowMs)).add(offset, term, options);
+    const { messages, shard } = this;
+    messages.applyDetails(firstOffset, details, settings, nowMs, shard, isDuplicate, debounce);
+    batch.replacements = debouncer?.replacements;
+  }
+
+  /** Ends a message that a debounced one has replaced. */
+  replace(offset: number, byOffset: number): void {
+    const { queueName, number } = this.identity;
+    this.#end(offset, ENDINGS.replaced, { detail: `${queueName}/${number}/${byOffset}` });
+  }
+
+  /** Ends a new message after its fan-out, if this partition does not keep it. A topic keeps none. */
+  route(offset: number, isMatched: boolean): void {
+    const { isTopic, settings: { feedsOnly } } = this.identity;
+    if (isMatched && (feedsOnly || isTopic)) this.#end(offset, ENDINGS.fannedOut);
+    else if (isTopic) this.#end(offset, ENDINGS.unrouted);
+  }
+
+  // Delivery
+
+  /** Leases a ready message, and returns its delivery count. A sessionless lease has a `leaseMs`. */
+  deliver(offset: number, to: Consumer, nowMs: number, leaseMs = 0): number {
+    const deliveryCount = this.messages.lease(offset, to, nowMs, leaseMs);
+    this.#delivered(offset, to, deliveryCount);
+    return deliveryCount;
+  }
+
+  /** Leases a ready poison candidate to a consumer that still holds other messages. */
+  reserve(offset: number, consumer: Consumer, nowMs: number): void {
+    this.messages.lease(offset, consumer, nowMs);
+    consumer.poisonCandidate = offset;
+    consumer.isCandidatePending = true;
+  }
+
+  /** Starts the lease of a consumer's reserved message, and returns its delivery count. */
+  deliverReserved(consumer: Consumer, nowMs: number): number {
+    const { messages } = this;
+    const offset = consumer.poisonCandidate;
+    consumer.isCandidatePending = false;
+    messages.leases.extend(messages.leaseOf(offset), nowMs);
+    const deliveryCount = messages.deliveryCountOf(offset);
+    this.#delivered(offset, consumer, deliveryCount);
+    return deliveryCount;
+  }
+
+  /** Requeues a reserved message, or a delivery that no application saw, without counting it. */
+  withdraw(offset: number, nowMs: number): void {
+    this.#requeue(offset, this.messages.deliveryCountOf(offset) - 1, nowMs);
+  }
+
+  #delivered(offset: number, to: Consumer, deliveryCount: number): void {
+    for (const { feature, state } of this.features.active) {
+      feature.delivered?.(state, this, offset, to, deliveryCount);
+    }
+  }
+
+  // Settling
+
+  /**
+   * Acks, nacks, extends, rejects or releases deliveries in order, so an offset that is listed
+   * twice sees the effect of its first occurrence. An unknown consumer has no leases, but its
+   * retried acks get the right response. Sessionless leases have no `consumer`.
+   */
+  settle(consumer: Consumer | undefined, request: SettleRequest, nowMs: number): Uint8Array {
+    const { operation, offsets, deliveryCounts, consumerId } = request;
+    const isSessionless = request.sessionId === 0;
+    const claimant = isSessionless ? { sessionId: 0, consumerId } : consumer;
+    const isFinal = operation === SettleOperation.ack || operation === SettleOperation.reject;
+    let statuses: Uint8Array | undefined;
+    for (let at = 0; at < offsets.length; at++) {
+      const offset = offsets[at]!;
+      const ownership = this.ownership(claimant, offset, deliveryCounts[at]!);
+      if (ownership === "held" || (ownership === "expired" && isFinal)) {
+        const holder = consumer ?? this.#holderOf(offset) ?? this.messages.leases.sharedHolder;
+        this.#settleLease(offset, holder, request, nowMs, request.results?.[at]);
+        continue;
+      }
+      const status = this.lostStatus(offset);
+      const isOk = ownership === "expired"
+        ? this.#settleExpiredLease(offset, request, nowMs)
+        // A retry of a settle that was applied succeeds.
+        : status !== SettleStatus.canceled && this.isSettled(offset) && (isFinal || !isSessionless);
+      if (!isOk) (statuses ??= new Uint8Array(offsets.length))[at] = status;
+    }
+    if (consumer !== undefined) this.#consumers.refresh(consumer);
+    if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
+    return statuses ?? allOk(offsets.length);
+  }
+
+  #settleLease(
+    offset: number,
+    by: Consumer,
+    { operation, delayMs, reason, stack, leaseMs }: SettleRequest,
+    nowMs: number,
+    result: Uint8Array | undefined,
+  ): void {
+    switch (operation) {
+      case SettleOperation.ack: {
+        const deliveryCount = this.messages.deliveryCountOf(offset);
+        return this.#end(offset, ENDINGS.acked, { by, deliveryCount, result });
+      }
+      case SettleOperation.nack:
+        this.#failed(offset, { event: "nacked", by, reason });
+        return this.#retry(offset, nowMs, { detail: reason, stack, delayMs });
+      case SettleOperation.extend:
+        return this.messages.leases.extend(this.messages.leaseOf(offset), nowMs, leaseMs);
+      case SettleOperation.reject:
+        this.#failed(offset, { event: "rejected", by, reason });
+        return this.#reject(offset, nowMs, reason, stack);
+      case SettleOperation.return:
+        return this.#release(offset, by, nowMs, reason, delayMs);
+    }
+  }
+
+  /**
+   * Extends, nacks or releases an expired shared lease. Its delivery is not counted a second time.
+   * An extension fails if the limits of the queue or the message's key allow no other lease now.
+   */
+  #settleExpiredLease(offset: number, request: SettleRequest, nowMs: number): boolean {
+    const { messages } = this;
+    const by = messages.leases.sharedHolder;
+    const { operation, delayMs, reason, leaseMs = this.identity.settings.leaseMs } = request;
+    if (operation === SettleOperation.extend) {
+      if (this.#partition.dispatcher.isAtConcurrencyLimit) return false;
+      if (messages.keyed?.mayLeaseAgain(offset) === false) return false;
+      messages.makeReady(offset, messages.deliveryCountOf(offset) - 1);
+      this.deliver(offset, by, nowMs, leaseMs);
+      return true;
+    }
+    const isNack = operation === SettleOperation.nack;
+    if (isNack) this.#failed(offset, { event: "nacked", by, reason });
+    else this.#released(offset, by, reason);
+    // A nack without a delay keeps the backoff that began when the lease expired.
+    if (!isNack || delayMs !== undefined) this.#requeueAfter(offset, nowMs, delayMs ?? 0);
+    return true;
+  }
+
+  /** Requeues all messages of a consumer that leaves. `failure` is `undefined` if it closed. */
+  releaseAll(consumer: Consumer, failure: Failure | undefined, nowMs: number): void {
+    if (consumer.isCandidatePending) this.withdraw(consumer.poisonCandidate, nowMs);
+    for (const offset of this.messages.leases.heldBy(consumer)) {
+      if (failure === undefined) this.#release(offset, consumer, nowMs);
+      // No backoff, because the consumer was lost and the message may be fine.
+      else this.loseLease(offset, consumer, nowMs, failure, 0);
+    }
+  }
+
+  /** Counts a failure for a message whose consumer was lost, or whose lease expired. */
+  loseLease(offset: number, by: Consumer, nowMs: number, event: Failure, delayMs?: number): void {
+    this.#failed(offset, { event, by });
+    this.#retry(offset, nowMs, { detail: event, delayMs, isLost: true });
+  }
+
+  /** Requeues a delivered message without counting a failure. */
+  #release(offset: number, by: Consumer, nowMs: number, reason?: string, delayMs = 0): void {
+    this.#released(offset, by, reason);
+    this.#setReleaseCount(offset, this.releasesOf(offset) + 1);
+    this.#requeueAfter(offset, nowMs, delayMs);
+  }
+
+  #released(offset: number, by: Consumer, reason: string | undefined): void {
+    for (const { feature, state } of this.features.active) {
+      feature.released?.(state, this, offset, by, reason);
+    }
+  }
+
+  #failed(offset: number, failure: FailedDelivery): void {
+    for (const { feature, state } of this.features.active) {
+      feature.failed?.(state, this, offset, failure);
+    }
+  }
+
+  /** Requeues a message after a failure, or dead-letters it. */
+  #retry(offset: number, nowMs: number, { detail, stack, delayMs, isLost }: Retry): void {
+    const { id, settings } = this.identity;
+    const deliveryCount = this.messages.deliveryCountOf(offset);
+    if (this.ranges.isExpired(offset, nowMs)) return this.#expire(offset, deliveryCount, nowMs);
+    const { maxDeliveries } = settings;
+    const failures = deliveryCount - this.releasesOf(offset);
+    let waitMs = delayMs ?? backoffMs(settings, id, offset, failures);
+    const canDeadLetter = maxDeliveries > 0 && !this.#partition.isDeadLetterPartition;
+    // With `maxDeliveries` of 1, there is no second delivery in which to isolate the message.
+    const isCauseUnknown = isLost && canDeadLetter && maxDeliveries > 1 &&
+      hasFeature(this.shard.level, "poisonCandidates");
+    const isSpared = isCauseUnknown && !this.poisonCandidates.has(offset);
+    if (isCauseUnknown && failures >= maxDeliveries - 1) this.#markPoisonCandidate(offset);
+    if (canDeadLetter && failures >= maxDeliveries && !isSpared) {
+      if (this.#deadLetter(offset, deliveryCount, "maxDeliveries", nowMs, detail, stack)) return;
+      waitMs = FULL_RETRY_MS;
+    }
+    if (waitMs > 0) this.messages.delay(offset, nowMs + waitMs, deliveryCount);
+    else this.messages.requeue(offset, deliveryCount, nowMs);
+  }
+
+  #reject(offset: number, nowMs: number, detail?: string, stack?: string): void {
+    if (this.#partition.isDeadLetterPartition) return this.#end(offset, ENDINGS.rejectedDeadLetter);
+    const deliveryCount = this.messages.deliveryCountOf(offset);
+    if (this.#deadLetter(offset, deliveryCount, "rejected", nowMs, detail, stack)) return;
+    this.messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount);
+  }
+
+  #requeueAfter(offset: number, nowMs: number, delayMs: number): void {
+    const deliveryCount = this.messages.deliveryCountOf(offset);
+    if (delayMs > 0 && !this.ranges.isExpired(offset, nowMs)) {
+      this.messages.delay(offset, nowMs + delayMs, deliveryCount);
+    } else this.#requeue(offset, deliveryCount, nowMs);
+  }
+
+  /** Makes a leased or delayed message ready, unless it has expired. */
+  #requeue(offset: number, deliveryCount: number, nowMs: number): void {
+    if (this.ranges.isExpired(offset, nowMs)) this.#expire(offset, deliveryCount, nowMs);
+    else this.messages.requeue(offset, deliveryCount, nowMs);
+  }
+
+  // Time
+
+  /**
+   * Processes expired leases, due messages, expired messages and the features' deadlines: about
+   * `countMax` in total, leaving the rest due. Leases count only with `countsLeases`.
+   */
+  advanceTime(nowMs: number, countMax: number, countsLeases: boolean): number {
+    let count = 0;
+    const { messages } = this;
+    const { leases } = messages;
+    for (; count < countMax; count += countsLeases ? 1 : 0) {
+      const lease = leases.first;
+      if (lease === NO_SLOT || leases.deadlineAt(lease) > nowMs) break;
+      const consumer = leases.holderAt(lease);
+      const offset = leases.offsetAt(lease);
+      if (this.stateOf(offset) === "reserved") this.withdraw(offset, nowMs);
+      else this.loseLease(offset, consumer, nowMs, "leaseExpired");
+      this.#consumers.refresh(consumer);
+    }
+    messages.resumeThrottledKeys(nowMs);
+    count += this.releaseDue(nowMs, countMax - count);
+    while (count < countMax) {
+      const expired = messages.expired(nowMs);
+      if (expired === undefined) break;
+      for (const offset of expired) this.#expireWaiting(offset, nowMs);
+      count += Math.max(1, expired.length);
+    }
+    count += this.features.advanceTime(nowMs, countMax - count);
+    this.freeEnded();
+    return count;
+  }
+
+  /** Makes up to `countMax` due messages ready, and returns their number. */
+  releaseDue(nowMs: number, countMax: number): number {
+    const { messages } = this;
+    let count = 0;
+    for (; count < countMax; count++) {
+      const offset = messages.due(nowMs);
+      if (offset === undefined) break;
+      for (const { feature, state } of this.features.active) feature.due?.(state, this, offset);
+      this.#requeue(offset, messages.deliveryCountOf(offset), nowMs);
+    }
+    return count;
+  }
+
+  /** Makes the completion job of a batch that has finished ready. */
+  releaseHeld(offset: number): void {
+    this.messages.requeue(offset, 0, this.shard.nowMs);
+  }
+
+  #expireWaiting(offset: number, nowMs: number): void {
+    const state = this.stateOf(offset);
+    if (state === "parked") return;
+    // Older nodes count no deliveries here, and replicas must agree.
+    const count = this.#parksDeadLetters ? this.messages.deliveryCountOf(offset) : 0;
+    // If it must be retried, that happens when it is next due. A ready message is delayed for that.
+    if (this.#tryExpire(offset, count, nowMs) || state !== "ready") return;
+    this.messages.delay(offset, nowMs + FULL_RETRY_MS, 0, 0);
+  }
+
+  /** Ends a leased or delayed message whose TTL has passed. */
+  #expire(offset: number, deliveryCount: number, nowMs: number): void {
+    if (this.#tryExpire(offset, deliveryCount, nowMs)) return;
+    // The message is not delivered after this delay, because its TTL is checked again.
+    this.messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount, 0);
+  }
+
+  /** Discards or dead-letters an expired message. Returns `false` if that must be retried. */
+  #tryExpire(offset: number, deliveryCount: number, nowMs: number): boolean {
+    if (this.identity.settings.deadLetterExpired && !this.#partition.isDeadLetterPartition) {
+      return this.#deadLetter(offset, deliveryCount, "expired", nowMs);
+    }
+    this.#end(offset, ENDINGS.expired, { attempts: deliveryCount });
+    return true;
+  }
+
+  // Dead letters
+
+  /**
+   * Drops or dead-letters a ready message of a full queue. It is never parked, because the queue
+   * would then exceed its limit: without outbox capacity, it is dropped.
+   */
+  overflow(offset: number, nowMs: number): void {
+    const isSent = this.identity.settings.deadLetterOverflow &&
+      !this.#partition.isDeadLetterPartition &&
+      this.#send(offset, this.messages.deliveryCountOf(offset), { reason: "overflow" }, nowMs);
+    if (!isSent) this.#end(offset, ENDINGS.overflowed);
+  }
+
+  /** Moves parked messages to the outbox while it has capacity. */
+  sendParked(nowMs: number): void {
+    for (const { cause, offsets } of this.features.get(PARKING)?.groups ?? []) {
+      while (offsets.size > 0) {
+        const offset = offsets.lowest;
+        if (!this.#send(offset, this.messages.deliveryCountOf(offset), cause, nowMs)) return;
+      }
+    }
+  }
+
+  /**
+   * Dead-letters a message, or parks it if the outbox has no capacity. Below feature level 3, it
+   * returns `false` instead of parking, and the caller retries shortly.
+   */
+  #deadLetter(
+    offset: number,
+    deliveryCount: number,
+    reason: DeathReason,
+    atMs: number,
+    detail?: string,
+    stack?: string,
+  ): boolean {
+    const cause: DeathCause = {
+      reason,
+      ...detail !== undefined && { detail },
+      ...stack !== undefined && hasFeature(this.shard.level, "errorStacks") && { stack },
+    };
+    // New dead letters wait behind parked ones, which would otherwise never get capacity.
+    const isFirst = this.features.get(PARKING)?.isEmpty ?? true;
+    if (isFirst && this.#send(offset, deliveryCount, cause, atMs)) return true;
+    if (!this.#parksDeadLetters) return false;
+    this.messages.delay(offset, PARKED_DUE_MS, deliveryCount);
+    this.features.ensure(PARKING).add(offset, cause);
+    for (const { feature, state } of this.features.active) {
+      feature.parked?.(state, this, offset, reason);
+    }
+    return true;
+  }
+
+  /** Discards a dead letter, or moves it to the outbox. Returns `false` if that has no capacity. */
+  #send(offset: number, deliveryCount: number, cause: DeathCause, atMs: number): boolean {
+    const { queueName, number, settings } = this.identity;
+    if (settings.discardDeadLetters) {
+      const ending = cause.reason === "expired" ? ENDINGS.expired : ENDINGS.discarded;
+      this.#end(offset, ending, { attempts: deliveryCount });
+      return true;
+    }
+    const { outbox } = this.shard;
+    const target = deadLetterTargetOf(queueName, settings);
+    if (this.#parksDeadLetters && !outbox.admitsDeadLetter(target)) return false;
+    const route = routeOf(settings);
+    const jobs = this.features.get(JOBS);
+    const isTaken = outbox.deadLetter({
+      ...this.#placeOf(offset),
+      deliveryCount,
+      atMs,
+      ...cause,
+      ...route && { route },
+      ...jobs && { origin: jobs.noteOf(offset)?.origin ?? jobOrigin(number, offset) },
+    }, target);
+    if (!isTaken) return false;
+    const details = { deliveryCount, attempts: deliveryCount, detail: cause.reason };
+    this.#end(offset, ENDINGS.deadLettered, details);
+    return true;
+  }
+
+  // Administration
+
+  /**
+   * Cancels a message in any state, and notifies its consumer. Returns whether it was running, or
+   * `undefined` if it is not live. The caller must touch the partition.
+   *
+   * @param token Identifies the request, so that its retry can get the same reply.
+   * @param replyTo The reply queue to notify, if the message is a request.
+   */
+  cancel(offset: number, token = 0, replyTo?: string): "waiting" | "running" | undefined {
+    const state = this.stateOf(offset);
+    if (state === undefined) return undefined;
+    const runner = state === "leased" ? this.#holderOf(offset) : undefined;
+    const { effects, outbox, nowMs: atMs } = this.shard;
+    if (runner !== undefined && runner.sessionId !== 0) {
+      const { sessionId, consumerId, partitionId } = runner;
+      effects.canceled.push({ sessionId, consumerId, partitionId, offset });
+    }
+    recordCancellation(this, offset, runner !== undefined, token);
+    // Without outbox capacity, the cancellation still succeeds, and the requester times out.
+    if (replyTo !== undefined && outbox.admitsDeadLetter(replyTo)) {
+      outbox.deadLetter({ ...this.#placeOf(offset), ...CANCELED_REQUEST, atMs }, replyTo);
+    }
+    this.#revoke(offset, ENDINGS.canceled);
+    this.freeEnded();
+    return runner === undefined ? "waiting" : "running";
+  }
+
+  /**
+   * Makes a delayed message ready now. With order by key, it is left delayed if it would overtake
+   * an earlier message of its key, whose offset is returned as `behind`.
+   */
+  promote(offset: number, nowMs: number): "done" | "ready" | "gone" | { behind: number } {
+    const state = this.stateOf(offset);
+    if (state === undefined || state === "parked") return "gone";
+    if (state !== "delayed") return "ready";
+    // An expired message can remain for a while, as when the outbox is full, but is never delivered.
+    if (this.ranges.isExpired(offset, nowMs)) return "gone";
+    const { messages } = this;
+    const behind = this.identity.settings.order === "key"
+      ? messages.delayedAhead(offset)
+      : undefined;
+    if (behind !== undefined) return { behind };
+    messages.requeue(offset, messages.deliveryCountOf(offset), nowMs);
+    return "done";
+  }
+
+  /** Removes a waiting message. Returns `false` if it is not waiting. */
+  remove(offset: number): boolean {
+    if (!this.messages.isWaiting(offset)) return false;
+    this.#end(offset, ENDINGS.removed);
+    this.freeEnded();
+    return true;
+  }
+
+  /**
+   * Removes a waiting message for a redrive. Returns its log location, or `undefined` if it is not
+   * waiting. The caller must call {@linkcode freeEnded}.
+   */
+  extract(offset: number): { entryIndex: number; position: number } | undefined {
+    if (!this.messages.isWaiting(offset)) return undefined;
+    const { entryIndex, position } = this.#placeOf(offset);
+    this.#end(offset, ENDINGS.redriven);
+    return { entryIndex, position };
+  }
+
+  /** Removes all unleased messages, or with `leased` all messages, and returns their number. */
+  purge(leased = false): number {
+    const { messages } = this;
+    const ending = ENDINGS.purged;
+    for (const { feature, state } of this.features.active) feature.purging?.(state, this, ending);
+    const waiting = messages.endWaiting();
+    this[ending.counter] += waiting;
+    for (const table of [this.#releaseCounts, this.poisonCandidates]) {
+      for (const offset of table.keys()) if (!messages.has(offset)) table.delete(offset);
+    }
+    // Later acks for these succeed.
+    const held = leased ? [...messages.leases.offsets()].sort((a, b) => a - b) : [];
+    for (const offset of held) this.#revoke(offset, ENDINGS.removed);
+    this.freeEnded();
+    return waiting + held.length;
+  }
+
+  // Ending
+
+  /** Ends a live message. Only `purge` ends messages in another way. */
+  #end(offset: number, ending: Ending, details = NO_DETAILS): void {
+    for (const { feature, state } of this.features.active) {
+      feature.ending?.(state, this, offset, ending, details);
+    }
+    const { counter } = ending;
+    if (counter === "acked") this.#partition.tally.acked++;
+    else {
+      this[counter]++;
+      if (counter !== "purged" && counter !== "repeated") this.#partition.tally[counter]++;
+    }
+    this.messages.end(offset);
+    if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
+    if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
+  }
+
+  /** Ends a live message, and returns the credit of its lease holder, if it has one. */
+  #revoke(offset: number, ending: Ending): void {
+    const holder = this.#holderOf(offset);
+    this.#end(offset, ending);
+    if (holder !== undefined) this.#consumers.refresh(holder);
+  }
+
+  /** Frees the state of ended messages, and discards the features that have none left. */
+  freeEnded(): void {
+    const { messages, features } = this;
+    const hasMoved = messages.advanceLowOffset();
+    if (features.active.length === 0) return freeLocations(this, hasMoved);
+    const mayHaveFreed = hasMoved || hasRetention(this);
+    if (messages.lowOffset === messages.nextOffset) features.notify("drained");
+    features.discardUnused();
+    freeLocations(this, mayHaveFreed);
+  }
+
+  dropUnneeded(): void {
+    dropUnneeded(this);
+  }
+
+  // Snapshots
+
+  /** Its nonzero fields in the partition's snapshot header. */
+  get part(): LifecyclePart {
+    const { dead, expired, dropped, purged, repeated, poisonCandidates: suspects } = this;
+    const unfailed = this.#releaseCounts;
+    const ended = dead + expired + dropped + purged + repeated;
+    if (ended + unfailed.size + suspects.size === 0) return NOTHING_ENDED;
+    return {
+      ...(unfailed.size === 0 ? {} : { unfailed: pairsOf(unfailed) }),
+      ...(dead === 0 ? {} : { dead }),
+      ...(expired === 0 ? {} : { expired }),
+      ...(dropped === 0 ? {} : { dropped }),
+      ...(purged === 0 ? {} : { purged }),
+      ...(repeated === 0 ? {} : { repeated }),
+      ...(suspects.size === 0 ? {} : { suspects: Float64Array.from(suspects).sort() }),
+    };
+  }
+
+  restore(part: LifecyclePart): void {
+    const { dead = 0, expired = 0, dropped = 0, purged = 0, repeated = 0, suspects = [] } = part;
+    const { unfailed = [] } = part;
+    for (let at = 0; at < unfailed.length; at += 2) {
+      this.#setReleaseCount(unfailed[at]!, unfailed[at + 1]!);
+    }
+    for (const offset of suspects) this.#markPoisonCandidate(offset);
+    this.dead = dead;
+    this.expired = expired;
+    this.dropped = dropped;
+    this.purged = purged;
+    this.repeated = repeated;
+  }
+
+  checkInvariants(): void {
+    for (const offset of this.#releaseCounts.keys()) {
+      invariant(this.messages.has(offset), "Only live messages have a release count");
+    }
+    for (const offset of this.poisonCandidates) {
+      invariant(this.messages.has(offset), "Only live messages are poison candidates");
+    }
+  }
+
+  get #parksDeadLetters(): boolean {
+    return hasFeature(this.shard.level, "parkedDeadLetters");
+  }
+
+  #holderOf(offset: number): Consumer | undefined {
+    const lease = this.messages.leaseOf(offset);
+    return lease === NO_SLOT ? undefined : this.messages.leases.holderAt(lease);
+  }
+
+  #placeOf(offset: number): MessagePlace {
+    const { queueName: queue, number: partition } = this.identity;
+    const { entryIndex, position } = this.ranges.locate(offset);
+    return { queue, partition, offset, entryIndex, position };
+  }
+
+  #setReleaseCount(offset: number, count: number): void {
+    if (this.#releaseCounts === NO_MAP) this.#releaseCounts = new Map();
+    this.#releaseCounts.set(offset, count);
+  }
+
+  #markPoisonCandidate(offset: number): void {
+    if (this.poisonCandidates === NO_SET) this.poisonCandidates = new Set();
+    this.poisonCandidates.add(offset);
+  }
+}
+
+type MessagePlace = Pick<
+  DeadLetterRecord,
+  "queue" | "partition" | "offset" | "entryIndex" | "position"
+>;
+
+interface Retry {
+  readonly detail: string | undefined;
+  readonly stack?: string | undefined;
+  /** `undefined` for the queue's backoff. */
+  readonly delayMs: number | undefined;
+  /** Whether another message of the consumer may have caused the failure. */
+  readonly isLost?: boolean;
+}
+
+/** Shared status arrays for the common all-ok case, because allocating one costs more than an ack. */
+const ALL_OK: Uint8Array[] = [];
+
+function allOk(count: number): Uint8Array {
+  return count < 256 ? ALL_OK[count] ??= new Uint8Array(count) : new Uint8Array(count);
+}
+
+/** Flattens a map into one array of keys and values, because a million small arrays would be slow. */
+function pairsOf(map: ReadonlyMap<number, number>): Float64Array {
+  const pairs = new Float64Array(2 * map.size);
+  let at = 0;
+  for (const [key, value] of map) {
+    pairs[at++] = key;
+    pairs[at++] = value;
+  }
+  return pairs;
+}
