@@ -4,9 +4,9 @@
  * @module
  */
 
-export { ReplicaLostError } from "./node/node.ts";
+export { ReplicaLostError } from "./node/node_failure.ts";
 export { startNode } from "./node/start_node.ts";
-export type { RunningNode } from "./node/node.ts";
+export type { RunningNode } from "./node/running_node.ts";
 export {
   checkConfig,
   type ClusterMember,

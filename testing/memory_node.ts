@@ -5,7 +5,8 @@
  */
 
 import type { RunningShard } from "../broker/common/running_shard.ts";
-import { type RunningNode, startNodeOn } from "../broker/node/node.ts";
+import { startNodeOn } from "../broker/node/node.ts";
+import type { RunningNode } from "../broker/node/running_node.ts";
 import { localStreams } from "../runtime/local_streams.ts";
 import { SimulatedDisk } from "../runtime/memory/disk.ts";
 import type { Address, Dialer, Listener, NodeRuntime } from "../runtime/runtime.ts";

@@ -1,5 +1,5 @@
 /**
- * Opens and counts a node's replicas across all of its threads.
+ * Opens, lists and counts a node's replicas across all of its threads, and transfers their leadership.
  *
  * The node persists its replica count before the replicas run. After a crash, a replica beyond that
  * count has never voted or acknowledged an entry, and a missing one within it was lost.
@@ -7,12 +7,19 @@
  * @module
  */
 
+import type { NodeId } from "../../raft/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { sleep } from "../../runtime/waiting.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
 import type { ReplicaTerm } from "../../wire/mod.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
+import type { Shard } from "../shard/shard.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
-import type { ShardThreads } from "../threads/shard_threads.ts";
+import type { ShardProxy, ShardThreads } from "../threads/shard_threads.ts";
+
+/** How long a stopping node waits for leadership transfers. */
+const HAND_OVER_MS_MAX = 500;
 
 export interface ShardOwner {
   readonly directory: DataDirectory;
@@ -55,6 +62,41 @@ export class LocalShards {
   /** Identifies the data directory. Changes with every wipe. */
   get incarnation(): string {
     return this.#owner.directory.meta.incarnation;
+  }
+
+  /** Whether any shard has a known leader. */
+  get hasLeader(): boolean {
+    return this.list().some(({ leader }) => leader !== 0);
+  }
+
+  list(): (Shard | ShardProxy)[] {
+    const { runner, threads } = this.#owner;
+    return [...runner().list(), ...threads?.list() ?? []];
+  }
+
+  /** The feature level of each shard. */
+  *levels(): Generator<number> {
+    const { runner, threads } = this.#owner;
+    for (const { machine } of runner().list()) yield machine.level;
+    for (const shard of threads?.list() ?? []) yield shard.status().featureLevel ?? 0;
+  }
+
+  /** Transfers the leadership of one shard. */
+  transfer(shard: number, to: NodeId): void {
+    const { runner, threads } = this.#owner;
+    runner().get(shard)?.transferLeadership((node) => node === to);
+    threads?.transferLeader(shard, to);
+  }
+
+  /** Transfers the leadership of all shards, and waits briefly for the transfers. */
+  async handOver(clock: Clock): Promise<void> {
+    const { runner, threads } = this.#owner;
+    runner().transferLeadership();
+    threads?.handOver();
+    const endMs = clock.monotonic() + HAND_OVER_MS_MAX;
+    while (this.list().some((shard) => shard.leading) && clock.monotonic() < endMs) {
+      await sleep(clock, 10);
+    }
   }
 
   /**

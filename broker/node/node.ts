@@ -2,18 +2,17 @@
  * A cluster node: opens its data directory, runs its shards, and connects them to peers and
  * clients.
  *
- * Shards run independently (`shard.ts`). The node routes client requests (`request_handler.ts`) and
- * peer frames to them. `shard_host.ts` defines what they need from the node.
+ * This file creates, starts and stops the parts. Shards run independently (`shard.ts`), and receive
+ * client requests from `request_handler.ts` and peer frames from `node_peers.ts`. `shard_host.ts`
+ * defines what they need from the node. `node_failure.ts` handles fatal errors.
  *
  * @module
  */
 
 import type { NodeId } from "../../raft/mod.ts";
 import { DataDirectory, DataDirectoryMismatchError, readMeta } from "../../storage/mod.ts";
-import { decodePeerState, type Frame, type NodeStatus, PeerFrameType } from "../../wire/mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
+import type { NodeStatus } from "../../wire/mod.ts";
 import type { AcceptedStream, Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
 import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
 import { BootstrapGuard, SecondClusterError } from "../cluster/bootstrap_guard.ts";
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";
@@ -24,10 +23,9 @@ import { listenOn } from "../common/listen_error.ts";
 import { type Logger, silentLogger } from "../common/logger.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 import { version } from "../common/version.ts";
-import { advertisedAddress } from "../connections/advertise.ts";
 import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
 import type { OpenPort, PortOptions } from "../listeners/ports.ts";
-import type { ClientLogins, Logins } from "../connections/logins.ts";
+import type { Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
 import { ClusterSplit, PROBE_MS } from "./cluster_split.ts";
 import { checkNotCopy, formerEntry, probe } from "./copy_check.ts";
@@ -35,30 +33,22 @@ import { findMembers } from "./join.ts";
 import { JoinCheck } from "./join_check.ts";
 import { BALANCE_CHECK_MS, LeaderBalancer } from "./leader_balancer.ts";
 import { lockRetry } from "./lock_retry.ts";
+import { NodeFailure } from "./node_failure.ts";
+import { NodePeers } from "./node_peers.ts";
 import type { NodeReport } from "./node_report.ts";
 import { NodeRequests } from "./node_requests.ts";
+import type { RunningNode } from "./running_node.ts";
 import { LocalMembership, ownPeerAddress } from "./local_membership.ts";
 import { LocalLevel } from "./local_level.ts";
 import { LocalShards } from "./local_shards.ts";
 import type { LocalNodeState } from "../peers/node_state_announcer.ts";
-import { DuplicateNodeError } from "../peers/duplicates.ts";
-import { peerDialer, peerProofs } from "../peers/peer_dialer.ts";
-import { PeerNetwork } from "../peers/peer_network.ts";
-import { PeerAddresses } from "../peers/peer_addresses.ts";
 import { lastEntryAtMs } from "../recovery/survivor.ts";
-import { DivergedLogError, DivergedNodeError } from "../replication/divergence.ts";
-import { StaleReplicaError } from "../replication/replacement.ts";
+import { DivergedNodeError } from "../replication/divergence.ts";
 import { whenServing } from "../shard/readiness.ts";
-import { isCorruption } from "../shard/replica_opener.ts";
-import type { Shard } from "../shard/shard.ts";
 import type { MeasureRequest } from "../shard/shard_measures.ts";
-import type { PeerEvent } from "../shard/shard_runner.ts";
 import { NodeThread, type ThreadMeasures } from "../threads/node_thread.ts";
-import { type ShardProxy, ShardThreads } from "../threads/shard_threads.ts";
+import { ShardThreads } from "../threads/shard_threads.ts";
 import { betweenThreads } from "../threads/thread_connection.ts";
-
-/** How long a stopping node waits for leadership transfers. */
-const HAND_OVER_MS_MAX = 500;
 
 /** How often the node sends its clock reading to its peers. */
 const CLOCK_ANNOUNCE_MS = 10_000;
@@ -71,63 +61,6 @@ const RELEASE_MEMORY_MS = 10_000;
 
 /** How often a node that defers an upgrade checks whether it has been finalized. */
 const LEVEL_CHECK_MS = 250;
-
-/** A node that has been started. */
-export interface RunningNode {
-  readonly nodeId: NodeId;
-  /** The FlowMQ version. */
-  readonly version: string;
-  readonly clusterId: string;
-  /** The cluster's shard count, as known to this node. */
-  readonly shardCount: number;
-  /** The client address, with the bound port. */
-  readonly clientAddress: Address;
-  /** The peer address, with the bound port. */
-  readonly peerAddress: Address;
-  /** Whether authentication is off, as known to this node. */
-  readonly isOpen: boolean;
-  /** Authenticates the clients of every port. */
-  readonly logins: ClientLogins & Pick<Logins, "findKey" | "rejectSignature">;
-  /**
-   * Resolves with the reason after a fatal error: a disk failure or a violated invariant. Nothing
-   * is acknowledged after that; the process should exit.
-   */
-  readonly failed: Promise<Error>;
-  /** The client address that a node has announced. */
-  clientAddressOf(node: NodeId): string | undefined;
-  /** The status that `flowmq cluster status` shows. */
-  status(): NodeStatus;
-  /**
-   * Measures the shards of all threads. During startup or shutdown, the result may be incomplete or
-   * never arrive.
-   */
-  measure(request: MeasureRequest): Promise<readonly ThreadMeasures[]>;
-  /**
-   * Opens a port for another protocol, with the TLS settings of the client port and within the node's connection limits.
-   *
-   * @throws {ListenError} If the address cannot be bound.
-   */
-  listen(name: string, address: Address, protocol: Protocol, options?: PortOptions): OpenPort;
-  /** The connections of the ports of the first thread. */
-  measurePorts(): readonly PortMeasures[];
-  /**
-   * Serves the client protocol over a stream. Resolves when the connection ends.
-   *
-   * @param via The connection that carries the stream; none for a client within this process.
-   */
-  serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown>;
-  /**
-   * Closes a session for a client within this process, which cannot do so once its token is
-   * invalid. No permission is checked, so the id must never come from the network.
-   */
-  closeSession(shardId: number, sessionId: number): Promise<void>;
-  /** Records this node's HTTP port and announces it to its peers. */
-  announceHttpPort(port: number): void;
-  /** Resolves when requests can be served without delay: see `readiness.ts`. */
-  whenServing(): Promise<void>;
-  /** Transfers leadership, closes all connections, and closes the data directory. */
-  stop(): Promise<void>;
-}
 
 /**
  * Starts a node.
@@ -200,26 +133,11 @@ async function openDirectory(
   }
 }
 
-/**
- * This node's replica of a shard was corrupt or rolled back, and has been discarded. The next start
- * rebuilds it from the other nodes.
- */
-export class ReplicaLostError extends Error {
-  override readonly name = "ReplicaLostError";
-
-  constructor(shard: number, cause: Error) {
-    super(`The replica of shard ${shard} on this node is lost: ${cause.message}`, { cause });
-  }
-}
-
 class Node implements RunningNode {
   readonly nodeId: NodeId;
   readonly version = version;
   readonly clientAddress: Address;
   readonly peerAddress: Address;
-  readonly failed: Promise<Error>;
-  #reportFailure!: (error: Error) => void;
-  #hasFailed = false;
   #isStopping = false;
   #isReleased = false;
   #stopped: Promise<void> | undefined;
@@ -235,7 +153,7 @@ class Node implements RunningNode {
   readonly #ownShards: LocalShards;
   readonly #admins: Admins;
   readonly #report: NodeReport;
-
+  readonly #failure: NodeFailure;
   readonly #level: LocalLevel;
 
   readonly #thread: NodeThread;
@@ -247,9 +165,8 @@ class Node implements RunningNode {
   readonly #membership: LocalMembership;
   readonly #split: ClusterSplit;
   readonly #identity: ClusterIdentity;
-  readonly #addresses: PeerAddresses;
   readonly #joinCheck: JoinCheck;
-  readonly #peers: PeerNetwork;
+  readonly #peers: NodePeers;
   readonly #nodeRelays: Relays;
   /** Decides how a new cluster is bootstrapped. */
   readonly #bootstrap: Bootstrap;
@@ -269,7 +186,6 @@ class Node implements RunningNode {
     this.nodeId = nodeId;
     this.clientAddress = listen;
     this.peerAddress = peerListener.address;
-    this.failed = new Promise((resolve) => this.#reportFailure = resolve);
     this.#config = config;
     this.#runtime = runtime;
     this.#log = log;
@@ -279,6 +195,9 @@ class Node implements RunningNode {
     const guard = new BootstrapGuard(config, directory, clock);
     const members = new Members(nodeId, cluster, directory.meta.members);
     this.#members = members;
+    const discard = (shard: ReplicaName) => this.#thread.runner.discard(shard);
+    const failure = new NodeFailure({ config, directory, members, guard, log, discard });
+    this.#failure = failure;
     // If the node adopts a different cluster ID, disconnect its clients: with the old ID they would
     // avoid this node.
     const identity = new ClusterIdentity(
@@ -293,8 +212,6 @@ class Node implements RunningNode {
       clock,
       ms: config.bootstrapDelayMs ?? 0,
     });
-    const addresses = new PeerAddresses(members, cluster, avoided);
-    this.#addresses = addresses;
     this.#joinCheck = new JoinCheck({
       members,
       clock,
@@ -302,49 +219,22 @@ class Node implements RunningNode {
       find: () => findMembers(config, runtime),
     });
     const ownAddress = ownPeerAddress(config, peerListener.address);
-    const peers = new PeerNetwork(
-      {
-        nodeId,
-        cluster: identity,
-        clientAddress: formatAddress(advertisedAddress(config, listen)),
-        peerAddress: ownAddress,
-        clock: () => this.#thread.clusterView.clusterClock.reading,
-      },
-      { ...runtime, dialer: peerDialer(config, runtime) },
-      {
-        received: (from, frame) => this.#receive(from, frame),
-        connectionChanged: (event, node) => this.#onPeerEvent(event, node),
-        told: (from, clock, askedMs) => {
-          const difference = this.#thread.clusterView.clusterClock.onReading(from, askedMs, clock);
-          if (difference !== undefined) this.#threads?.onClockOffsets(from, difference);
-        },
-        moved: (peer, peerAddress) => {
-          if (addresses.recordAnnounced(peer, peerAddress)) peers.moved(peer);
-        },
-        hinted: (peer, peerAddress) => this.#hint(peer, peerAddress),
-        reached: (peer) => {
-          const listed = members.nodes.find(({ id }) => id === peer)?.peerAddress;
-          const { address } = peers.reached.find(({ node }) => node === peer) ?? {};
-          if (listed !== undefined && formatAddress(listed) !== address) announce();
-        },
-        calledByMember: () => this.#bootstrap.calledByMember(),
-        calledByOtherCluster: (peer, peerAddress) => {
-          if (this.#hasFailed || !guard.isArmed) return;
-          this.#hasFailed = true;
-          void guard.trip(peer, peerAddress).then(this.#reportFailure);
-        },
-        duplicated: (reason) => void this.#stopAsDuplicate(reason),
-        removed: (peer, notice) => this.#split.onRemovalNotice(peer, notice),
-        formerMemberCalled: (hello) => this.#split.onFormerMemberHello(hello),
-        probed: (node, hello) => this.#split.probed(node, hello),
-      },
+    this.#peers = new NodePeers(config, runtime, {
+      identity,
+      members,
+      bootstrap: this.#bootstrap,
+      failure,
       log,
-      peerProofs(config, runtime),
-    );
-    this.#peers = peers;
+      listen,
+      ownAddress,
+      avoided,
+      isReady: () => this.#isReady,
+      isReleased: () => this.#isReleased,
+    });
+    const peers = this.#peers.network;
 
-    const fail = (error: Error, shard?: ReplicaName) => this.#fail(error, shard);
-    const replaced = (shard: ReplicaName, later: ReplicaId) => this.#replaced(shard, later);
+    const fail = (error: Error, shard?: ReplicaName) => failure.fail(error, shard);
+    const replaced = (shard: ReplicaName, later: ReplicaId) => failure.replaced(shard, later);
     const leaderMoved = (shard: number, leader: NodeId) => {
       this.#nodeRelays.outgoing.leaderMoved(shard, leader);
     };
@@ -379,7 +269,7 @@ class Node implements RunningNode {
     const shardCount = () => ownShards.activeCount;
     const level = new LocalLevel(
       config.holdsUpgrade === true,
-      () => this.#levels(),
+      () => ownShards.levels(),
       config.heldLevel,
     );
     this.#level = level;
@@ -432,17 +322,14 @@ class Node implements RunningNode {
     this.#report = requests.report;
     const userShard = () => thread.userShard;
     this.#admins = new Admins({ ...config, userShard, logins, client, clusterClock, clock, log });
-    const end = (reason: Error) => {
-      this.#hasFailed = true;
-      this.#reportFailure(reason);
-    };
+    const end = (reason: Error) => failure.end(reason);
     this.#split = new ClusterSplit({
       nodeId,
       members,
       directory,
       clock,
       log,
-      hasLeader: () => this.#shards.some(({ leader }) => leader !== 0),
+      hasLeader: () => this.#ownShards.hasLeader,
       lastEntryAtMs: () => lastEntryAtMs(runtime.files, directory.path),
       configured: cluster,
       probe: (member, abort) => probe(config, runtime, directory.meta, member, abort),
@@ -462,14 +349,8 @@ class Node implements RunningNode {
       fetchMembers: () => this.#joinCheck.findOwn(),
       end,
     });
-    // If this node now has another member's listed address, the two may have swapped, so also dial
-    // that member at this node's former address.
-    const former = formerEntry(config, directory.meta)?.peerAddress;
-    const displaced = members.nodes.find(({ peerAddress }) => {
-      return formatAddress(peerAddress) === formatAddress(ownAddress);
-    });
-    if (former && displaced) addresses.hint(displaced.id, formatAddress(former));
-    peers.start(peerListener, members, (id) => addresses.of(id));
+    const receivers = { thread, threads, relays: this.#nodeRelays, split: this.#split, level };
+    this.#peers.start(peerListener, receivers, formerEntry(config, directory.meta)?.peerAddress);
   }
 
   /** Waits for bootstrap, then opens and starts the shards. */
@@ -500,7 +381,9 @@ class Node implements RunningNode {
       : AbortSignal.any([signal, onFailure.signal]);
     const isInitialMember = await waitForBootstrap(this.#bootstrap, clock, (missing) => {
       if (missing.length === 0) return;
-      const reasons = new Set(missing.flatMap((id) => this.#peers.connectionError(id) ?? []));
+      const reasons = new Set(
+        missing.flatMap((id) => this.#peers.network.connectionError(id) ?? []),
+      );
       this.#log.info("Waiting for all initial members to bootstrap the cluster", {
         missing: missing.join(", "),
         ...(reasons.size > 0 && { reason: [...reasons].join("; ") }),
@@ -520,7 +403,9 @@ class Node implements RunningNode {
     this.#start = { life: 1 + Math.floor(random() * 2 ** 48), replicas };
     announcer.announce();
     rounds.every(RELEASE_MEMORY_MS, () => {
-      if (this.#shards.every((shard) => shard.isQuiesced)) this.#runtime.giveBackMemory?.();
+      if (this.#ownShards.list().every((shard) => shard.isQuiesced)) {
+        this.#runtime.giveBackMemory?.();
+      }
     });
     rounds.every(LIST_CHECK_MS, () => this.#membership.check());
     const balancer = this.#newBalancer();
@@ -532,6 +417,10 @@ class Node implements RunningNode {
     if (this.#config.holdsUpgrade === true) rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());
     this.#thread.start();
     this.#threads?.run();
+  }
+
+  get failed(): Promise<Error> {
+    return this.#failure.reported;
   }
 
   get clusterId(): string {
@@ -565,32 +454,17 @@ class Node implements RunningNode {
     );
   }
 
-  /** The shards of all threads. */
-  get #shards(): (Shard | ShardProxy)[] {
-    return [...this.#thread.runner.list(), ...this.#threads?.list() ?? []];
-  }
-
   #newBalancer(): LeaderBalancer {
-    const { runner, clusterView: known } = this.#thread;
     return new LeaderBalancer({
       nodeId: this.nodeId,
       members: this.#members,
       clock: this.#runtime.clock,
       log: this.#log,
-      leaders: () => this.#shards.sort((a, b) => a.id - b.id).map(({ leader }) => leader),
+      leaders: () => this.#ownShards.list().sort((a, b) => a.id - b.id).map(({ leader }) => leader),
       followersOf: (shard) => this.#report.shardStatus(shard).followers ?? [],
-      hasRoom: (node) => known.diskCapacity.hasSpace(node),
-      transfer: (shard, to) => {
-        runner.get(shard)?.transferLeadership((node) => node === to);
-        this.#threads?.transferLeader(shard, to);
-      },
+      hasRoom: (node) => this.#thread.clusterView.diskCapacity.hasSpace(node),
+      transfer: (shard, to) => this.#ownShards.transfer(shard, to),
     });
-  }
-
-  /** The feature levels of all shards. */
-  *#levels(): Generator<number> {
-    for (const { machine } of this.#thread.runner.list()) yield machine.level;
-    for (const shard of this.#threads?.list() ?? []) yield shard.status().featureLevel ?? 0;
   }
 
   /** Once the upgrade is finalized, announces that this node no longer defers it. */
@@ -601,7 +475,7 @@ class Node implements RunningNode {
   }
 
   clientAddressOf(node: NodeId): string | undefined {
-    return this.#peers.clientAddress(node);
+    return this.#peers.network.clientAddress(node);
   }
 
   status(): NodeStatus {
@@ -634,7 +508,7 @@ class Node implements RunningNode {
   whenServing(): Promise<void> {
     return whenServing({
       clock: this.#runtime.clock,
-      shards: this.#shards,
+      shards: this.#ownShards.list(),
       hasPeers: this.#members.others.length > 0,
       isStopping: () => this.#isStopping,
     });
@@ -647,13 +521,13 @@ class Node implements RunningNode {
   async #stop(): Promise<void> {
     this.#isStopping = true;
     this.#thread.clients.stop();
-    const wasServing = this.#shards.some(({ leader }) => leader !== 0);
+    const wasServing = this.#ownShards.hasLeader;
     await this.#handOver();
-    if (!this.#hasFailed && this.#members.others.length > 0) {
+    if (!this.#failure.hasFailed && this.#members.others.length > 0) {
       // A failed write is ignored: without this record, a later address change is only checked more
       // strictly (`copy_check.ts`).
       await this.#directory.setOrigin({
-        stoppedProcess: this.#peers.process,
+        stoppedProcess: this.#peers.network.process,
         // A directory that has served at the listed address has replaced its original, so it no
         // longer counts as a copy.
         ...(wasServing && { isCopy: false }),
@@ -663,15 +537,9 @@ class Node implements RunningNode {
   }
 
   /** Transfers leadership, so that the other nodes continue without an election. */
-  async #handOver(): Promise<void> {
-    if (this.#hasFailed || this.#members.others.length === 0) return;
-    this.#thread.runner.transferLeadership();
-    this.#threads?.handOver();
-    const { clock } = this.#runtime;
-    const endMs = clock.monotonic() + HAND_OVER_MS_MAX;
-    while (this.#shards.some((shard) => shard.leading) && clock.monotonic() < endMs) {
-      await sleep(clock, 10);
-    }
+  #handOver(): Promise<void> | undefined {
+    if (this.#failure.hasFailed || this.#members.others.length === 0) return undefined;
+    return this.#ownShards.handOver(this.#runtime.clock);
   }
 
   /** Releases all resources. Afterwards, a node can start with the same addresses and directory. */
@@ -682,53 +550,6 @@ class Node implements RunningNode {
     await Promise.all([this.#ownShards.close(), this.#membership.close(), this.#split.close()]);
     await Promise.all([stopped, this.#thread.runner.close(), this.#threads?.close()]);
     this.#directory.close();
-  }
-
-  /** Stops the node after a fatal error. Discards a corrupt replica if other nodes have copies. */
-  #fail(error: Error, shard?: ReplicaName): void {
-    if (this.#hasFailed) return;
-    this.#hasFailed = true;
-    this.#log.error("Fatal error; the node is stopping", { error: error.message });
-    if (shard !== undefined && error.name === DivergedLogError.NAME) {
-      const failure = new DivergedNodeError(this.#directory.path, shard.id);
-      const report = () => this.#reportFailure(failure);
-      return void this.#directory.setOrigin({ divergedShard: shard.id }).then(report, report);
-    }
-    if (shard === undefined || !this.#members.hasCopies || !isCorruption(error)) {
-      return this.#reportFailure(error);
-    }
-    this.#thread.runner.discard(shard).then(
-      () => this.#reportFailure(new ReplicaLostError(shard.id, error)),
-      (failure) => this.#reportFailure(failure),
-    );
-  }
-
-  /** Stops this node, because its peers are connected to another process with the same identity. */
-  async #stopAsDuplicate(reason: string): Promise<void> {
-    if (this.#hasFailed) return;
-    this.#hasFailed = true;
-    if (formerEntry(this.#config, this.#directory.meta) !== undefined) {
-      await this.#directory.setOrigin({ isCopy: true }).catch(() => {});
-    }
-    this.#reportFailure(new DuplicateNodeError(reason));
-  }
-
-  #hint(peer: NodeId, address: string): void {
-    if (!this.#peers.hasIncoming(peer) && this.#addresses.hint(peer, address)) {
-      this.#peers.redialNow(peer);
-    }
-  }
-
-  /**
-   * Stops the node and discards a replica that peers report as replaced, which means that the disk
-   * was rolled back.
-   */
-  #replaced(shard: ReplicaName, later: ReplicaId): void {
-    if (this.#hasFailed) return;
-    this.#directory.setNewestReplica(later).then(
-      () => this.#fail(new StaleReplicaError(shard.replica, later), shard),
-      (error) => this.#fail(error),
-    );
   }
 
   /** The nodes that this one needs in order to start; `undefined` once it serves. */
@@ -742,51 +563,12 @@ class Node implements RunningNode {
     return {
       ...this.#bootstrap.state,
       ...(this.#members.list && { members: this.#members.list }),
-      reached: this.#peers.reached,
+      reached: this.#peers.network.reached,
       ...this.#level.announced,
       ...this.#split.announced,
       ...this.#start,
       ...this.#threads?.ports,
       ...(this.#httpPort === undefined ? {} : { httpPort: this.#httpPort }),
     };
-  }
-
-  /** Handles a change in the connections to a peer. */
-  #onPeerEvent(event: PeerEvent, node: NodeId): void {
-    const { clusterView: known, runner, announcer } = this.#thread;
-    if (event === "connected") announcer.sendTo(node);
-    if (event === "sendingLost") known.clusterClock.lost(node);
-    if (event === "receivingLost") {
-      this.#bootstrap.lost(node);
-      this.#split.lost(node);
-      known.lost(node);
-    }
-    if (event === "sendingLost" || event === "receivingLost") this.#nodeRelays.endAll(node);
-    runner.onPeerEvent(event, node);
-    this.#threads?.onPeerEvent(event, node);
-  }
-
-  #receive(from: NodeId, frame: Frame): void {
-    if (this.#isReleased) return;
-    if (frame.type === PeerFrameType.standing) return this.#onNodeState(from, frame);
-    // Drop other frames until the shards are open. Their sender has not yet noticed that this node
-    // restarted.
-    if (!this.#isReady) return;
-    if (this.#nodeRelays.receive(from, frame)) return;
-    if (this.#threads?.receive(from, frame)) return;
-    this.#thread.runner.receive(from, frame);
-  }
-
-  /** Handles a peer's node state. */
-  #onNodeState(from: NodeId, { payload }: Frame): void {
-    const nodeState = decodePeerState(payload);
-    const tooOld = this.#level.whyTooOld(from, nodeState);
-    if (tooOld !== undefined && this.#peers.rejectPeer(from, tooOld)) return;
-    this.#bootstrap.onNodeState(from, nodeState);
-    this.#members.adoptIfNewer(nodeState.members);
-    for (const { node, address } of nodeState.reached ?? []) this.#hint(node, address);
-    this.#split.onNodeState(from, nodeState);
-    this.#thread.onNodeState(from, nodeState);
-    this.#threads?.onNodeState(from, nodeState);
   }
 }

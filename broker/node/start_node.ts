@@ -8,7 +8,8 @@
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
 import type { NodeConfig } from "../common/config.ts";
-import { type RunningNode, startNodeOn } from "./node.ts";
+import { startNodeOn } from "./node.ts";
+import type { RunningNode } from "./running_node.ts";
 
 /** See {@linkcode startNodeOn}. */
 export function startNode(

@@ -29,7 +29,7 @@ export type BelowLevel =
   | "unknown"
   /** `overloaded`, which clients retry. */
   | "overloaded"
-  /** `overloaded`, but only when the handler proposes its command, after its own checks. */
+  /** `overloaded`, after the handler's own checks: from `ShardCall.propose`, or else the handler. */
   | "atProposal"
   /** The normal response: the request writes nothing that an older node could not apply. */
   | "served";
