@@ -5,7 +5,7 @@
  */
 
 import { warnOnce } from "../common/warnings.ts";
-import { argumentTypeError, emptyBytes, ErrorCode, SettleOperation } from "../../wire/mod.ts";
+import { emptyBytes, ErrorCode, SettleOperation } from "../../wire/mod.ts";
 import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
@@ -21,12 +21,8 @@ import {
   type SettleOutcome,
   withReason,
 } from "./settle_batch.ts";
-import {
-  checkResultSize,
-  encodeProgress,
-  encodeResult,
-  validateResult,
-} from "../typed/job_result.ts";
+import { encodeProgress, encodeResult } from "../typed/job_result.ts";
+import { checkPublishOption, checkResultSchema, resultToStore } from "./ack_content.ts";
 import type { ConsumerJobs } from "./consumer_jobs.ts";
 
 /** Options for `nack()`. */
@@ -286,20 +282,12 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
 
   #ack(options: AckOptions): Promise<AckResult> {
     let { publish = [] } = options;
-    if (!Array.isArray(publish)) {
-      return Promise.reject(
-        argumentTypeError(
-          "Cannot publish with an ack: the publish option must be an array of messages",
-        ),
-      );
-    }
-    if ("answer" in options) {
-      try {
-        const answer = buildReply(this, options.answer);
-        if (answer !== undefined) publish = [...publish, answer];
-      } catch (error) {
-        return Promise.reject(error);
-      }
+    try {
+      checkPublishOption(publish);
+      const reply = "answer" in options ? buildReply(this, options.answer) : undefined;
+      if (reply !== undefined) publish = [...publish, reply];
+    } catch (error) {
+      return Promise.reject(error);
     }
     const { settings, resultSchema } = this.#source.jobs;
     if (settings.resultBytesMax > 0 || resultSchema !== undefined) {
@@ -315,17 +303,16 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     publish: readonly MessageToQueue<MessageBody>[],
   ): Promise<AckResult> {
     const source = this.#source;
-    const { resultSchema } = source.jobs;
     const result = "answer" in options ? encodeResult(this, options.answer) : emptyBytes;
     this.#recordOperation(SettleOperation.ack);
     let bytesMax = this.resultBytesMax;
-    for (let isValid = resultSchema === undefined || result.length === 0;; isValid = true) {
+    // A repeated ack skips the schema, which has already accepted the result.
+    for (let schema = source.jobs.resultSchema;; schema = undefined) {
       try {
-        const checking = isValid ? undefined : validateResult(this, result, resultSchema!);
+        const checking = checkResultSchema(this, result, schema);
         if (checking instanceof Promise) await checking;
         bytesMax = this.resultBytesMax;
-        const stored = bytesMax === 0 ? undefined : result;
-        if (stored !== undefined) checkResultSize(this, stored, bytesMax);
+        const stored = resultToStore(this, result, bytesMax);
         return await (publish.length > 0
           ? source.ackAndPublish(this, this.#incarnation, publish, stored)
           : source.settle(SettleOperation.ack, this, this.#incarnation, undefined, stored));

@@ -1,16 +1,15 @@
 /**
- * A batch of acks, nacks, rejections, extensions or releases for messages of one partition: one frame.
+ * The options and outcomes of settles, and the batch in which a session sends them.
  *
  * @module
  */
 
 import {
-  emptyBytes,
   messageTimeMsMax,
   reasonBytesMax,
   type SettleCommand,
   type Settled,
-  SettleOperation,
+  type SettleOperation,
   SettleStatus,
   utf8Length,
 } from "../../wire/mod.ts";
@@ -23,6 +22,7 @@ import type { AckPublishGroup } from "./ack_publish_group.ts";
 import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { warnOnce } from "../common/warnings.ts";
+import { SettleList } from "./settle_list.ts";
 
 /** The optional fields of a nack, release or rejection. */
 export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack">;
@@ -104,22 +104,8 @@ export function unsettled(errorOf: (position: number) => FlowMQError): SettleOut
   return { isComplete: false, errorOf, resultOf };
 }
 
-/**
- * Whether repeating the operation returns the same status. A repeated nack, rejection or release
- * reports a lost lease instead, because the first one ended it.
- */
-export function isIdempotent(operation: SettleOperation): boolean {
-  return operation === SettleOperation.ack || operation === SettleOperation.extend;
-}
-
-/** A batch of settles that share one operation. */
-export class SettleBatch {
-  readonly offsets: number[] = [];
-  /** Identifies the delivery of each message. Only that delivery is settled. */
-  readonly deliveryCounts: number[] = [];
-  /** For acks in a queue with job records: the result of each. Sparse. */
-  #results: Uint8Array[] | undefined;
-  resultBytes = 0;
+/** A settle command of a session, with its retry state and its outcome. */
+export class SettleBatch extends SettleList {
   /** The number of send attempts that may have taken effect. */
   attemptsInDoubt = 0;
   /** Set after a temporary rejection, such as overload. The next sweep resends the batch. */
@@ -132,19 +118,15 @@ export class SettleBatch {
   readonly #outcome = withResolvers<SettleOutcome>();
 
   constructor(
-    readonly operation: SettleOperation,
-    /** Shared by all messages in the batch. */
-    readonly options: SettleOptions,
+    operation: SettleOperation,
+    options: SettleOptions,
     /** The consumer id at the time that the batch was created. */
     readonly consumerId: number,
     /** When the batch times out, on the monotonic clock. */
     readonly deadlineMs: number,
-    /** For a batch of acks with `publish`: the messages to publish atomically with them. */
-    readonly publishGroup?: AckPublishGroup,
-  ) {}
-
-  get count(): number {
-    return this.offsets.length;
+    publishGroup?: AckPublishGroup,
+  ) {
+    super(operation, options, publishGroup);
   }
 
   /** Whether a settle with this operation and these options can join the batch. */
@@ -159,22 +141,6 @@ export class SettleBatch {
     return this.#outcome.promise;
   }
 
-  /** Adds a message, and returns its position. */
-  add(offset: number, deliveryCount: number, result?: Uint8Array): number {
-    if (result !== undefined) {
-      (this.#results ??= [])[this.count] = result;
-      this.resultBytes += result.length;
-    }
-    this.deliveryCounts.push(deliveryCount);
-    return this.offsets.push(offset) - 1;
-  }
-
-  /** The job result of each message; `undefined` if none has one. */
-  get jobResults(): Uint8Array[] | undefined {
-    const results = this.#results;
-    return results && this.offsets.map((_, position) => results[position] ?? emptyBytes);
-  }
-
   /** The result for one message. Rejects if it was not settled. */
   result(position: number): Promise<AckResult> {
     return this.#outcome.promise.then(({ resultOf }) => resultOf(position));
@@ -187,13 +153,13 @@ export class SettleBatch {
    */
   complete(
     { number, queue }: PartitionLocation,
-    { term, index, statuses }: Settled,
+    settled: Settled,
     expiryReason: (offset: number, deliveryCount: number) => string | undefined,
   ): void {
     const { offsets, deliveryCounts } = this;
-    const mayBeAlreadyApplied = this.#mayBeAlreadyApplied();
-    const isSettled = (status: number) =>
-      status === SettleStatus.ok || mayBeAlreadyApplied && status !== SettleStatus.canceled;
+    const { term, index } = settled;
+    const statuses = this.statusesOf(settled.statuses, this.attemptsInDoubt > 1);
+    const isSettled = (status: number) => status === SettleStatus.ok;
     const errorOf = (position: number) => {
       if (isSettled(statuses[position]!)) return undefined;
       const offset = offsets[position]!;
@@ -225,13 +191,5 @@ export class SettleBatch {
   /** Fails every message in the batch. */
   fail(errorOf: (offset: number) => FlowMQError): void {
     this.#outcome.resolve(unsettled((position) => errorOf(this.offsets[position]!)));
-  }
-
-  /**
-   * Whether an earlier attempt may have ended the leases, in which case "lease lost" counts as
-   * success.
-   */
-  #mayBeAlreadyApplied(): boolean {
-    return this.attemptsInDoubt > 1 && !isIdempotent(this.operation);
   }
 }

@@ -11,7 +11,6 @@
 import {
   decodeSettled,
   encodeFrame,
-  encodeSettleAndPublish,
   encodeSettleFrame,
   ErrorCode,
   type Frame,
@@ -31,16 +30,10 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { Delivery } from "./delivery.ts";
 import { ConnectionLostError, type FlowMQError, needsAttach } from "../common/errors.ts";
 import { AckPublishGroup, type PreparedMessages } from "./ack_publish_group.ts";
-import { clientLimits } from "../common/options.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import type { Session } from "../cluster/session.ts";
-import {
-  type AckResult,
-  isIdempotent,
-  plainSettle,
-  SettleBatch,
-  type SettleOptions,
-} from "./settle_batch.ts";
+import { type AckResult, plainSettle, SettleBatch, type SettleOptions } from "./settle_batch.ts";
+import { isIdempotent } from "./settle_list.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 
 /** Callbacks from a settler to its consumer. */
@@ -60,9 +53,6 @@ export interface SettlerEvents {
   /** Called when a batch has timed out. The consumer must call its `fail()`. */
   timedOut(batch: SettleBatch): void;
 }
-
-/** No further ack joins a batch whose results have this size. */
-export const RESULT_BYTES_SOFT = 256 * 1024;
 
 /** One attempt to send a batch. */
 class Attempt implements ReplyHandler {
@@ -147,16 +137,11 @@ export class Settler {
 
   /** Returns the batch for the next settle. It is sent at the end of the turn. */
   batchFor(operation: SettleOperation, options: SettleOptions, consumerId: number): SettleBatch {
-    const isFull = (this.#open?.count ?? 0) >= clientLimits.settleCountSoft || this.#hasManyResults;
     // Only consecutive settles of one kind share a batch, so that operations on the same message
     // stay in order.
-    if (isFull || this.#open?.isFor(operation, options) !== true) this.seal();
+    if (this.#open?.isFor(operation, options) !== true || this.#open.isFull) this.seal();
     this.#flushSoon();
     return this.#open ??= this.#newBatch(operation, options, consumerId);
-  }
-
-  get #hasManyResults(): boolean {
-    return (this.#open?.resultBytes ?? 0) >= RESULT_BYTES_SOFT;
   }
 
   #flushSoon(): void {
@@ -173,11 +158,11 @@ export class Settler {
     consumerId: number,
     result?: Uint8Array,
   ): Promise<AckResult> {
-    const { offsets, publishGroup: posting } = this.#open ?? {};
+    const open = this.#open;
     // A second ack of the same message needs a new batch, so that the two stay in order.
     if (
-      posting?.hasCapacityFor(messages) !== true || offsets!.includes(offset) ||
-      this.#hasManyResults
+      open?.publishGroup?.hasCapacityFor(messages) !== true || open.isFull ||
+      open.offsets.includes(offset)
     ) this.seal();
     this.#flushSoon();
     const batch = this.#open ??= this.#newAckPublishBatch(consumerId);
@@ -195,9 +180,8 @@ export class Settler {
    * others.
    */
   #split(batch: SettleBatch): void {
-    const { offsets, deliveryCounts, consumerId, deadlineMs, publishGroup: posting } = batch;
-    const { jobResults } = batch;
-    const singles = posting!.parts.map((part, position) => {
+    const { offsets, deliveryCounts, consumerId, deadlineMs, publishGroup, jobResults } = batch;
+    const singles = publishGroup!.parts.map((part, position) => {
       const single = this.#newAckPublishBatch(consumerId, deadlineMs);
       single.publishGroup!.add(part);
       single.add(offsets[position]!, deliveryCounts[position]!, jobResults?.[position]);
@@ -298,32 +282,12 @@ export class Settler {
     const correlationId = connection.expect(new Attempt(this, batch, connection));
     const { partitionId } = this.#partition;
     const { shard } = this.#session;
-    const { consumerId, offsets, deliveryCounts, operation, options, publishGroup: posting } =
-      batch;
-    const head = { sessionId: this.#session.id, consumerId, partitionId };
-    const results = batch.jobResults;
-    if (posting === undefined) {
-      const acks = results === undefined
-        ? { offsets, deliveryCounts }
-        : { offsets, deliveryCounts, results };
-      const command = { kind: "settle", operation, ...options, ...head, ...acks } as const;
-      connection.send(frameOf(command, batch.isReleaseAsNack, shard, correlationId));
+    const head = { sessionId: this.#session.id, consumerId: batch.consumerId, partitionId };
+    if (batch.publishGroup === undefined) {
+      connection.send(frameOf(batch.command(head), batch.isReleaseAsNack, shard, correlationId));
       return;
     }
-    // The command requires ascending offsets. Reordering is safe, because all get the same status.
-    const order = offsets.map((_, position) => position).sort((a, b) => offsets[a]! - offsets[b]!);
-    const acks = {
-      offsets: order.map((position) => offsets[position]!),
-      deliveryCounts: order.map((position) => deliveryCounts[position]!),
-      ...results && { results: order.map((position) => results[position]!) },
-    };
-    const { targets, messages } = posting.join();
-    const { sequence } = posting;
-    const { answeredBelow } = this.#session.settles;
-    const command = encodeSettleAndPublish(
-      { ...head, ...acks, sequence, answeredBelow, targets },
-      messages,
-    );
+    const command = batch.encodeWithPublish(head, this.#session.settles.answeredBelow);
     const type = hasHighPriority(publishedWith(command))
       ? settleAndPublishExtended
       : RequestType.settleAndPublish;
@@ -339,22 +303,23 @@ export class Settler {
   }
 
   /** Frees the batch's sequence number once its response is no longer awaited. */
-  #freeSequence({ publishGroup: posting }: SettleBatch): void {
-    if (posting !== undefined) this.#session.settles.complete(posting.sequence);
+  #freeSequence({ publishGroup }: SettleBatch): void {
+    if (publishGroup !== undefined) this.#session.settles.complete(publishGroup.sequence);
   }
 }
 
 /** Whether a batch contains several acks with `publish`. */
-function isShared({ publishGroup: posting, count }: SettleBatch): boolean {
-  return posting !== undefined && count > 1;
+function isShared({ publishGroup, count }: SettleBatch): boolean {
+  return publishGroup !== undefined && count > 1;
 }
 
 /** Whether a batch was rejected because some node does not support releases. */
 function isReleaseUnsupported(
-  { operation, isReleaseAsNack: isForOlder }: SettleBatch,
+  { operation, isReleaseAsNack }: SettleBatch,
   { code }: FlowMQError,
 ): boolean {
-  return code === ErrorCode.unknownRequest && operation === SettleOperation.return && !isForOlder;
+  return code === ErrorCode.unknownRequest && operation === SettleOperation.return &&
+    !isReleaseAsNack;
 }
 
 /**

@@ -7,15 +7,7 @@
  * @module
  */
 
-import {
-  decodeMessage,
-  emptyBytes,
-  encodeSettleAndPublish,
-  ErrorCode,
-  type MessageHeaders,
-  type PartitionInfo,
-  SHARED_CONSUMER_ID,
-} from "../../wire/mod.ts";
+import { decodeMessage, ErrorCode, type MessageHeaders } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { hasCode } from "../common/errors.ts";
@@ -26,7 +18,6 @@ import type { PreparedMessages } from "../consume/ack_publish_group.ts";
 import type { MessageToQueue } from "../consume/delivery.ts";
 import { prepareMessages } from "../consume/messages_with_ack.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import type { LeaseIdParts } from "./lease_id.ts";
 
 /** Validates and encodes the messages that are published with the ack of the message at `place`. */
 export async function prepareLeaseMessages(
@@ -65,26 +56,6 @@ async function headersOf(
   return message === undefined
     ? {}
     : decodeMessage(message.record, 0, message.record.length).headers;
-}
-
-/** Encodes the command for one ack. */
-export function encodeLeaseAckPublish(
-  partition: PartitionInfo,
-  { offset, deliveryCount, isShared }: LeaseIdParts,
-  { targets, messages }: PreparedMessages,
-  result: Uint8Array = emptyBytes,
-): Uint8Array {
-  return encodeSettleAndPublish({
-    sessionId: 0,
-    consumerId: isShared ? SHARED_CONSUMER_ID : 0,
-    partitionId: partition.id,
-    offsets: [offset],
-    deliveryCounts: [deliveryCount],
-    sequence: 0,
-    answeredBelow: 0,
-    targets,
-    ...(result.length === 0 ? {} : { results: [result] }),
-  }, messages);
 }
 
 /** Explains the rejection by a cluster that is not upgraded. Older nodes look for session 0. */

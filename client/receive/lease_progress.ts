@@ -4,13 +4,12 @@
  * @module
  */
 
-import { ErrorCode, SettleStatus, SHARED_CONSUMER_ID } from "../../wire/mod.ts";
+import { SettleStatus, SHARED_CONSUMER_ID } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { FlowMQError } from "../common/errors.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { encodeProgress } from "../typed/job_result.ts";
-import { checkLeaseId, type SettleResult } from "./lease_settler.ts";
+import { checkLeaseId, partitionsOfLeases, type SettleResult } from "./lease_settler.ts";
 
 /** See `Queue.progress()`. */
 export async function reportLeaseProgress(
@@ -20,16 +19,9 @@ export async function reportLeaseProgress(
   value: unknown,
   options: WaitOptions,
 ): Promise<Exclude<SettleResult["status"], "gone">> {
-  const { partitionId, offset, deliveryCount, isShared } = checkLeaseId(leaseId);
-  const isOwn = ({ id }: { readonly id: number }) => id === partitionId;
-  const partition = (await core.queues.find(queue, options, "consume")).partitions.find(isOwn) ??
-    (await core.queues.refresh(queue, options, "consume")).partitions.find(isOwn);
-  if (partition === undefined) {
-    throw new FlowMQError(
-      `Lease ${JSON.stringify(leaseId)} does not belong to queue ${JSON.stringify(queue)}`,
-      { code: ErrorCode.partitionNotFound },
-    );
-  }
+  const lease = checkLeaseId(leaseId);
+  const { partitionId, offset, deliveryCount, isShared } = lease;
+  const partition = (await partitionsOfLeases(core, queue, [{ leaseId, lease }], options))[0]!;
   const id = formatMessageId({ queue, partition: partition.number, offset });
   const { statuses: [status] } = await core.shards.request(
     `store the progress of job ${id}`,

@@ -11,11 +11,11 @@ import {
   argumentRangeError,
   argumentTypeError,
   COMMAND_BOUNDS,
-  emptyBytes,
   encodeSettle,
   ErrorCode,
   messageTimeMsMax,
   type PartitionInfo,
+  type QueueInfo,
   type Settled,
   SettleOperation,
   SettleStatus,
@@ -28,33 +28,20 @@ import { signalOf } from "../common/deadline.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { checkOptionNames } from "../common/option_names.ts";
-import {
-  clientLimits,
-  positiveMs,
-  waitOptionNames,
-  type WaitOptions,
-  wholeMs,
-} from "../common/options.ts";
+import { positiveMs, waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
-import {
-  type AckResult,
-  isIdempotent,
-  type SettleOptions,
-  withReason,
-} from "../consume/settle_batch.ts";
+import { type AckResult, withReason } from "../consume/settle_batch.ts";
+import { type SettleFields, SettleList } from "../consume/settle_list.ts";
+import { checkPublishOption, checkResultSchema, resultToStore } from "../consume/ack_content.ts";
+import { jobSettingsOf } from "../../queue/format/job_status.ts";
 import { type LeaseIdParts, parseLeaseId } from "./lease_id.ts";
-import { formatMessageId } from "../common/message_id.ts";
-import { checkResultSize, encodeResult, validateResult } from "../typed/job_result.ts";
+import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
+import { encodeResult } from "../typed/job_result.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
-import type { PreparedMessages } from "../consume/ack_publish_group.ts";
+import { AckPublishGroup, type PreparedMessages } from "../consume/ack_publish_group.ts";
 import type { MessageToQueue } from "../consume/delivery.ts";
 import type { MessageBody } from "../typed/message_body.ts";
-import {
-  encodeLeaseAckPublish,
-  explainUnsupported,
-  prepareLeaseMessages,
-} from "./lease_ack_publish.ts";
-import { RESULT_BYTES_SOFT } from "../consume/settler.ts";
+import { explainUnsupported, prepareLeaseMessages } from "./lease_ack_publish.ts";
 
 /** An operation on a message that `Queue.receive()` has leased. */
 export interface LeaseSettle {
@@ -111,27 +98,38 @@ export interface SettleResult extends AckResult {
 }
 
 /** A validated `LeaseSettle`. */
-interface CheckedSettle {
-  readonly leaseId: string;
-  readonly place: LeaseIdParts;
+interface CheckedSettle extends Pick<LeaseSettle, "leaseId" | "answer" | "publish"> {
+  readonly lease: LeaseIdParts;
   readonly operation: SettleOperation;
-  readonly options: SettleOptions & { readonly leaseMs?: number };
+  readonly options: SettleFields;
 }
 
-/** The statuses of a batch's messages, in order. */
-type Outcome = Pick<Settled, "term" | "index"> & { readonly statuses: Uint8Array };
-
-/** Messages of one partition that are settled in the same way. */
-interface Batch {
-  readonly word: CheckedSettle;
+/** A validated settle, and what is found or encoded for it before any settle of the call is sent. */
+interface PreparedSettle extends CheckedSettle {
   readonly partition: PartitionInfo;
-  readonly offsets: number[];
-  readonly deliveryCounts: number[];
-  /** For acks with an `answer`. */
-  readonly results: Uint8Array[];
-  resultBytes: number;
-  readonly outcome: PromiseWithResolvers<Outcome>;
-  readonly timeoutMs: number;
+  result?: Uint8Array | undefined;
+  messages?: PreparedMessages;
+}
+
+/** One command, and its response. */
+class LeaseBatch extends SettleList {
+  readonly partition: PartitionInfo;
+  readonly isShared: boolean;
+  readonly outcome = withResolvers<Settled>();
+
+  constructor(first: PreparedSettle, readonly timeoutMs: number, publishGroup?: AckPublishGroup) {
+    super(first.operation, first.options, publishGroup);
+    this.partition = first.partition;
+    this.isShared = first.lease.isShared;
+  }
+
+  get request(): TypedRequest<"settle" | "settleAndPublish"> {
+    const consumerId = this.isShared ? SHARED_CONSUMER_ID : 0;
+    const head = { sessionId: 0, consumerId, partitionId: this.partition.id };
+    return this.publishGroup === undefined
+      ? { kind: "settle", command: encodeSettle(this.command(head)) }
+      : { kind: "settleAndPublish", command: this.encodeWithPublish(head, 0) };
+  }
 }
 
 /** Settles leases of one queue. */
@@ -142,7 +140,7 @@ export class LeaseSettler {
    * The batches that are being collected in this event loop turn, by partition, kind of lease,
    * operation and options.
    */
-  readonly #open = new Map<string, Batch>();
+  readonly #open = new Map<string, LeaseBatch>();
   #gathered = 0;
 
   constructor(core: ClientCore, queue: string) {
@@ -165,162 +163,98 @@ export class LeaseSettler {
     if (!Array.isArray(settles)) {
       throw argumentTypeError("Cannot settle messages: the argument must be an array");
     }
-    const checkedSettles = settles.map(checkSettle);
-    const partitions = await this.#partitionsOf(checkedSettles, { ...options, timeoutMs });
-    const answers = settles.some(({ answer }) => answer !== undefined)
-      ? await this.#resultsOf(settles, checkedSettles, partitions, resultSchema, {
-        ...options,
-        timeoutMs,
-      })
-      : undefined;
-    const outgoing = settles.some(({ publish }) => publish?.length)
-      ? await untilAborted(
-        this.#messagesOf(settles, checkedSettles, partitions, { ...options, timeoutMs }),
-        signal,
-      )
-      : undefined;
-    const results = checkedSettles.map((checked, at) =>
-      outgoing?.[at] === undefined
-        ? this.#add(checked, partitions[at]!, timeoutMs, answers?.[at])
-        : this.#ackAndPublish(checked, partitions[at]!, timeoutMs, outgoing[at], answers?.[at])
-    );
-    return await untilAborted(Promise.all(results), signal);
+    const checked = settles.map(checkSettle);
+    const wait = { ...options, timeoutMs };
+    const partitions = await partitionsOfLeases(this.#core, this.#queue, checked, wait);
+    const all = checked.map((one, at) => Object.assign(one, { partition: partitions[at]! }));
+    if (all.some(({ answer }) => answer !== undefined)) {
+      await this.#prepareResults(all, resultSchema, wait);
+    }
+    if (all.some(({ publish }) => publish?.length)) {
+      await untilAborted(this.#prepareMessages(all, wait), signal);
+    }
+    return await untilAborted(Promise.all(all.map((one) => this.#settle(one, timeoutMs))), signal);
   }
 
   get #what(): string {
     return `settle messages of queue ${JSON.stringify(this.#queue)}`;
   }
 
-  /**
-   * Finds the partition of each lease. If one is not in the cached list, it refetches the queue,
-   * which may have grown.
-   */
-  async #partitionsOf(
-    checkedSettles: readonly CheckedSettle[],
-    wait: WaitOptions,
-  ): Promise<PartitionInfo[]> {
-    const { queues } = this.#core;
-    let { partitions } = await queues.find(this.#queue, wait, "consume");
-    const find = ({ place }: CheckedSettle) =>
-      partitions.find(({ id }) => id === place.partitionId);
-    if (!checkedSettles.every(find)) {
-      ({ partitions } = await queues.refresh(this.#queue, wait, "consume"));
-    }
-    return checkedSettles.map((checked) => {
-      const partition = find(checked);
-      if (partition !== undefined) return partition;
-      const lease = JSON.stringify(checked.leaseId);
-      throw new FlowMQError(
-        `Lease ${lease} does not belong to queue ${JSON.stringify(this.#queue)}`,
-        { code: ErrorCode.partitionNotFound },
-      );
-    });
+  #placeOf({ partition, lease }: PreparedSettle): MessagePlace {
+    return { queue: this.#queue, partition: partition.number, offset: lease.offset };
   }
 
-  /** Encodes and checks the answers of acks. Returns `undefined` if the queue keeps no results. */
-  async #resultsOf(
-    settles: readonly LeaseSettle[],
-    checked: readonly CheckedSettle[],
-    partitions: readonly PartitionInfo[],
+  /** Encodes and checks the answers of acks. Unlike in a session, an answer is never a reply. */
+  async #prepareResults(
+    settles: readonly PreparedSettle[],
     schema: MessageSchema<unknown> | undefined,
     wait: WaitOptions,
-  ): Promise<Uint8Array[] | undefined> {
-    const jobs = checked.map(({ place: { offset } }, at) => ({
-      id: formatMessageId({ queue: this.#queue, partition: partitions[at]!.number, offset }),
-    }));
-    const results = settles.map(({ answer }, at) =>
-      answer === undefined ? emptyBytes : encodeResult(jobs[at]!, answer)
-    );
-    for (const [at, result] of results.entries()) {
-      if (schema !== undefined && result.length > 0) {
-        await validateResult(jobs[at]!, result, schema);
-      }
+  ): Promise<void> {
+    const answers = settles.filter(({ answer }) => answer !== undefined).map((settle) => {
+      const job = { id: formatMessageId(this.#placeOf(settle)) };
+      return { settle, job, result: encodeResult(job, settle.answer) };
+    });
+    for (const { job, result } of answers) {
+      const checking = checkResultSchema(job, result, schema);
+      if (checking instanceof Promise) await checking;
     }
-    let { settings } = await this.#core.queues.find(this.#queue, wait, "consume");
+    const { queues } = this.#core;
+    const limitOf = ({ settings }: QueueInfo) =>
+      jobSettingsOf(this.#queue, settings).resultBytesMax;
+    let bytesMax = limitOf(await queues.find(this.#queue, wait, "consume"));
     // Never drop or reject a result because of outdated settings.
-    if (
-      settings.resultTtlMs === 0 ||
-      results.some(({ length }) => length - 1 > settings.resultBytesMax)
-    ) {
-      ({ settings } = await this.#core.queues.refresh(this.#queue, wait, "consume"));
+    if (bytesMax === 0 || answers.some(({ result }) => result.length - 1 > bytesMax)) {
+      bytesMax = limitOf(await queues.refresh(this.#queue, wait, "consume"));
     }
-    if (settings.resultTtlMs === 0) return undefined;
-    results.forEach((result, at) => checkResultSize(jobs[at]!, result, settings.resultBytesMax));
-    return results;
+    for (const { settle, job, result } of answers) {
+      settle.result = resultToStore(job, result, bytesMax);
+    }
   }
 
   /** Prepares the messages of each ack. One at a time, because each may read its acked message. */
-  async #messagesOf(
-    settles: readonly LeaseSettle[],
-    checked: readonly CheckedSettle[],
-    partitions: readonly PartitionInfo[],
-    wait: WaitOptions,
-  ): Promise<(PreparedMessages | undefined)[]> {
-    const prepared: (PreparedMessages | undefined)[] = [];
-    for (const [at, { publish }] of settles.entries()) {
+  async #prepareMessages(settles: readonly PreparedSettle[], wait: WaitOptions): Promise<void> {
+    for (const settle of settles) {
+      const { publish } = settle;
       if (!publish?.length) continue;
-      const { offset } = checked[at]!.place;
-      const place = { queue: this.#queue, partition: partitions[at]!.number, offset };
-      prepared[at] = await prepareLeaseMessages(this.#core, place, publish, wait);
+      settle.messages = await prepareLeaseMessages(
+        this.#core,
+        this.#placeOf(settle),
+        publish,
+        wait,
+      );
     }
-    return prepared;
   }
 
-  async #ackAndPublish(
-    { leaseId, place }: CheckedSettle,
-    partition: PartitionInfo,
-    timeoutMs: number,
-    messages: PreparedMessages,
-    result: Uint8Array | undefined,
-  ): Promise<SettleResult> {
-    const command = encodeLeaseAckPublish(partition, place, messages, result);
-    const { term, index, statuses } = await this.#request(
-      { kind: "settleAndPublish", command },
-      partition,
-      timeoutMs,
-    ).catch((error) => Promise.reject(explainUnsupported(error)));
-    const status = statusName(statuses[0]);
-    return { leaseId, status, partition: partition.number, offset: place.offset, term, index };
+  async #settle(settle: PreparedSettle, timeoutMs: number): Promise<SettleResult> {
+    const { leaseId, lease: { offset, deliveryCount }, partition, result, messages } = settle;
+    // An ack with `publish` is a command of its own: see `lease_ack_publish.ts`.
+    const batch = messages === undefined
+      ? this.#batchFor(settle, timeoutMs)
+      : new LeaseBatch(settle, timeoutMs, new AckPublishGroup(0));
+    const position = batch.add(offset, deliveryCount, result);
+    if (messages !== undefined) {
+      batch.publishGroup!.add(messages);
+      void this.#send(batch);
+    }
+    const { term, index, statuses } = await batch.outcome.promise;
+    const status = statusName(statuses[position]);
+    return { leaseId, status, partition: partition.number, offset, term, index };
   }
 
-  async #add(
-    checked: CheckedSettle,
-    partition: PartitionInfo,
-    timeoutMs: number,
-    result: Uint8Array = emptyBytes,
-  ): Promise<SettleResult> {
-    const { leaseId, place: { offset, deliveryCount, isShared }, operation, options } = checked;
+  /** Returns the batch that a settle joins. It is sent at the end of the turn. */
+  #batchFor(settle: PreparedSettle, timeoutMs: number): LeaseBatch {
+    const { partition, lease: { isShared }, operation, options, result } = settle;
     const { delayMs = "", leaseMs = "", reason = "", stack = "" } = options;
     const name = `${partition.id} ${isShared} ${operation} ${delayMs} ${leaseMs} ${timeoutMs} ` +
-      `${result.length > 0} ${reason.length} ${reason}${stack}`;
+      `${result !== undefined} ${reason.length} ${reason}${stack}`;
     let batch = this.#open.get(name);
-    if (
-      batch === undefined || batch.offsets.length >= clientLimits.settleCountSoft ||
-      batch.resultBytes >= RESULT_BYTES_SOFT
-    ) {
+    if (batch === undefined || batch.isFull) {
       if (this.#open.size === 0) atEndOfTurn(() => this.#gathered, () => this.#flush());
       else if (batch !== undefined) void this.#send(batch);
-      const outcome = withResolvers<Outcome>();
-      batch = {
-        word: checked,
-        partition,
-        offsets: [],
-        deliveryCounts: [],
-        results: [],
-        resultBytes: 0,
-        outcome,
-        timeoutMs,
-      };
-      this.#open.set(name, batch);
+      this.#open.set(name, batch = new LeaseBatch(settle, timeoutMs));
     }
     this.#gathered++;
-    const at = batch.offsets.push(offset) - 1;
-    batch.deliveryCounts.push(deliveryCount);
-    if (result.length > 0) batch.results.push(result);
-    batch.resultBytes += result.length;
-    const { term, index, statuses } = await batch.outcome.promise;
-    const status = statusName(statuses[at]);
-    return { leaseId, status, partition: partition.number, offset, term, index };
+    return batch;
   }
 
   #flush(): void {
@@ -330,20 +264,19 @@ export class LeaseSettler {
     for (const batch of batches) void this.#send(batch);
   }
 
-  async #send(batch: Batch): Promise<void> {
-    const { word: { operation }, outcome, partition, timeoutMs } = batch;
-    let isRepeated = false;
-    const repeats = () => isRepeated = true;
+  async #send(batch: LeaseBatch): Promise<void> {
+    const { outcome, partition, timeoutMs, publishGroup } = batch;
+    let isRepeat = false;
     try {
-      const request = { kind: "settle", command: commandOf(batch) } as const;
-      const settled = await this.#request(request, partition, timeoutMs, repeats);
-      const isDone = isRepeated && !isIdempotent(operation);
-      const { term, index, statuses } = settled;
-      const unlessLost = (status: number) =>
-        status === SettleStatus.leaseLost ? SettleStatus.ok : status;
-      outcome.resolve({ term, index, statuses: isDone ? statuses.map(unlessLost) : statuses });
+      const settled = await this.#request(
+        batch.request,
+        partition,
+        timeoutMs,
+        () => isRepeat = true,
+      );
+      outcome.resolve({ ...settled, statuses: batch.statusesOf(settled.statuses, isRepeat) });
     } catch (error) {
-      outcome.reject(error);
+      outcome.reject(publishGroup === undefined ? error : explainUnsupported(error));
     }
   }
 
@@ -352,7 +285,7 @@ export class LeaseSettler {
     request: TypedRequest<"settle" | "settleAndPublish">,
     partition: PartitionInfo,
     timeoutMs: number,
-    retriedInDoubt: () => void = () => {},
+    retriedInDoubt: () => void,
   ): Promise<Settled> {
     const { queues, shards } = this.#core;
     const events = { retriedInDoubt, moved: () => queues.evict(this.#queue) };
@@ -381,18 +314,28 @@ export class LeaseSettler {
   }
 }
 
-function commandOf({ word, partition, offsets, deliveryCounts, results }: Batch): Uint8Array {
-  const { place: { isShared }, operation, options } = word;
-  return encodeSettle({
-    kind: "settle",
-    sessionId: 0,
-    consumerId: isShared ? SHARED_CONSUMER_ID : 0,
-    partitionId: partition.id,
-    operation,
-    offsets,
-    deliveryCounts,
-    ...options,
-    ...(results.length === 0 ? {} : { results }),
+/**
+ * Finds the partition of each lease. If one is not in the cached list, it refetches the queue, which
+ * may have grown.
+ */
+export async function partitionsOfLeases(
+  { queues }: ClientCore,
+  queue: string,
+  leases: readonly Pick<CheckedSettle, "leaseId" | "lease">[],
+  wait: WaitOptions,
+): Promise<PartitionInfo[]> {
+  let { partitions } = await queues.find(queue, wait, "consume");
+  const find = ({ partitionId }: LeaseIdParts) => partitions.find(({ id }) => id === partitionId);
+  if (!leases.every(({ lease }) => find(lease))) {
+    ({ partitions } = await queues.refresh(queue, wait, "consume"));
+  }
+  return leases.map(({ leaseId, lease }) => {
+    const partition = find(lease);
+    if (partition !== undefined) return partition;
+    throw new FlowMQError(
+      `Lease ${JSON.stringify(leaseId)} does not belong to queue ${JSON.stringify(queue)}`,
+      { code: ErrorCode.partitionNotFound },
+    );
   });
 }
 
@@ -429,8 +372,8 @@ export function checkLeaseId(leaseId: string): LeaseIdParts {
 
 /** Validates a settle. Nothing is sent if any settle of the call is invalid. */
 function checkSettle(settle: LeaseSettle): CheckedSettle {
-  const { leaseId, operation: name, delayMs, leaseMs, reason } = settle ?? {};
-  const place = checkLeaseId(leaseId);
+  const { leaseId, operation: name, delayMs, leaseMs, reason, answer, publish } = settle ?? {};
+  const lease = checkLeaseId(leaseId);
   const operation = operations.get(name);
   if (operation === undefined) {
     throw argumentTypeError(
@@ -439,17 +382,13 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
     );
   }
   const { nack, reject, extend, return: release } = SettleOperation;
-  if (settle.answer !== undefined && operation !== SettleOperation.ack) {
+  if (answer !== undefined && operation !== SettleOperation.ack) {
     throw argumentTypeError(`Cannot ${name} a message with an answer: only an ack has a result`);
   }
-  if (settle.publish !== undefined && operation !== SettleOperation.ack) {
+  if (publish !== undefined && operation !== SettleOperation.ack) {
     throw argumentTypeError(`Cannot ${name} a message with publish: only an ack can publish`);
   }
-  if (settle.publish !== undefined && !Array.isArray(settle.publish)) {
-    throw argumentTypeError(
-      "Cannot publish with an ack: the publish option must be an array of messages",
-    );
-  }
+  checkPublishOption(publish);
   const requeues = operation === nack || operation === release;
   const options = {
     ...checkDuration("delayMs", delayMs, name, requeues, 0, messageTimeMsMax),
@@ -463,7 +402,7 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
     ),
     ...(requeues || operation === reject ? withReason(reason) : {}),
   };
-  return { leaseId, place, operation, options };
+  return { leaseId, lease, operation, options, answer, publish };
 }
 
 function checkDuration(
