@@ -28,7 +28,11 @@ import { clientLimits } from "../client/common/options.ts";
 import { httpLimits } from "../http/common/limits.ts";
 import { FEEDS_MAX } from "../queue/format/feeds.ts";
 import { COMMAND_BOUNDS, DEFAULT_LIMITS } from "../queue/format/limits.ts";
-import { SETTING_DESCRIPTIONS } from "../queue/format/setting_descriptions.ts";
+import {
+  COMPATIBILITY_SETTINGS,
+  DEPRECATED_SETTINGS,
+  SETTING_DESCRIPTIONS,
+} from "../queue/format/setting_descriptions.ts";
 import {
   PORT_SETTING_NAMES,
   QUEUE_SETTINGS,
@@ -164,6 +168,10 @@ function nodeSettingsPage(): string {
   );
 }
 
+function deprecationNote(replacement: string | undefined): string {
+  return replacement === undefined ? "" : ` **Deprecated.** ${replacement}`;
+}
+
 function queueSettingRow(name: keyof QueueSettings): Row {
   const description = SETTING_DESCRIPTIONS[name];
   // The table that maps settings to flags is private, so find the flag whose help starts with the
@@ -184,18 +192,29 @@ function queueSettingRow(name: keyof QueueSettings): Row {
     entry === undefined ? "" : code(flagForm(...entry)),
     typeof value === "number" ? show(value) : code(JSON.stringify(value)),
     range,
-    prose(description),
+    prose(description) + deprecationNote(DEPRECATED_SETTINGS[name]),
   ];
 }
 
 function queueSettingsPage(): string {
   const names = Object.keys(SETTING_DESCRIPTIONS) as (keyof QueueSettings)[];
+  const settingsTable = (isForCompatibility: boolean) =>
+    table(
+      ["Setting", "Flag", "Default", "Range", "Description"],
+      names.filter((name) => COMPATIBILITY_SETTINGS.has(name) === isForCompatibility).map(
+        queueSettingRow,
+      ),
+    );
   return page(
     "Queue settings",
     "The client (`createQueue()`, `ensureQueue()`, `editQueue()`) and the HTTP API use the setting's name, with " +
       "durations in milliseconds. `flowmq queue add` and `flowmq queue edit` use the flag, with values such as " +
       "`30s`, `256KiB` and `5/m`.",
-    table(["Setting", "Flag", "Default", "Range", "Description"], names.map(queueSettingRow)),
+    settingsTable(false),
+    "## SQS and AMQP compatibility",
+    "These settings make a queue behave as SQS and RabbitMQ clients expect. The SQS API and the AMQP port set " +
+      "them, and other programs rarely need to.",
+    settingsTable(true),
   );
 }
 
@@ -357,7 +376,11 @@ interface DocProperty {
 
 interface JsDoc {
   readonly doc?: string;
-  readonly tags?: readonly { readonly kind: string; readonly value?: string }[];
+  readonly tags?: readonly {
+    readonly kind: string;
+    readonly value?: string;
+    readonly doc?: string;
+  }[];
 }
 
 type DocType =
@@ -430,7 +453,7 @@ function optionRow({ name, jsDoc, tsType }: DocProperty): Row {
     code(name),
     code(typeText(tsType)),
     isLiteral ? code(value) : value.replace(/\s+/g, " "),
-    docText(jsDoc),
+    docText(jsDoc) + deprecationNote(jsDoc?.tags?.find(({ kind }) => kind === "deprecated")?.doc),
   ];
 }
 

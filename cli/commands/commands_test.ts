@@ -54,6 +54,16 @@ Deno.test("every command's help explains its arguments and flags, and has an exa
   }
 });
 
+Deno.test("help lists the queue settings for SQS and AMQP under their own heading", async () => {
+  for (const command of ["add", "edit"]) {
+    const blocks = (await flowmq(["queue", command, "--help"])).stdout.split("\n\n");
+    const headingOf = (flag: string) =>
+      blocks.find((block) => block.includes(`\n      ${flag} `))?.split("\n")[0];
+    assertEquals(headingOf("--max-messages"), "Flags");
+    assertEquals(headingOf("--max-ready"), "SQS and AMQP compatibility");
+  }
+});
+
 Deno.test("flowmq help covers command groups and exit codes", async () => {
   assertMatch((await flowmq(["queue"])).stdout, /queue rm/);
   assertMatch((await flowmq(["queue", "--help"])).stdout, /queue rm/);

@@ -31,6 +31,8 @@ import { parseTag } from "../../text/tags.ts";
 interface FlagInfo {
   /** One or two sentences. */
   readonly help: string;
+  /** A heading under which help lists the flag, after the command's other flags. */
+  readonly section?: string | undefined;
   /** A one-letter alias: `s` for `-s`. */
   readonly short?: string | undefined;
   /** Set if the value must never be printed. */

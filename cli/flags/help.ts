@@ -75,7 +75,8 @@ export function commandHelp(command: Command, style: HelpStyle): string[] {
     lines.push(...definitionList(command.positionals.map(({ name, help }) => [name, help]), width));
   }
   const { own, shared } = flagGroups(command.flags);
-  for (const [title, flags] of [["Flags", own], ["Connection flags", shared]] as const) {
+  const sections = Map.groupBy(own, ([, { section }]) => section ?? "Flags");
+  for (const [title, flags] of [...sections, ["Connection flags", shared] as const]) {
     if (flags.length === 0) continue;
     lines.push("", bold(title));
     lines.push(...definitionList(

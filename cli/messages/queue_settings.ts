@@ -4,7 +4,11 @@
  * @module
  */
 
-import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
+import {
+  COMPATIBILITY_SETTINGS,
+  DEPRECATED_SETTINGS,
+  SETTING_DESCRIPTIONS,
+} from "../../queue/format/setting_descriptions.ts";
 import {
   isSameSetting,
   type PortSettingName,
@@ -215,12 +219,18 @@ export const editFlags = flagsWith(() => "");
 
 function flagsWith(defaultText: (name: Name) => string): Flags {
   return Object.fromEntries(
-    NAMES.map((name) => [ROWS[name].flag, flagOf(name, defaultText(name))]),
+    NAMES.map((name) => {
+      const section = COMPATIBILITY_SETTINGS.has(name) ? "SQS and AMQP compatibility" : undefined;
+      return [ROWS[name].flag, { ...flagOf(name, defaultText(name)), section }];
+    }),
   );
 }
 
 function flagOf(name: Name, defaultText: string): Flag {
-  const help = [SETTING_DESCRIPTIONS[name], ROWS[name].syntax].join(" ").trimEnd();
+  const deprecation = DEPRECATED_SETTINGS[name] && `Deprecated. ${DEPRECATED_SETTINGS[name]}`;
+  const help = [SETTING_DESCRIPTIONS[name], ROWS[name].syntax, deprecation].filter(Boolean).join(
+    " ",
+  );
   const setting = QUEUE_SETTINGS[name];
   if ("choices" in setting) return choiceFlag<string>(setting.choices, { help, defaultText });
   if (name === "tags") return tagsFlag({ help });

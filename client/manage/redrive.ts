@@ -36,10 +36,7 @@ import { redriveByConsuming } from "./redrive_fallback.ts";
 import { type RedriveReport, RedriveTally } from "./redrive_tally.ts";
 import { incomingMessages } from "./incoming.ts";
 
-/**
- * Options for `Queue.redriveDeadLetters()` and `Queue.redrive()`. `timeoutMs` limits the time
- * without progress.
- */
+/** Options for `Queue.redriveDeadLetters()`. `timeoutMs` limits the time without progress. */
 export interface RedriveOptions extends WaitOptions {
   /**
    * The maximum number of dead letters to move: the highest priority first, then the

@@ -81,11 +81,29 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
     "The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's own.",
   discardDeadLetters: "Drop messages instead of dead-lettering them.",
   deadLetterOverflow:
-    "Dead-letter the messages that dropOldest removes or failWhenFull rejects. Such a publish still fails.",
+    "When the queue is full, dead-letter the messages that dropOldest removes, and those of a publish with failWhenFull. That publish still fails.",
   maxPriority:
     "New messages with a higher priority are ordered as if they had this one, so 0 ignores priorities. Their dead letters and copies keep the original.",
   sqsAttributes:
     "The SQS attributes that no other setting stores, such as DeduplicationScope. The SQS API maintains them.",
   amqpDeclaration:
     "The flags and arguments with which an AMQP client declared the queue. The AMQP port maintains them.",
+};
+
+/** The settings that exist to match SQS and RabbitMQ. `--help` and the reference list them apart. */
+export const COMPATIBILITY_SETTINGS: ReadonlySet<keyof QueueSettings> = new Set([
+  "retroactiveTtl",
+  "retroactiveDelay",
+  "purgeDeduplication",
+  "maxReady",
+  "maxReadyBytes",
+  "maxPriority",
+  "sqsAttributes",
+  "amqpDeclaration",
+]);
+
+/** The deprecated settings, each with its replacement. They keep working. */
+export const DEPRECATED_SETTINGS: { readonly [Name in keyof QueueSettings]?: string } = {
+  feeds: "Publish to a topic, and subscribe the queues to it.",
+  feedsOnly: "Publish to a topic with a fallback queue.",
 };

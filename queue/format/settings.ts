@@ -106,9 +106,15 @@ export interface QueueSettings {
    * dead-lettered again. @default {false}
    */
   readonly forDeadLetters: boolean;
-  /** Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers. @default {[]} */
+  /**
+   * Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers. @default {[]}
+   * @deprecated Publish to a topic, and subscribe the queues to it.
+   */
   readonly feeds: readonly Feed[];
-  /** Do not keep messages in this queue that were fanned out to another one. @default {false} */
+  /**
+   * Do not keep messages in this queue that were fanned out to another one. @default {false}
+   * @deprecated Publish to a topic with a fallback queue.
+   */
   readonly feedsOnly: boolean;
   /** Delete the queue and its messages after this long without consumer activity. 0 means never. @default {0} */
   readonly removeUnusedMs: number;
@@ -179,8 +185,8 @@ export interface QueueSettings {
   /** Drop messages instead of dead-lettering them. @default {false} */
   readonly discardDeadLetters: boolean;
   /**
-   * Dead-letter the messages that dropOldest removes or failWhenFull rejects. Such a publish still fails.
-   * @default {false}
+   * When the queue is full, dead-letter the messages that dropOldest removes, and those of a publish with
+   * failWhenFull. That publish still fails. @default {false}
    */
   readonly deadLetterOverflow: boolean;
   /**

@@ -12,7 +12,7 @@ import {
   settingsDifferences,
   sharedSettings,
 } from "./settings.ts";
-import { SETTING_DESCRIPTIONS } from "./setting_descriptions.ts";
+import { DEPRECATED_SETTINGS, SETTING_DESCRIPTIONS } from "./setting_descriptions.ts";
 import { booleanSetting, integerSetting, oneOf, perSecond } from "./setting_kinds.ts";
 
 Deno.test("queueSettings() fills in valid defaults, and drops unknown fields", () => {
@@ -178,6 +178,7 @@ Deno.test("the JSDoc of QueueSettings has the description and the default of eac
         JSON.stringify(QUEUE_SETTINGS[name].default)
       }}`;
       const lines = text.match(/\S.{0,111}(?= |$)/g)!.map((line) => line.replace("\0", " "));
+      if (name in DEPRECATED_SETTINGS) lines.push(`@deprecated ${DEPRECATED_SETTINGS[name]}`);
       return lines.length === 1
         ? `  /** ${lines[0]} */\n${field}`
         : `  /**\n${lines.map((line) => `   * ${line}\n`).join("")}   */\n${field}`;
