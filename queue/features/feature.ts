@@ -31,7 +31,10 @@ type Hook<State, Arguments extends unknown[] = [], Result = void> =
 /** A feature with the in-memory `State` per partition, which snapshots store as `Part`s. */
 export interface PartitionFeature<State, Part extends PartitionContent = never> {
   readonly create: (host: FeatureHost) => State;
-  /** Whether the queue's settings call for the state. `null` if only `Features.ensure` creates it. */
+  /**
+   * Whether the queue's settings call for the state. This only creates it; `isUnused` discards it.
+   * `null` if only `Features.ensure` creates it.
+   */
   readonly isEnabled: ((identity: PartitionIdentity) => boolean) | null;
   /** Whether a restore skips its parts unless it is enabled. */
   readonly needsSetting: boolean;
@@ -57,7 +60,10 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly parked: Hook<State, [offset: number, reason: DeathReason]>;
   /** Called before a delayed or held message becomes ready, because it is due. */
   readonly due: Hook<State, [offset: number]>;
-  /** Called before one message ends. A purge of waiting messages calls `purging` instead. */
+  /**
+   * Called before one message ends. A dead letter ends when it enters the outbox, which can be long
+   * after `failed`. A purge of waiting messages calls `purging` instead.
+   */
   readonly ending: Hook<State, [offset: number, ending: Ending, details: EndDetails]>;
   /** Called before all messages that are not leased end. */
   readonly purging: Hook<State, [ending: Ending]>;
@@ -74,7 +80,7 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly checkInvariants: Hook<State>;
 
   /** Captures the state as it is now. The parts are read later, once, while the state changes. */
-  readonly capture: ((state: State) => Iterable<Part>) | null;
+  readonly capture: [Part] extends [never] ? null : (state: State) => Iterable<Part>;
   /** The rules for each kind of part that `capture` yields. */
   readonly parts: { readonly [Kind in Part["kind"]]: PartRules<State, Part & { kind: Kind }> };
   /** For state in the partition's snapshot header. New features use parts. */
@@ -84,7 +90,7 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
 /** Work that is due at a log time. */
 export interface DeadlineRules<State> {
   /** `Infinity` for none. */
-  firstMs(state: State): number;
+  firstMs(state: State, host: FeatureHost): number;
   /**
    * Does up to `countMax` steps of due work, and returns their number. `countMax` is zero or
    * negative if the command has done enough.
@@ -168,6 +174,8 @@ export interface FeatureHost {
   readonly messages: Messages;
   readonly ranges: MessageRanges;
   isParked(offset: number): boolean;
+  /** A live message's deliveries that were released. Its other past deliveries failed. */
+  releasesOf(offset: number): number;
   releaseHeld(offset: number): void;
   replace(offset: number, byOffset: number): void;
   route(offset: number, isMatched: boolean): void;
@@ -230,7 +238,7 @@ export interface EndDetails {
   readonly by?: Consumer;
   /** The delivery that the history event refers to. */
   readonly deliveryCount?: number;
-  /** For a leased message: its deliveries, excluding one that is being withdrawn. */
+  /** For a leased message: its deliveries, including released ones, but not one being withdrawn. */
   readonly attempts?: number;
   /** The reason of a dead letter, or the id of a replacement. */
   readonly detail?: string;

@@ -10,8 +10,8 @@
  * the log determines the order of every list, and derivable data is omitted. The state hash is the
  * hash of the parts.
  *
- * These types are the disk format (`broker/snapshots/machine_codec.ts`). If you change them, raise
- * `SNAPSHOT_VERSION` and keep reading the previous version.
+ * These types are the disk format (`broker/snapshots/machine_codec.ts`). A new part or optional field
+ * needs a feature level. Any other change needs a new `SNAPSHOT_VERSION`, and a reader for the old.
  *
  * @module
  */

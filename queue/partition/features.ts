@@ -23,7 +23,7 @@ import type { PartitionContent, PartitionPart, SnapshotPart } from "../format/ma
 /**
  * Hooks run in the order of the rows. `deadlines` orders the work that is due, which shares a limit
  * per command. `snapshot` orders the parts, with those of the messages at 0. Released logs and
- * snapshots depend on all three orders, so a new feature comes last in each.
+ * snapshots depend on all three orders. A new feature is the last row, without numbers.
  */
 const TABLE = [
   { feature: HISTORY, deadlines: 2, snapshot: 2 },
@@ -53,8 +53,11 @@ interface Row {
   readonly snapshot: number;
 }
 
+/** The orders of a row without numbers. Rows with equal numbers keep their order. */
+const LAST = { deadlines: TABLE.length, snapshot: TABLE.length };
+
 /** The cast is safe because a feature is called only with its own state and parts. */
-const ROWS = TABLE as unknown as readonly Row[];
+const ROWS = TABLE.map((row) => ({ ...LAST, ...row })) as unknown as readonly Row[];
 
 const OWNERS: ReadonlyMap<string, AnyFeature> = new Map(
   ROWS.flatMap(({ feature }) => Object.keys(feature.parts).map((kind) => [kind, feature] as const)),
@@ -161,7 +164,7 @@ export class Features implements FeatureStates {
   get firstDeadlineMs(): number {
     let firstMs = Infinity;
     for (const { feature, state } of this.active) {
-      if (feature.deadlines !== null) firstMs = Math.min(firstMs, feature.deadlines.firstMs(state));
+      firstMs = Math.min(firstMs, feature.deadlines?.firstMs(state, this.#host) ?? Infinity);
     }
     return firstMs;
   }

@@ -42,3 +42,5 @@ const { purging: _, ...withoutHook } = PARKING;
 withoutHook satisfies Parking;
 // @ts-expect-error A kind of part has no rules.
 ({ ...PARKING, parts: {} }) satisfies Parking;
+// @ts-expect-error It has parts, but captures none.
+({ ...PARKING, capture: null }) satisfies Parking;

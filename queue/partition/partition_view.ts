@@ -40,6 +40,7 @@ import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
+import type { FeatureStates } from "../features/feature.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
 import { neededOffsets } from "./retention.ts";
@@ -102,6 +103,11 @@ export class PartitionView {
     return this.#partition.stats();
   }
 
+  /** The state of its features, for reading. */
+  get features(): Pick<FeatureStates, "get"> {
+    return this.#lifecycle.features;
+  }
+
   /** The status of a job: see {@linkcode findJob}. */
   job(offset: number, home?: number): FoundJob {
     return findJob(this.#lifecycle, offset, home);
@@ -128,7 +134,7 @@ export class PartitionView {
 
   /** Whether a message was canceled recently. */
   isCanceled(offset: number): boolean {
-    return this.#lifecycle.features.get(CANCELLATIONS)?.get(offset) !== undefined;
+    return this.features.get(CANCELLATIONS)?.get(offset) !== undefined;
   }
 
   /** Its leases, and its share of the queue's concurrency limit; `undefined` if there is none. */
@@ -139,12 +145,12 @@ export class PartitionView {
 
   /** The number of dead letters that wait for outbox capacity. */
   get parked(): number {
-    return this.#lifecycle.features.get(PARKING)?.count ?? 0;
+    return this.features.get(PARKING)?.count ?? 0;
   }
 
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */
   dedupScopeOf(offset: number, text: string): DedupScope | undefined {
-    return this.#lifecycle.features.get(DEDUPLICATION)?.scopeOf(
+    return this.features.get(DEDUPLICATION)?.scopeOf(
       offset,
       text,
       this.identity.number,
@@ -154,7 +160,7 @@ export class PartitionView {
 
   /** Whether a deduplication key has an open window. */
   hasDedupWindow(text: string): boolean {
-    const dedup = this.#lifecycle.features.get(DEDUPLICATION);
+    const dedup = this.features.get(DEDUPLICATION);
     return dedup?.hasWindows === true && dedup.windows.find(text, this.#nowMs) !== undefined;
   }
 
@@ -171,7 +177,7 @@ export class PartitionView {
 
   /** A capture of the deduplication window entries, unaffected by later commands. */
   dedupWindows(): Iterable<DedupWindow> {
-    return this.#lifecycle.features.get(DEDUPLICATION)?.capture().remembered?.entries() ?? [];
+    return this.features.get(DEDUPLICATION)?.capture().remembered?.entries() ?? [];
   }
 
   flow(): PartitionFlow {
@@ -282,7 +288,7 @@ export class PartitionView {
   find(offset: number): MessageView | undefined {
     const [live] = this.scan({ fromOffset: offset, messagesMax: 1, offsetsMax: 1 }).messages;
     if (live?.offset === offset) return live;
-    const history = this.#lifecycle.features.get(HISTORY);
+    const history = this.features.get(HISTORY);
     if (history === undefined || !history.keeps(offset)) return undefined;
     const deliveryCount = history.of(offset).at(-1)?.deliveryCount ?? 0;
     return { ...this.#placeOf(offset), state: "acked", deliveryCount };
@@ -297,12 +303,12 @@ export class PartitionView {
   }
 
   get history(): HistoryReport | undefined {
-    return this.#lifecycle.features.get(HISTORY)?.report;
+    return this.features.get(HISTORY)?.report;
   }
 
   /** The retained events of a message; `undefined` if the partition has no history. */
   historyOf(offset: number): MessageHistory | undefined {
-    const history = this.#lifecycle.features.get(HISTORY);
+    const history = this.features.get(HISTORY);
     if (history === undefined) return undefined;
     const happenings = history.of(offset).map((event): MessageHappening => {
       const { kind, atMs, index, sessionId, consumerId, deliveryCount, detail } = event;
