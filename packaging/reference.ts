@@ -438,7 +438,7 @@ function typeText(type: DocType): string {
 }
 
 /** `deno doc` leaves `@default` in the text unless it starts a line. */
-const INLINE_DEFAULT = /\s*@default \{(.*)\}/s;
+const INLINE_DEFAULT = /\s*@default\s+\{(.*)\}/s;
 
 function docText(jsDoc: JsDoc | undefined): string {
   return (jsDoc?.doc ?? "").replace(INLINE_DEFAULT, "")

@@ -60,6 +60,11 @@ Deno.test("the generated reference is current", async () => {
   }
 });
 
+Deno.test("the client options show no raw @default tag", () => {
+  const page = Deno.readTextFileSync(`${repositoryRoot}docs/reference/client-options.md`);
+  assertEquals(page.match(/.*@default.*/g), null);
+});
+
 Deno.test("every relative link and anchor in Markdown resolves", () => {
   const broken = [...pagesIn("")].flatMap((page) =>
     linksOf(Deno.readTextFileSync(repositoryRoot + page))
