@@ -23,14 +23,11 @@ export { clientLimits } from "./common/options.ts";
 export { ignoredTags } from "./common/reserved_tags.ts";
 export { randomHex } from "./common/secure_random.ts";
 export { isUpgradeDeferred } from "./common/upgrade_error.ts";
+export type { ConsumerChange, ConsumerShare } from "./consume/attachment.ts";
 export { DeliveryBuffer } from "./consume/delivery_buffer.ts";
 export { reasonOf } from "./consume/failure_reason.ts";
 export { LeaseRenewer } from "./consume/lease_renewer.ts";
-export {
-  type ConsumerChange,
-  type ConsumerShare,
-  PartitionConsumer,
-} from "./consume/partition_consumer.ts";
+export { PartitionConsumer } from "./consume/partition_consumer.ts";
 export { JSON_TYPE } from "./consume/reply.ts";
 export { plainSettle, type SettleBatch, type SettleOptions } from "./consume/settle_batch.ts";
 export { batchMembers } from "./jobs/batch_members.ts";

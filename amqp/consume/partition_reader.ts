@@ -95,10 +95,10 @@ export class PartitionReader {
     this.#events = events;
     this.#share = share;
     const part: ClientPart = this.#part = {
-      isBusy: () => this.#consumer.isSettling,
+      isBusy: () => this.#consumer.leases.isSettling,
       sweep: (nowMs) => {
         this.#consumer.sweep(nowMs);
-        part.isDormant = this.#consumer.isIdle;
+        part.isDormant = this.#consumer.leases.isIdle;
       },
       finish: () => this.close(),
       abandon: () => {
@@ -167,7 +167,7 @@ export class PartitionReader {
 
   /** Settles a message that was taken in the current epoch. */
   settle(operation: SettleOperation, offset: number, count: number, options: SettleOptions): void {
-    const batch = this.#consumer.settleOffset(operation, offset, count, options);
+    const batch = this.#consumer.leases.settleOffset(operation, offset, count, options);
     if (batch !== undefined && batch !== this.#lastBatch) {
       this.#lastBatch = batch;
       this.#host.settles.add(this.#retryOnTimeout(batch));
@@ -299,7 +299,7 @@ export class PartitionReader {
     const { operation, offsets, deliveryCounts, options } = batch;
     const retries = new Set(
       offsets.map((offset, at) =>
-        this.#consumer.settleOffset(operation, offset, deliveryCounts[at]!, options)
+        this.#consumer.leases.settleOffset(operation, offset, deliveryCounts[at]!, options)
       ),
     );
     await Promise.all([...retries].map((retry) => retry && this.#retryOnTimeout(retry)));

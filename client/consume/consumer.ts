@@ -27,11 +27,8 @@ import {
   RequestTimeoutError,
 } from "../common/errors.ts";
 import { LeaseRenewer } from "./lease_renewer.ts";
-import {
-  type LeaseEnd,
-  PartitionConsumer,
-  type PartitionConsumerEvents,
-} from "./partition_consumer.ts";
+import { PartitionConsumer, type PartitionConsumerEvents } from "./partition_consumer.ts";
+import type { LeaseEnd } from "./partition_leases.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { QueueWatch } from "../cluster/queue_watch.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
@@ -102,10 +99,10 @@ export class Consumer<Value = unknown>
   };
   readonly #part: ClientPart = {
     isBusy: () =>
-      this.#waiters.length > 0 || this.#partitions.some((partition) => partition.isSettling),
+      this.#waiters.length > 0 || this.#partitions.some((partition) => partition.leases.isSettling),
     sweep: (nowMs) => {
       for (const partition of this.#partitions) partition.sweep(nowMs);
-      this.#part.isDormant = this.#partitions.every(({ isIdle }) => isIdle);
+      this.#part.isDormant = this.#partitions.every(({ leases }) => leases.isIdle);
     },
     isDormant: false,
     finish: () => this.close(),

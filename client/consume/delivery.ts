@@ -93,7 +93,7 @@ export interface SettlePart {
 
 /**
  * The partition consumer behind a delivery. `incarnation` is the consumer's incarnation at the time
- * of delivery; see `PartitionConsumer`.
+ * of delivery; see `PartitionLeases`.
  */
 export interface DeliverySource {
   readonly partition: PartitionLocation;
@@ -154,7 +154,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   /** The publish time on the leader's clock, in milliseconds since the epoch. */
   readonly publishedAtMs: number;
   readonly #source: DeliverySource;
-  /** The consumer's incarnation at the time of delivery; see `PartitionConsumer`. */
+  /** The consumer's incarnation at the time of delivery; see `PartitionLeases`. */
   readonly #incarnation: number;
   /** Which of `ack()`, `nack()`, `release()` and `reject()` was called last, whatever the result. */
   #requestedOperation: SettleOperation | undefined;

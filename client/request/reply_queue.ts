@@ -69,7 +69,7 @@ export class ReplyQueue {
 
   /** Whether acks await confirmation. */
   get isSettling(): boolean {
-    return this.#open?.consumer.isSettling ?? false;
+    return this.#open?.consumer.leases.isSettling ?? false;
   }
 
   /** Acks a reply later, in a batch. An immediate ack would delay the next request by a sync. */

@@ -27,11 +27,8 @@ import {
 import { groupBy } from "../common/node_20.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { LeaseRenewer } from "../consume/lease_renewer.ts";
-import {
-  type LeaseEnd,
-  PartitionConsumer,
-  type PartitionConsumerEvents,
-} from "../consume/partition_consumer.ts";
+import { PartitionConsumer, type PartitionConsumerEvents } from "../consume/partition_consumer.ts";
+import type { LeaseEnd } from "../consume/partition_leases.ts";
 import { awaitMessages } from "../receive/long_poll.ts";
 import { Slots } from "./slots.ts";
 import type { CheckedWorkOptions } from "./work_options.ts";
@@ -122,12 +119,12 @@ export class JobSource {
 
   /** Whether a settle is awaiting its response. */
   get isSettling(): boolean {
-    return [...this.#all].some((consumer) => consumer.isSettling);
+    return [...this.#all].some((consumer) => consumer.leases.isSettling);
   }
 
   /** Whether a sweep would have nothing to do. Slots move only between several partitions. */
   get isIdle(): boolean {
-    return this.#partitions.size === 1 && [...this.#all].every(({ isIdle }) => isIdle);
+    return this.#partitions.size === 1 && [...this.#all].every(({ leases }) => leases.isIdle);
   }
 
   /** Looks up the queue and starts consuming. Called again when the queue changes. */

@@ -174,9 +174,8 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "does-not-attach-its-consumers-again",
     breaks: "consumers resume after a reconnect",
     edits: [{
-      file: "client/consume/partition_consumer.ts",
-      find:
-        '    if (this.#state === "open" || this.#state === "lingering") void this.#attach(connection);',
+      file: "client/consume/attachment.ts",
+      find: '    if (state === "open" || state === "lingering") void this.#attach(connection);',
       replace: "    if (this.#detachingOn === undefined) void this.#attach(connection);\n" +
         "    this.#detachingOn = connection;",
     }],
@@ -186,8 +185,8 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     name: "forgets-what-it-holds",
     breaks: "a delivery reaches the application once, even across reconnects",
     edits: [{
-      file: "client/consume/partition_consumer.ts",
-      find: "held: [...this.#held],",
+      file: "client/consume/attachment.ts",
+      find: "held: [...held],",
       replace: "held: [],",
     }, {
       file: "client/consume/leased_offsets.ts",

@@ -1,0 +1,545 @@
+/**
+ * The leases of a partition consumer, from delivery until they are settled, canceled or lost.
+ *
+ * Both the cluster and the consumer track the leased messages. Duplicates are detected by offset and
+ * delivery count, and dropped. Unconfirmed acks are resent, because acks are idempotent.
+ *
+ * When all leases are lost, a new incarnation starts. Deliveries from an earlier incarnation can no
+ * longer be settled, and buffered ones are dropped.
+ *
+ * @module
+ */
+
+import type { JobSettings } from "../../queue/format/job_status.ts";
+import {
+  ErrorCode,
+  type PushOf,
+  type Settled,
+  SettleOperation,
+  SettleStatus,
+  visitDeliveries,
+} from "../../wire/mod.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { PartitionLocation } from "../cluster/partitions.ts";
+import {
+  ClientClosedError,
+  type FlowMQError,
+  LeaseExpiredError,
+  QueueNotFoundError,
+  RequestTimeoutError,
+  withMaybeApplied,
+} from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
+import { formatMessageId } from "../common/message_id.ts";
+import { MessageMemory } from "../common/message_memory.ts";
+import { clientLimits } from "../common/options.ts";
+import type { MessageBody } from "../typed/message_body.ts";
+import type { MessageSchema } from "../typed/message_schema.ts";
+import type { Attachment, ConsumerChange, ConsumerShare, ConsumerState } from "./attachment.ts";
+import { CanceledDeliveries } from "./canceled_deliveries.ts";
+import { ConsumerJobs } from "./consumer_jobs.ts";
+import { Delivery, type DeliverySource, type MessageToQueue, type SettlePart } from "./delivery.ts";
+import type { LeaseRenewer } from "./lease_renewer.ts";
+import { LeasedOffsets } from "./leased_offsets.ts";
+import { prepareMessages } from "./messages_with_ack.ts";
+import {
+  type AckResult,
+  plainSettle,
+  type SettleBatch,
+  type SettleOptions,
+  unsettled,
+} from "./settle_batch.ts";
+import { traceSettleAll } from "./settle_spans.ts";
+import { Settler, type SettlerEvents } from "./settler.ts";
+
+/** Callbacks from the leases to the queue consumer. */
+export interface LeaseEvents {
+  received(delivery: Delivery): void;
+  /** Called when a delivery was canceled. */
+  canceled?(): void;
+  /** Called when a settle begins, which can happen even if no message is leased anymore. */
+  settling?(): void;
+  /** Called when the last leased message has been settled. */
+  idle?(): void;
+}
+
+/** Why a consumer released its leases. Appears in the error of a later ack. */
+export interface LeaseEnd {
+  readonly detail: string;
+  readonly cause?: unknown;
+}
+
+export interface LeaseOptions {
+  readonly share: ConsumerShare;
+  readonly renewer: LeaseRenewer;
+  /** As last looked up. The cluster reports changes. @default {no limits and no results} */
+  readonly jobSettings?: JobSettings;
+  readonly resultSchema?: MessageSchema<unknown> | undefined;
+}
+
+/** The consumer that holds the leases. Its shutdown waits for them. */
+export interface LeaseOwner {
+  readonly state: ConsumerState;
+  /** Called when a lease may have ended. */
+  closeIfLingeringDone(): void;
+  /** Called when a settle is no longer pending. */
+  detachIfSettled(): void;
+  /** See `SettlerEvents`. */
+  consumerLost(error: FlowMQError): void;
+}
+
+export class PartitionLeases implements DeliverySource, SettlerEvents {
+  readonly held = new LeasedOffsets();
+  readonly jobs: ConsumerJobs;
+  readonly settler: Settler;
+  /** Why the application closed the consumer, if it did. */
+  end: LeaseEnd | undefined;
+  readonly #core: ClientCore;
+  readonly #attachment: Attachment;
+  readonly #options: LeaseOptions;
+  readonly #owner: LeaseOwner;
+  readonly #events: LeaseEvents;
+  /**
+   * Messages that arrived while lingering, as delivery counts by offset. They are leased, but will
+   * never reach the application.
+   */
+  #surplus: Map<number, number> | undefined;
+  #canceled: CanceledDeliveries | undefined;
+  #incarnation = 1;
+  /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
+  #preparing = 0;
+  /** The highest number of leases that the consumer was ever allowed. */
+  #prefetchPeak: number;
+
+  constructor(
+    core: ClientCore,
+    attachment: Attachment,
+    options: LeaseOptions,
+    owner: LeaseOwner,
+    events: LeaseEvents,
+  ) {
+    this.#core = core;
+    this.#attachment = attachment;
+    this.#options = options;
+    this.#owner = owner;
+    this.#events = events;
+    this.#prefetchPeak = options.share.prefetch;
+    this.jobs = new ConsumerJobs(
+      {
+        nowMs: () => core.nowMs,
+        isHeld: (offset, deliveryCount) => this.held.get(offset) === deliveryCount,
+        send: (lists) => {
+          const { connection, shard } = attachment.session;
+          return connection?.request(
+            { kind: "reportProgress", ...attachment.ids, ...lists },
+            shard,
+          );
+        },
+      },
+      options.jobSettings ?? { maxDeliveries: 0, resultBytesMax: 0 },
+      options.resultSchema,
+    );
+    this.settler = new Settler(core, attachment.session, attachment.partition, this);
+  }
+
+  get partition(): PartitionLocation {
+    return this.#attachment.partition;
+  }
+
+  /** Whether a settle is awaiting its response. */
+  get isSettling(): boolean {
+    return this.settler.isBusy || this.#preparing > 0;
+  }
+
+  /** Whether a sweep would have no lease to extend and no settle to time out. */
+  get isIdle(): boolean {
+    return this.held.size === 0 && !this.isSettling;
+  }
+
+  /** Whether a detach would lose no settle. */
+  get isSettled(): boolean {
+    return this.#preparing === 0 && this.settler.isDone;
+  }
+
+  /** Whether the consumer no longer accepts settles. */
+  get isClosed(): boolean {
+    return this.#isStale(this.#incarnation);
+  }
+
+  /** Whether deliveries from this incarnation can still be settled. */
+  isCurrent(incarnation: number): boolean {
+    return incarnation === this.#incarnation &&
+      (this.#owner.state === "open" || this.#owner.state === "lingering");
+  }
+
+  /** Whether a delivery is still leased, as far as the client knows. */
+  holds(incarnation: number, { offset, deliveryCount }: Delivery): boolean {
+    return this.isCurrent(incarnation) && this.held.get(offset) === deliveryCount;
+  }
+
+  /** Records the deliveries of a push, and passes the new ones on. */
+  receive(payload: Uint8Array): void {
+    const memory = new MessageMemory(payload);
+    visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {
+      if (!this.held.receive(offset, deliveryCount)) return;
+      this.#events.received(
+        new Delivery(
+          this,
+          this.#incarnation,
+          offset,
+          deliveryCount,
+          term,
+          index,
+          publishedAtMs,
+          memory,
+          start,
+          end,
+        ),
+      );
+    });
+    // A consumer that never settles keeps receiving messages as its leases expire, so `held` must
+    // be bounded. Entries older than several times the prefetch cannot still be leased. Use the
+    // highest prefetch: the share shrinks when partitions are added, but existing leases remain.
+    this.held.dropOldest(this.#heldMax);
+  }
+
+  /** Records deliveries that arrive while lingering, to release them later. */
+  receiveSurplus(payload: Uint8Array): void {
+    visitDeliveries(payload, (offset, deliveryCount) => {
+      if (this.held.get(offset) === deliveryCount) return;
+      (this.#surplus ??= new Map()).set(offset, deliveryCount);
+    });
+  }
+
+  /** See `receive()`. */
+  get #heldMax(): number {
+    return Math.max(1_000, 4 * this.#prefetchPeak);
+  }
+
+  /** Accounts for a new share, and for the change that is sent with it. */
+  adjust({ prefetch }: ConsumerShare, { unseen = [], pull = false }: ConsumerChange = {}): void {
+    for (let at = 0; at < unseen.length; at += 2) this.held.remove(unseen[at]!, unseen[at + 1]!);
+    this.#prefetchPeak = Math.max(this.#prefetchPeak, prefetch, pull ? this.held.size + 1 : 0);
+  }
+
+  noticed(notice: PushOf<"jobNotice">): void {
+    this.jobs.noticed(notice, this.#heldMax);
+  }
+
+  /** Whether a message was canceled, as far as the client knows. */
+  isCanceled(offset: number): boolean {
+    return this.#canceled?.has(offset) ?? false;
+  }
+
+  /** See `Delivery.cancelSignal`. */
+  cancelSignalOf(offset: number): AbortSignal {
+    return this.#ownCanceled.signalOf(offset, (offset) => this.#canceledError(offset));
+  }
+
+  get #ownCanceled(): CanceledDeliveries {
+    return this.#canceled ??= new CanceledDeliveries(this.held, this.#options.share.prefetch);
+  }
+
+  #canceledError(offset: number): JobCanceledError {
+    const { queue, number: partition } = this.partition;
+    return new JobCanceledError(formatMessageId({ queue, partition, offset }));
+  }
+
+  canceled(offset: number): void {
+    this.#surplus?.delete(offset);
+    // The broker drops a delivery that is canceled before it is sent, so this one may be unknown.
+    if (this.held.get(offset) === undefined) return;
+    this.#cancel(offset);
+    this.#owner.closeIfLingeringDone();
+    if (this.isIdle) this.#events.idle?.();
+  }
+
+  /** Stops extending the lease of a canceled message. If it is still buffered, it is dropped. */
+  #cancel(offset: number): void {
+    const deliveryCount = this.held.get(offset);
+    if (deliveryCount !== undefined) this.held.remove(offset, deliveryCount);
+    this.#ownCanceled.add(offset, (offset) => this.#canceledError(offset));
+    this.#events.canceled?.();
+  }
+
+  /**
+   * Marks a delivery that will not reach the application. It is released when the consumer
+   * detaches.
+   */
+  letGo({ offset, deliveryCount }: Delivery): void {
+    this.held.remove(offset, deliveryCount);
+    this.#owner.closeIfLingeringDone();
+  }
+
+  /** Settles or extends a delivery; see `Delivery`. */
+  settle(
+    operation: SettleOperation,
+    delivery: Delivery,
+    incarnation: number,
+    options: SettleOptions = plainSettle,
+    result?: Uint8Array,
+  ): Promise<AckResult> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) {
+      return this.#settle(operation, delivery, incarnation, options, result);
+    }
+    const settle = this.#settle.bind(this, operation, delivery, incarnation, options, result);
+    return tracing.settle(operation, delivery, settle);
+  }
+
+  #settle(
+    operation: SettleOperation,
+    delivery: Delivery,
+    incarnation: number,
+    options: SettleOptions,
+    result: Uint8Array | undefined,
+  ): Promise<AckResult> {
+    if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
+      return Promise.reject(this.#staleError(delivery));
+    }
+    return this.#addToBatch(operation, delivery, options, result);
+  }
+
+  /** Settles several deliveries of this consumer in the same way; see `ConsumerBatch`. */
+  settleAll(
+    operation: SettleOperation,
+    deliveries: readonly Delivery[],
+    options: SettleOptions,
+  ): SettlePart[] {
+    const parts: SettlePart[] = [];
+    const canSettle = (delivery: Delivery) =>
+      !this.#core.isClosed && delivery.isCurrent && !this.isCanceled(delivery.offset);
+    let current = deliveries;
+    if (!deliveries.every(canSettle)) {
+      const late = deliveries.filter((delivery) => !canSettle(delivery));
+      const outcome = unsettled((position) => this.#staleError(late[position]!));
+      parts.push({ deliveries: late, position: 0, outcome: Promise.resolve(outcome) });
+      current = deliveries.filter(canSettle);
+    }
+    for (let from = 0, to = 0; from < current.length; from = to) {
+      const batch = this.settler.batchFor(operation, options, this.#attachment.consumerId);
+      to = from + clientLimits.settleCountSoft - batch.count;
+      const part = current.slice(from, to);
+      parts.push({ deliveries: part, position: batch.count, outcome: batch.outcome });
+      for (const { offset, deliveryCount } of part) {
+        this.jobs.settling(offset);
+        batch.add(offset, deliveryCount);
+      }
+    }
+    const { tracing } = this.#core;
+    if (tracing !== undefined) traceSettleAll(tracing, this.partition.queue, operation, parts);
+    return parts;
+  }
+
+  /**
+   * Settles a delivery without creating a promise for it.
+   *
+   * @returns Its batch, or `undefined` if the lease is lost.
+   */
+  settleOffset(
+    operation: SettleOperation,
+    offset: number,
+    deliveryCount: number,
+    options: SettleOptions,
+  ): SettleBatch | undefined {
+    if (this.isClosed) return undefined;
+    const batch = this.settler.batchFor(operation, options, this.#attachment.consumerId);
+    batch.add(offset, deliveryCount);
+    return batch;
+  }
+
+  #isStale(incarnation: number): boolean {
+    return this.#core.isClosed || !this.isCurrent(incarnation);
+  }
+
+  /** The error for a delivery that can no longer be settled. */
+  #staleError({ offset }: Delivery): FlowMQError {
+    if (this.isCanceled(offset)) return this.#canceledError(offset);
+    if (this.#core.isClosed) return new ClientClosedError();
+    return new LeaseExpiredError(this.partition.queue, this.partition.number, offset, this.end);
+  }
+
+  /** Puts a delivery into the batch that is sent at the end of this turn. */
+  #addToBatch(
+    operation: SettleOperation,
+    { offset, deliveryCount }: Pick<Delivery, "offset" | "deliveryCount">,
+    options: SettleOptions,
+    result?: Uint8Array,
+  ): Promise<AckResult> {
+    if (operation !== SettleOperation.extend) this.jobs.settling(offset);
+    const batch = this.settler.batchFor(operation, options, this.#attachment.consumerId);
+    return batch.result(batch.add(offset, deliveryCount, result));
+  }
+
+  /** Acks a delivery and publishes messages atomically; see `Delivery`. */
+  ackAndPublish(
+    delivery: Delivery,
+    incarnation: number,
+    messages: readonly MessageToQueue<MessageBody>[],
+    jobResult?: Uint8Array,
+  ): Promise<AckResult> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) {
+      return this.#ackAndPublish(delivery, incarnation, jobResult, messages);
+    }
+    const ack = this.#ackAndPublish.bind(this, delivery, incarnation, jobResult);
+    return tracing.ackAndPublish(delivery, messages, ack);
+  }
+
+  async #ackAndPublish(
+    delivery: Delivery,
+    incarnation: number,
+    jobResult: Uint8Array | undefined,
+    messages: readonly MessageToQueue<MessageBody>[],
+  ): Promise<AckResult> {
+    if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
+      throw this.#staleError(delivery);
+    }
+    let result: Promise<AckResult>;
+    this.#preparing++;
+    try {
+      const prepared = await prepareMessages(this.#core, messages, delivery);
+      // If the consumer is closing, `close()` waits for this ack, because it started earlier.
+      const isOver = incarnation !== this.#incarnation || this.#owner.state === "closed";
+      if (this.#core.isClosed || isOver) throw this.#staleError(delivery);
+      this.jobs.settling(delivery.offset);
+      result = this.settler.ackAndPublish(
+        delivery,
+        prepared,
+        this.#attachment.consumerId,
+        jobResult,
+      );
+    } finally {
+      this.#preparing--;
+      this.#owner.detachIfSettled();
+    }
+    return await result;
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#core.pause(ms, this.#core.cluster.closed);
+  }
+
+  /** Extends leases and times out acks. Runs ten times per second. */
+  sweep(nowMs: number): void {
+    this.#extendLeases(nowMs);
+    this.jobs.sweep(nowMs);
+    this.settler.sweep(nowMs);
+  }
+
+  #extendLeases(nowMs: number): void {
+    if (this.#owner.state !== "open" && this.#owner.state !== "lingering") return;
+    // Without a connection, extensions would only queue up and arrive too late.
+    if (this.#attachment.session.connection === undefined) return;
+    const incarnation = this.#incarnation;
+    const due = this.#options.renewer.due(nowMs, this.held);
+    if (due.length > 0) this.#releaseSurplus();
+    for (const offset of due) {
+      const deliveryCount = this.held.get(offset)!;
+      const held = { offset, deliveryCount };
+      this.#addToBatch(SettleOperation.extend, held, plainSettle).catch((error) => {
+        const isLost = error instanceof LeaseExpiredError && incarnation === this.#incarnation;
+        if (isLost) this.held.remove(offset, deliveryCount);
+      });
+    }
+  }
+
+  /**
+   * Releases the messages in `#surplus` now. The detach would also requeue them, but a long job
+   * could delay it until their leases expire, which counts as a failure.
+   */
+  #releaseSurplus(): void {
+    for (const [offset, deliveryCount] of this.#surplus ?? []) {
+      this.#addToBatch(SettleOperation.return, { offset, deliveryCount }, plainSettle)
+        .catch(() => {});
+    }
+    this.#surplus = undefined;
+  }
+
+  settling(): void {
+    this.#events.settling?.();
+  }
+
+  sending(): void {
+    this.jobs.flush();
+  }
+
+  settled(batch: SettleBatch, settled: Settled): void {
+    for (let i = 0; i < batch.count; i++) {
+      if (settled.statuses[i] === SettleStatus.canceled) this.#cancel(batch.offsets[i]!);
+    }
+    if (batch.operation !== SettleOperation.extend) {
+      for (let i = 0; i < batch.count; i++) {
+        this.held.remove(batch.offsets[i]!, batch.deliveryCounts[i]!);
+        this.jobs.settled(batch.offsets[i]!);
+      }
+    }
+    const { renewer } = this.#options;
+    batch.complete(this.partition, settled, (...delivery) => renewer.expiryReason(...delivery));
+    this.#owner.closeIfLingeringDone();
+    this.#afterSettle();
+    if (this.isIdle) this.#events.idle?.();
+  }
+
+  rejected(batch: SettleBatch, error: FlowMQError): void {
+    batch.fail(() =>
+      asQueueError(this.partition.queue, withMaybeApplied(error, batch.attemptsInDoubt > 0))
+    );
+    this.#afterSettle();
+  }
+
+  timedOut(batch: SettleBatch): void {
+    if (batch.operation !== SettleOperation.extend) this.#stopRenewing(batch);
+    const { requestTimeoutMs } = this.#core.settings;
+    const details = {
+      maybeApplied: batch.attemptsInDoubt > 0,
+      cause: batch.rejection ?? this.#attachment.session.lastError,
+    };
+    const queue = JSON.stringify(this.partition.queue);
+    batch.fail((offset) =>
+      new RequestTimeoutError(
+        `settle message ${offset} of queue ${queue}`,
+        requestTimeoutMs,
+        details,
+      )
+    );
+    this.#afterSettle();
+  }
+
+  /**
+   * Stops extending the leases of a batch that timed out. The application is done with these
+   * messages, so extensions would only delay their redelivery.
+   */
+  #stopRenewing({ offsets, deliveryCounts }: SettleBatch): void {
+    for (const [i, offset] of offsets.entries()) {
+      this.#options.renewer.stopRenewing(offset, deliveryCounts[i]!);
+    }
+  }
+
+  consumerLost(error: FlowMQError): void {
+    this.#owner.consumerLost(error);
+  }
+
+  /** Called when a settle is no longer pending. */
+  #afterSettle(): void {
+    this.#attachment.followMove();
+    this.#owner.detachIfSettled();
+  }
+
+  /** Forgets all leases. The cluster redelivers their messages. */
+  startIncarnation(): void {
+    this.settler.seal();
+    this.#incarnation++;
+    this.held.clear();
+    // Offsets may be reused if the cluster was restored meanwhile.
+    this.#canceled = undefined;
+  }
+}
+
+/** Reports a missing partition as a missing queue, which is what the application named. */
+export function asQueueError(queue: string, error: FlowMQError): FlowMQError {
+  const isDeleted = error.code === ErrorCode.partitionNotFound ||
+    error.code === ErrorCode.queueNotFound;
+  if (!isDeleted) return error;
+  return new QueueNotFoundError(queue, { maybeApplied: error.maybeApplied, cause: error });
+}
