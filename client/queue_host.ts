@@ -77,6 +77,6 @@ export class QueueHost {
    * to the next queue with this name.
    */
   deleted(queue: string): void {
-    this.#publishers.get(queue)?.leave();
+    this.#publishers.get(queue)?.closeIfUnused();
   }
 }

@@ -309,7 +309,7 @@ export class Consumer<Value = unknown>
   async #exitLoop(
     current: Delivery | ConsumerBatch | undefined,
   ): Promise<IteratorResult<Delivery<Value>, undefined>> {
-    if (!this.#isStopped) current?.leave(this.#maxDeliveries);
+    if (!this.#isStopped) current?.nackOnLoopExit(this.#maxDeliveries);
     await this.#closeFor(LOOP_EXITED);
     return done;
   }
@@ -333,7 +333,7 @@ export class Consumer<Value = unknown>
   stop(): void {
     this.#isStopped = true;
     if (this.#isEnded) return;
-    for (const delivery of this.#buffer.empty()) delivery.letGo();
+    for (const delivery of this.#buffer.empty()) delivery.releaseOnDetach();
     this.#linger();
   }
 

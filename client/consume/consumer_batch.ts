@@ -132,13 +132,13 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
   }
 
   /**
-   * Called when the application leaves its loop during this batch; see `Delivery.leave()`.
+   * Called when the application leaves its loop during this batch; see `Delivery.nackOnLoopExit()`.
    *
    * @ignore
    */
-  leave(maxDeliveries?: number): void {
+  nackOnLoopExit(maxDeliveries?: number): void {
     if (this.#isSettleRequested) return;
-    for (const delivery of this.deliveries) delivery.leave(maxDeliveries);
+    for (const delivery of this.deliveries) delivery.nackOnLoopExit(maxDeliveries);
   }
 
   #throwFor(failures: ReadonlyMap<Delivery<Value>, FlowMQError>): void {

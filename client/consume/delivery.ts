@@ -102,7 +102,7 @@ export interface DeliverySource {
   pause(ms: number): Promise<void>;
   isCurrent(incarnation: number): boolean;
   holds(incarnation: number, delivery: Delivery): boolean;
-  letGo(delivery: Delivery): void;
+  releaseOnDetach(delivery: Delivery): void;
   isCanceled(offset: number): boolean;
   cancelSignalOf(offset: number): AbortSignal;
   settle(
@@ -493,7 +493,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @ignore
    */
-  get said(): SettleOperation | undefined {
+  get settleOperation(): SettleOperation | undefined {
     return this.#hasFailed ? undefined : this.#requestedOperation;
   }
 
@@ -521,8 +521,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @ignore
    */
-  letGo(): void {
-    this.#source.letGo(this);
+  releaseOnDetach(): void {
+    this.#source.releaseOnDetach(this);
   }
 
   /**
@@ -531,8 +531,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @ignore
    */
-  leave(maxDeliveries?: number): void {
-    if (this.said !== undefined || !this.isHeld) return;
+  nackOnLoopExit(maxDeliveries?: number): void {
+    if (this.settleOperation !== undefined || !this.isHeld) return;
     // A `break` is indistinguishable from an error. With `maxDeliveries: 1`, a nack would
     // dead-letter a message that may never have been processed.
     if (maxDeliveries === 1 && this.deliveryCount === 1) {

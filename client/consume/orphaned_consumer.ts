@@ -9,7 +9,7 @@ import { asFlowMQError, needsAttach } from "../common/errors.ts";
 
 /** Retries in the background, until the cluster responds or the session ends. */
 export function detachOrphan(session: Session, consumerId: number, partitionId: number): void {
-  const leave = (): void => session.remove(member);
+  const remove = (): void => session.remove(member);
   const member: SessionMember = {
     attaching() {},
     down() {},
@@ -17,15 +17,15 @@ export function detachOrphan(session: Session, consumerId: number, partitionId: 
       const connection = session.connection!;
       const { id: sessionId, shard } = session;
       connection.request({ kind: "detachConsumer", sessionId, consumerId, partitionId }, shard)
-        .then(leave, (thrown) => {
+        .then(remove, (thrown) => {
           const error = asFlowMQError(thrown);
           if (needsAttach(error)) session.reattach(connection, error);
-          else leave();
+          else remove();
         });
     },
-    sessionExpired: leave,
-    denied: leave,
-    clusterReplaced: leave,
+    sessionExpired: remove,
+    denied: remove,
+    clusterReplaced: remove,
   };
   session.add(member);
 }

@@ -266,7 +266,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
    * Marks a delivery that will not reach the application. It is released when the consumer
    * detaches.
    */
-  letGo({ offset, deliveryCount }: Delivery): void {
+  releaseOnDetach({ offset, deliveryCount }: Delivery): void {
     this.held.remove(offset, deliveryCount);
     this.#owner.closeIfLingeringDone();
   }

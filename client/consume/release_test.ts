@@ -41,7 +41,7 @@ Deno.test("release() requeues a message with a delay and a reason, and never thr
     [release, [1], undefined, undefined],
     [release, [2], 1_000, undefined],
   ]);
-  d.leave();
+  d.nackOnLoopExit();
   await client.close();
   assertEquals((await a.release()).failure === undefined, false, "the client is closed");
 });

@@ -452,7 +452,7 @@ export class PartitionProducer implements SessionMember {
   }
 
   /** Leaves the session while idle. The partition's next producer continues the sequence. */
-  leave(): void {
+  leaveSession(): void {
     this.session.saveSequence(this.partition.partitionId, this.#window.nextSequence);
     this.session.remove(this);
   }

@@ -160,12 +160,12 @@ export class Publisher implements ProducerEvents, ClientPart {
   #capacityWaiters: (() => void)[] = [];
   /** The last time that a message was pending. */
   #usedAtMs: number;
-  readonly #onLeft: () => void;
+  readonly #onClosed: () => void;
 
-  /** `onLeft` is called when the publisher ends, usually after a long idle time. */
-  constructor(core: ClientCore, queue: string, onLeft: () => void) {
+  /** `onClosed` is called when the publisher ends, usually after a long idle time. */
+  constructor(core: ClientCore, queue: string, onClosed: () => void) {
     this.#core = core;
-    this.#onLeft = onLeft;
+    this.#onClosed = onClosed;
     this.#usedAtMs = core.nowMs;
     this.#queue = queue;
     // Start at a random partition. Otherwise all low-volume clients would use the first one.
@@ -342,7 +342,7 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   #leaveWhenIdle(nowMs: number): void {
     if (this.#isInUse) this.#usedAtMs = nowMs;
-    if (nowMs - this.#usedAtMs > clientLimits.publisherIdleMs) this.leave();
+    if (nowMs - this.#usedAtMs > clientLimits.publisherIdleMs) this.closeIfUnused();
   }
 
   isBusy(): boolean {
@@ -358,16 +358,16 @@ export class Publisher implements ProducerEvents, ClientPart {
    * Ends the publisher, unless a message is pending. The queue's next publisher looks up the queue
    * again and continues the sequence numbers.
    */
-  leave(): void {
+  closeIfUnused(): void {
     if (this.#isInUse) return;
     this.#reportBlocked();
     this.#core.parts.delete(this);
     this.#unbind();
-    this.#onLeft();
+    this.#onClosed();
   }
 
   #unbind(): void {
-    for (const producer of this.#producers.splice(0)) producer.leave();
+    for (const producer of this.#producers.splice(0)) producer.leaveSession();
     this.#core.queues.evict(this.#queue);
   }
 
@@ -755,7 +755,7 @@ export class Publisher implements ProducerEvents, ClientPart {
    */
   #requeueUnsent(unsent: readonly Unsent[]): void {
     for (const producer of this.#retired) producer.finish();
-    for (const producer of this.#producers) producer.leave();
+    for (const producer of this.#producers) producer.leaveSession();
     const { nowMs } = this.#core;
     this.#isLostAgain = nowMs - this.#lostAtMs < clientLimits.backoff.msMax;
     this.#lostAtMs = nowMs;

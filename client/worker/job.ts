@@ -118,7 +118,7 @@ export class Job implements SettleObserver {
     if (nowMs >= this.#endedMs + unwindMs) return this.abandon();
     if (this.#end !== undefined) return;
     const { delivery } = this;
-    if (delivery.said === undefined && !delivery.isHeld) {
+    if (delivery.settleOperation === undefined && !delivery.isHeld) {
       const { queue, partition, offset } = delivery;
       this.end("leaseLost", new LeaseExpiredError(queue, partition, offset), nowMs);
     } else if (nowMs >= this.#startedMs + timeoutMs) {
@@ -229,11 +229,13 @@ export class Job implements SettleObserver {
       return { count: countOf(operation), ...thrown };
     }
     if (operation !== SettleOperation.ack) {
-      delivery.letGo();
+      delivery.releaseOnDetach();
       return { count: "lost", error: failure, ...thrown };
     }
     // A plain ack that timed out in an outage is safe to repeat.
-    if (delivery.said === SettleOperation.ack && failure instanceof RequestTimeoutError) {
+    if (
+      delivery.settleOperation === SettleOperation.ack && failure instanceof RequestTimeoutError
+    ) {
       const result = await this.#try(() => delivery.ack(), "acked");
       return thrown.error === failure ? result : { ...result, ...thrown };
     }
@@ -292,7 +294,7 @@ export class Job implements SettleObserver {
       return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));
     }
     // Stop extending the lease so that it expires, or the message would never be redelivered.
-    this.delivery.letGo();
+    this.delivery.releaseOnDetach();
     return { count: "lost", error };
   }
 }

@@ -193,7 +193,7 @@ class Worker implements ClientPart, JobHost {
     this.#source = new JobSource(core, queue, options, {
       received: (delivery, partition) => {
         this.#wake();
-        if (this.#isStopping) return delivery.letGo();
+        if (this.#isStopping) return delivery.releaseOnDetach();
         this.#waiting.push({ delivery, partition, sinceMs: this.#sweptMs });
         this.#startSoon();
       },
@@ -284,7 +284,7 @@ class Worker implements ClientPart, JobHost {
 
   #start({ delivery, partition }: WaitingMessage, nowMs: number): void {
     // The previous handler may have stopped the worker.
-    if (this.#isStopping) delivery.letGo();
+    if (this.#isStopping) delivery.releaseOnDetach();
     // The lease may have been lost while the message waited.
     if (!delivery.isHeld) {
       this.#source.ended(partition);
@@ -366,7 +366,7 @@ class Worker implements ClientPart, JobHost {
   #stop(): void {
     if (this.#isStopping) return;
     this.#isStopping = true;
-    for (const { delivery } of this.#waiting.splice(0)) delivery.letGo();
+    for (const { delivery } of this.#waiting.splice(0)) delivery.releaseOnDetach();
     this.#source.end();
     if (this.#jobs.size === 0) this.#idle.resolve();
     this.#stopping.resolve();

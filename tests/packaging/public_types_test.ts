@@ -52,7 +52,12 @@ Deno.test("the published types have every public member of 0.4.0, and no interna
   const types = await runProgram(Deno.execPath(), ["eval", "--no-lock", script]);
   const ignored = types.matchAll(/@ignore\s+\*\/\n +(?! |constructor)(.*)/g);
   assertEquals(Array.from(ignored, ([, member]) => member), []);
-  assertEquals(types.match(/\b(ClientCore|QueueHost|MessageMemory|letGo)\b/g), null);
+  assertEquals(
+    types.match(
+      /\b(ClientCore|QueueHost|MessageMemory|releaseOnDetach|nackOnLoopExit|settleOperation)\b/g,
+    ),
+    null,
+  );
 
   const released = publicMembers(await Deno.readTextFile(`${releasedFolder}/0.4.0.d.ts`));
   assertEquals(released.some(([name, member]) => name === "Queue" && member === "work"), true);
