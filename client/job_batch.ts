@@ -173,7 +173,7 @@ export class JobBatch {
   #duplicateError(): FlowMQError {
     return new FlowMQError(
       `Cannot add to batch ${this.id}: it already had this deduplication key, and is sealed or has ` +
-        "finished. Check batch.duplicate after createBatch()",
+        "finished. Check batch.duplicate after client.batches.create()",
       { code: ErrorCode.batchSealed },
     );
   }

@@ -142,8 +142,11 @@ export class Queue<
   }
 
   /**
-   * Publishes several messages. Messages for the same partition are stored atomically if they fit
-   * into one batch (65,536 messages, 8 MiB). Messages without a key all go to one partition.
+   * Publishes several messages. Messages without a key all go to one partition.
+   *
+   * The call is atomic per partition, up to 65,536 messages and 8 MiB, with two exceptions. A message
+   * over the queue's `messageBytesMax` fails the call, but the others are still stored. With
+   * `failWhenFull`, the batch may also be stored in part.
    *
    * @param messages The messages, in the order to store them.
    * @param options Timeout and abort signal.

@@ -76,7 +76,7 @@ export interface CreateBatchOptions extends WaitOptions {
   readonly expiresInMs?: number | undefined;
 }
 
-/** Options for `batches()`. */
+/** Options for `client.batches.list()`. */
 export interface ListBatchesOptions extends WaitOptions {
   /** Only batches that are `open` or `sealed`. @default {false} */
   readonly unfinished?: boolean | undefined;

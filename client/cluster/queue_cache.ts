@@ -89,7 +89,7 @@ function warnOfTopicName(name: string): void {
   warnOnce(
     `queue named ${name}`,
     `created a plain queue named ${JSON.stringify(name)}, which blocks the topic of that name. ` +
-      "If you meant the topic, delete the queue and call createTopic()",
+      "If you meant the topic, delete the queue and call client.topics.create()",
   );
 }
 

@@ -16,7 +16,7 @@ export async function checkJoinable(
   ticket: string,
   options: WaitOptions,
 ): Promise<void> {
-  // Unlike `batch()`, this rejects a plain batch id.
+  // Unlike `batches.status()`, this rejects a plain batch id.
   const { id } = client.batches.open(ticket);
   const status = await client.batches.status(ticket, options).catch((error) => {
     // Adding members needs no permission on the completion queue.
