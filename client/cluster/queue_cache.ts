@@ -93,12 +93,18 @@ function warnOfTopicName(name: string): void {
   );
 }
 
+interface Entry {
+  readonly info: QueueInfo;
+  readonly atMs: number;
+  isRefreshing?: boolean;
+}
+
 export class QueueCache {
   /** Set by a front end that publishes to other users' reply queues, and never consumes them. */
   findsForReply = false;
   readonly #shards: Shards;
   readonly #clock: Clock;
-  readonly #entries = new Map<string, { readonly info: QueueInfo; readonly atMs: number }>();
+  readonly #entries = new Map<string, Entry>();
 
   constructor(shards: Shards, clock: Clock) {
     this.#shards = shards;
@@ -134,6 +140,18 @@ export class QueueCache {
     // The queue is not ready yet. Send a `createQueue` too, because its response waits until it is.
     if (queue.state === "creating") return await this.#createImplicitly(name, options);
     return this.#store(queue);
+  }
+
+  /** Refreshes an entry in the background if it is at least `ageMs` old. Errors leave it as it is. */
+  refreshIfOlder(name: string, ageMs: number): void {
+    const known = this.#entries.get(name);
+    if (known === undefined || known.isRefreshing || this.#clock.monotonic() - known.atMs < ageMs) {
+      return;
+    }
+    known.isRefreshing = true;
+    this.request("look up", { kind: "findQueue", name }, {}).then((queue) => {
+      if (this.#entries.get(name) === known && queue.id === known.info.id) this.#store(queue);
+    }, () => {}).finally(() => known.isRefreshing = false);
   }
 
   /** Like `refresh`, for reports. The partition of a topic would look like an empty queue in them. */

@@ -71,6 +71,13 @@ const receiveOptionNames: OptionNames<ReceiveOptions> = [
  */
 const NON_EMPTY_CACHE_MS = 500;
 
+/**
+ * Nothing notifies a receiver of added partitions. It refreshes the queue's info at this age, and
+ * repeats a long poll at this interval to include them.
+ */
+const INFO_AGE_MS_MAX = 1_000;
+const POLL_MS_MAX = 5_000;
+
 /** The delay before looking up a moving partition again. */
 const MOVING_MS = 50;
 
@@ -119,6 +126,7 @@ export class Receiver {
     let polledId: number | undefined;
     for (;;) {
       const queue = await queues.find(this.#queue, wait, "consume");
+      queues.refreshIfOlder(this.#queue, INFO_AGE_MS_MAX);
       try {
         const isOnly: boolean = queue.partitions.length === 1 && !hasPolled;
         const partition = this.#next(queue, polledId) ??
@@ -144,7 +152,11 @@ export class Receiver {
         // Keep the first reported partition for this call: many concurrent polls may report the
         // same one, which then has a message for each, and the shared list would offer it only
         // once.
-        [polledId, ...this.#nonEmpty] = await this.#await(queue, leftMs, wait);
+        [polledId, ...this.#nonEmpty] = await this.#await(
+          queue,
+          Math.min(leftMs, POLL_MS_MAX),
+          wait,
+        );
         this.#nonEmptySinceMs = this.#core.nowMs;
         hasPolled = true;
       } catch (error) {

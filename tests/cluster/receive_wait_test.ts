@@ -57,3 +57,25 @@ Deno.test("concurrent long polls are served together, and wake at once for the n
     assert(cluster.now() - startMs < 2_000);
   }
 });
+
+Deno.test("a receiver gets the messages of partitions that another client has added", async () => {
+  await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await using other = await cluster.connect();
+  await client.createQueue("jobs");
+  const jobs = client.queue("jobs");
+  assertEquals(await jobs.receive({ waitMs: 0 }), []);
+  await other.editQueue("jobs", { partitions: 4 });
+  await Promise.all(
+    Array.from({ length: 16 }, (_, i) => other.queue("jobs").publish("a", { key: `k${i}` })),
+  );
+  const startMs = cluster.now();
+  for (let left = 16; left > 0;) {
+    const messages = await cluster.advanceDuring(jobs.receive({ max: 16, waitMs: 60_000 }));
+    assert(messages.length > 0, `${left} messages were not received`);
+    await jobs.settle(messages.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
+    left -= messages.length;
+  }
+  assert(cluster.now() - startMs < 20_000);
+});
