@@ -8,7 +8,7 @@ import type { ListedNode, MemberList } from "../../queue/format/member_list.ts";
 import { type ClusterMetadata, ErrorCode, type NodeStatus } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
+import { checkOptionNames, type OptionNames, rejectDryRun } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { compareReplicas, type ShardComparison } from "./comparison.ts";
 import { type MovedPartition, spreadQueues } from "./move_queue.ts";
@@ -118,6 +118,7 @@ export class ClusterAdmin {
    *   unreachable.
    */
   async edit(options: EditClusterOptions): Promise<void> {
+    rejectDryRun("change the cluster", options);
     checkOptionNames("change the cluster", options, editClusterOptionNames);
     const { shards } = options;
     const request = { kind: "editCluster", shards } as const;
@@ -138,6 +139,7 @@ export class ClusterAdmin {
    * @throws {RequestTimeoutError} when the request times out.
    */
   async drainNode(nodeId: number, options: DrainOptions = {}): Promise<void> {
+    rejectDryRun("drain a node", options);
     checkOptionNames("drain a node", options, drainOptionNames);
     const { end = false } = options;
     const request = { kind: "drainNode", node: nodeId, isDrained: !end } as const;
