@@ -33,7 +33,8 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly create: (host: FeatureHost) => State;
   /**
    * Whether the queue's settings call for the state. This only creates it; `isUnused` discards it.
-   * `null` if only `Features.ensure` creates it.
+   * `null` if only `Features.ensure` creates it. An old setting may be on at any feature level, so a
+   * new feature that uses one must record nothing until `host.shard.level` has that feature.
    */
   readonly isEnabled: ((identity: PartitionIdentity) => boolean) | null;
   /** Whether a restore skips its parts unless it is enabled. */
