@@ -75,7 +75,7 @@ const NON_EMPTY_CACHE_MS = 500;
  * Nothing notifies a receiver of added partitions. It refreshes the queue's info at this age, and
  * repeats a long poll at this interval to include them.
  */
-const INFO_AGE_MS_MAX = 1_000;
+const INFO_AGE_MS_MAX = 4_000;
 const POLL_MS_MAX = 5_000;
 
 /** The delay before looking up a moving partition again. */
