@@ -64,6 +64,12 @@ async function exportsOf(module: string): Promise<Declaration[]> {
   });
 }
 
+/** Members that every release marked `@ignore` and left out of its docs. */
+const renamedInternals: Record<string, string> = {
+  Delivery: '"said" | "letGo" | "leave"',
+  ConsumerBatch: '"leave"',
+};
+
 /** Lines that compile only if programs written against the released type still work. */
 function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
   const [released, today] = [`R.${name}${typeArguments}`, `T.${name}${typeArguments}`];
@@ -79,7 +85,7 @@ function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
     } else if (kind === "typeAlias") {
       check(today, `Upgraded<${released}>`);
     } else {
-      check("never", `Lost<${released}, ${today}>`);
+      check(renamedInternals[name] ?? "never", `Lost<${released}, ${today}>`);
       check(`Arguments<Kept<${released}, ${today}>>`, `UpgradedArguments<${released}>`);
       if (name.endsWith("Options")) check(today, `Upgraded<${released}>`);
     }
