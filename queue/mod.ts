@@ -155,3 +155,4 @@ export {
 } from "./format/job_status.ts";
 export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
 export { ANY_JOB } from "./features/job_table.ts";
+export { batchBytes, type MemoryCost } from "./memory/memory_costs.ts";

@@ -173,6 +173,10 @@ export interface NodeRuntime extends ClientRuntime {
   readonly processId: number;
   /** Bytes of memory the process holds, for the status page. */
   memoryBytes(): number;
+  /** The memory of the process's cgroup, or else of the machine. @default {no limit} */
+  readonly memoryBytesMax?: number;
+  /** Runs a full garbage collection in this thread. */
+  collectGarbage?(): void;
   /** Returns free memory, which the allocator keeps for reuse, to the operating system. */
   giveBackMemory?(): void;
   /**

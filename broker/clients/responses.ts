@@ -20,6 +20,7 @@ import {
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Outcome } from "../common/running_shard.ts";
+import type { Shortage } from "../cluster/backpressure.ts";
 
 /** The outcome of an applied command. */
 export type Applied = Outcome & { readonly kind: "applied" };
@@ -122,13 +123,8 @@ export function rejectOverloaded(link: ClientLink, frame: Frame): void {
   );
 }
 
-/** Rejects a publish because the disks of `nodes` are nearly full. */
-export function rejectDiskFull(link: ClientLink, frame: Frame, nodes: readonly NodeId[]): void {
-  const subject = nodes.length === 1
-    ? `disk of node ${nodes[0]} is`
-    : `disks of nodes ${nodes} are`;
-  const message = `The ${subject} nearly full: publishes are rejected until space is freed. ` +
-    "Existing messages can still be consumed";
+/** Rejects a request for lack of disk space or memory. */
+export function rejectShortage(link: ClientLink, frame: Frame, { message }: Shortage): void {
   rejectRequest(link, frame, "diskFull", message);
 }
 

@@ -1,6 +1,6 @@
 /**
  * The state that a node derives from its peers' announcements: the cluster clock, the common
- * feature level, and free disk space.
+ * feature level, and free disk space and memory.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { ClusterClock } from "./cluster_clock.ts";
 import { FeatureLevels, supportedLevelOf } from "./feature_levels.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Members } from "./members.ts";
-import { DiskCapacity } from "./disk_capacity.ts";
+import { ClusterCapacity } from "./cluster_capacity.ts";
 import type { Rounds } from "../common/rounds.ts";
 
 /** How often a node checks the clocks. */
@@ -21,7 +21,7 @@ const CLOCK_CHECK_MS = 1_000;
 export class ClusterView {
   readonly clusterClock: ClusterClock;
   readonly levels: FeatureLevels;
-  readonly diskCapacity: DiskCapacity;
+  readonly capacity: ClusterCapacity;
   readonly #ports = new Map<NodeId, Pick<PeerState, "clientPorts" | "httpPort">>();
 
   /**
@@ -38,8 +38,8 @@ export class ClusterView {
   ) {
     this.clusterClock = new ClusterClock(nodeId, () => members.settledCount, clock, log);
     this.levels = new FeatureLevels(members, level);
-    this.diskCapacity = new DiskCapacity((node) => node === nodeId || isConnected(node));
-    members.watch(() => this.diskCapacity.keep(members.ids));
+    this.capacity = new ClusterCapacity((node) => node === nodeId || isConnected(node));
+    members.watch(() => this.capacity.keep([nodeId, ...members.ids]));
   }
 
   /** Starts updating the cluster clock. */
@@ -50,7 +50,8 @@ export class ClusterView {
   /** Handles a peer's node state. */
   onNodeState(from: NodeId, nodeState: PeerState): void {
     const { isDiskLow, diskRoomBytes, clockMs = 0 } = nodeState;
-    this.diskCapacity.record(from, isDiskLow, diskRoomBytes);
+    this.capacity.record(from, isDiskLow, diskRoomBytes);
+    this.capacity.recordMemory(from, nodeState.isMemoryLow, nodeState.stateBytesMax);
     this.levels.record(from, nodeState);
     this.#ports.set(from, nodeState);
     // Newer versions are polled for their clock instead, so that the age of the reading is known.

@@ -17,8 +17,9 @@ import type { Logger } from "../common/logger.ts";
 import type { Members } from "./members.ts";
 import type { ShardObserver } from "../common/observer.ts";
 import type { PeerLogin } from "../common/peer_login.ts";
-import type { DiskCapacity } from "./disk_capacity.ts";
+import type { ClusterCapacity } from "./cluster_capacity.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
+import type { NodeMemory } from "../common/node_memory.ts";
 
 export interface LocalReplicas {
   /** The cluster's initial shard count; 0 while unknown. */
@@ -53,8 +54,9 @@ export interface ShardHost {
   readonly levels: FeatureLevels;
   /** Free space on this node's disk. */
   readonly disk: DiskSpace;
-  /** Free space on the disks of all nodes. */
-  readonly diskCapacity: DiskCapacity;
+  readonly memory: NodeMemory;
+  /** The disk space and memory of all nodes. */
+  readonly capacity: ClusterCapacity;
 
   // Node operations.
 

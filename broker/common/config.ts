@@ -9,7 +9,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { SegmentedLogOptions } from "../../storage/mod.ts";
 import { frameBytesMax } from "../../wire/mod.ts";
 import type { Renewable } from "../../runtime/renewable.ts";
-import type { Address, ServerTls } from "../../runtime/runtime.ts";
+import type { Address, NodeRuntime, ServerTls } from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { NODE_ID_MAX } from "./replica_id.ts";
 import type { Logger } from "./logger.ts";
@@ -116,6 +116,8 @@ export interface NodeConfig {
    * nodes has less. @default {64 MiB}
    */
   readonly diskReserveBytes?: number;
+  /** The memory that the process may use: see `memory_budgets.ts`. @default {that of the runtime} */
+  readonly memoryLimitBytes?: number;
   /**
    * Keeps the cluster at the previous release's feature level until a client calls `finishUpgrade`.
    * One node is enough. It does not lower a level that the log already has.
@@ -171,6 +173,14 @@ export const DEFAULT_LIMITS: ShardLimits = {
 
 /** The default of {@linkcode NodeConfig.diskReserveBytes}. */
 export const DISK_RESERVE_BYTES: number = 64 << 20;
+
+/** The memory that a node may use; `Infinity` if it is unknown. */
+export function memoryLimitOf(
+  config: Pick<NodeConfig, "memoryLimitBytes">,
+  runtime: Pick<NodeRuntime, "memoryBytesMax">,
+): number {
+  return config.memoryLimitBytes ?? runtime.memoryBytesMax ?? Infinity;
+}
 
 /** The highest configurable message size. The rest of the frame needs space too. */
 export const MESSAGE_BYTES_MAX: number = frameBytesMax / 2;

@@ -5,7 +5,7 @@
  * reserve. With less free space than that, the disk is low:
  *
  * - Once a majority of disks is low, publishes are rejected; deliveries and acks continue
- *   (`disk_capacity.ts`).
+ *   (`cluster_capacity.ts`).
  * - Snapshots are taken early, because the space of acked messages is reclaimed only after one
  *   (`snapshot_manager.ts`).
  * - A node that is not needed for the quorum stops accepting entries before its reserve is used up,

@@ -94,10 +94,8 @@ export interface RunningShard extends ReplicaName, LogDates {
 
   // Commands.
 
-  /**
-   * Whether messages can be published: the shard is not overloaded, and a majority has disk space.
-   */
-  readonly canPublish: boolean;
+  /** Whether the shard is not overloaded, and a partition has disk space and memory for a message. */
+  canPublish(partitionId: number): boolean;
   /**
    * Proposes a command.
    *

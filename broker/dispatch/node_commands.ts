@@ -29,6 +29,15 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     );
   }
   if (shard.backups.defer(() => proposeForNode(link, frame, shard))) return;
+  // A transfer with the last id 0 only asks for the partition's mark.
+  if (command.kind === "transfer" && command.lastId > 0) {
+    const { partitionId, count, details } = command;
+    const bytes = shard.backpressure.batchBytes(partitionId, count, details?.hasOptions ?? false);
+    const refused = shard.backpressure.memoryShortage(partitionId, bytes)?.message;
+    if (refused !== undefined) {
+      return link.send(encodeCommandReply(frame.correlationId, { refused }));
+    }
+  }
   const activates = command.kind === "createPartition" &&
     shard.machine.arrived(command.partitionId).length > 0;
   shard.propose(frame.payload, (outcome) => {

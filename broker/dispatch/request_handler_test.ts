@@ -36,6 +36,7 @@ function fullQueue(hasBegunTerm: boolean) {
       identity: () => undefined,
     },
     access: { isOpen: true },
+    backpressure: { batchBytes: () => 0, memoryShortage: () => undefined, reserve: () => {} },
     propose: () => void counts.proposed++,
   } as unknown as Shard;
   const clients = new ShardClients(shard, {} as ShardHost);
@@ -43,7 +44,6 @@ function fullQueue(hasBegunTerm: boolean) {
   const context = {
     shards: { get: () => shard },
     shardCount: () => 1,
-    diskCapacity: { blockingNodes: () => [] },
     limits: { messageBytesMax: 1_000 },
     clock: { monotonic: () => 0 },
   } as unknown as RequestHost;
@@ -91,7 +91,7 @@ Deno.test("a consumer is not attached over a connection that is losing its sessi
   const waiting: OutcomeCallback[] = [];
   const shard = {
     leading: true,
-    machine: { access: new AccessTable() },
+    machine: { access: new AccessTable(), memoryCostOf: () => undefined },
     access: { isOpen: true },
     proposeCommand({ kind }: EncodableCommand, done: OutcomeCallback) {
       proposed.push(kind);

@@ -49,6 +49,7 @@ import type { MeasureRequest } from "../shard/shard_measures.ts";
 import { NodeThread, type ThreadMeasures } from "../threads/node_thread.ts";
 import { ShardThreads } from "../threads/shard_threads.ts";
 import { betweenThreads } from "../threads/thread_connection.ts";
+import { stateCounters } from "../common/node_memory.ts";
 
 /** How often the node sends its clock reading to its peers. */
 const CLOCK_ANNOUNCE_MS = 10_000;
@@ -238,11 +239,13 @@ class Node implements RunningNode {
     const leaderMoved = (shard: number, leader: NodeId) => {
       this.#nodeRelays.outgoing.leaderMoved(shard, leader);
     };
+    const counters = stateCounters(config.threads ?? 1);
     if ((config.threads ?? 1) > 1) {
       const { shards = identity.firstShards } = directory.meta;
       this.#threads = new ShardThreads(config, runtime, shards, {
         log,
         members,
+        stateCounters: counters,
         relayed: (thread, frame) => this.#threadRelays!.receive(thread, frame),
         send: (to, parts) => peers.sendRaft(to, parts),
         changed: ({ id, leader, isQuiesced }) => {
@@ -285,7 +288,8 @@ class Node implements RunningNode {
       ownShards,
       shardCount,
       nodeState: () => this.#nodeState,
-      diskChanged: announce,
+      stateCounters: counters,
+      capacityChanged: announce,
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,
       otherThreadsBackpressure: () =>
         threads?.list().find((shard) => shard.congested)?.whenUncongested(),
@@ -399,7 +403,7 @@ class Node implements RunningNode {
 
     this.#isReady = true;
     this.#membership.begin(this.#config.cluster);
-    this.#thread.watchDisk();
+    this.#thread.watchCapacity();
     this.#start = { life: 1 + Math.floor(random() * 2 ** 48), replicas };
     announcer.announce();
     rounds.every(RELEASE_MEMORY_MS, () => {
@@ -462,7 +466,7 @@ class Node implements RunningNode {
       log: this.#log,
       leaders: () => this.#ownShards.list().sort((a, b) => a.id - b.id).map(({ leader }) => leader),
       followersOf: (shard) => this.#report.shardStatus(shard).followers ?? [],
-      hasRoom: (node) => this.#thread.clusterView.diskCapacity.hasSpace(node),
+      hasRoom: (node) => this.#thread.clusterView.capacity.hasSpace(node),
       transfer: (shard, to) => this.#ownShards.transfer(shard, to),
     });
   }

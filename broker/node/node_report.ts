@@ -83,7 +83,8 @@ export class NodeReport {
 
   status(link: Pick<ClientLink, "localAddress">): NodeStatus {
     const { config, runtime, members, thread, threads, peerListen, shardCount } = this.#context;
-    const { disk, logins, clusterView: { clusterClock } } = thread;
+    const { disk, memory, logins, clusterView: { clusterClock, capacity } } = thread;
+    const { stateBytesMax } = capacity.smallestMemory;
     const { nodeId } = config;
     const waitsFor = this.#context.waitsFor();
     const endsAtMs = certificateEndsAtMs(config);
@@ -95,6 +96,10 @@ export class NodeReport {
       peerAddress: formatAddress(peerListen),
       uptimeMs: Math.round(runtime.clock.monotonic() - this.#startedAtMs),
       memoryBytes: runtime.memoryBytes(),
+      ...(Number.isFinite(memory.limitBytes) &&
+        { memoryLimitBytes: memory.limitBytes, isMemoryLow: memory.isLow }),
+      stateBytes: memory.measureState(),
+      ...(Number.isFinite(stateBytesMax) && { stateBytesMax }),
       diskFreeBytes: Number.isFinite(disk.freeBytes) ? disk.freeBytes : null,
       isDiskLow: disk.isLow,
       clockAheadMs: clusterClock.aheadMs,

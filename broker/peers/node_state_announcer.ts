@@ -10,14 +10,19 @@ import type { ClusterClock } from "../cluster/cluster_clock.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
 import type { PeerSender } from "./peer_network.ts";
+import type { NodeMemory } from "../common/node_memory.ts";
 
-/** The node state, without the current disk and clock readings. */
-export type LocalNodeState = Omit<PeerState, "isDiskLow" | "diskRoomBytes" | "clockMs">;
+/** The node state, without the current disk, memory and clock readings. */
+export type LocalNodeState = Omit<
+  PeerState,
+  "isDiskLow" | "diskRoomBytes" | "isMemoryLow" | "stateBytesMax" | "clockMs"
+>;
 
 export interface AnnouncerHost {
   readonly clusterClock: Pick<ClusterClock, "clockMs">;
   readonly members: KnownMembers;
   readonly disk: Pick<DiskSpace, "isLow" | "writableBytes">;
+  readonly memory: Pick<NodeMemory, "isLow" | "budgets">;
   readonly peers: PeerSender;
   /** `undefined` while there is nothing to announce. */
   nodeState(): LocalNodeState | undefined;
@@ -46,6 +51,8 @@ export class NodeStateAnnouncer {
       this.#host;
     const nodeState = this.#host.nodeState();
     const freeSpace = Number.isFinite(roomBytes) ? { diskRoomBytes: roomBytes } : {};
-    return nodeState && { ...nodeState, isDiskLow, ...freeSpace, clockMs };
+    const { isLow: isMemoryLow, budgets: { stateBytes: stateBytesMax } } = this.#host.memory;
+    const memory = Number.isFinite(stateBytesMax) ? { isMemoryLow, stateBytesMax } : {};
+    return nodeState && { ...nodeState, isDiskLow, ...freeSpace, ...memory, clockMs };
   }
 }

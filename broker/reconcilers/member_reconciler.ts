@@ -222,11 +222,11 @@ export class MemberReconciler extends Reconciler<"look"> {
 
   /** Transfers leadership if this node should not lead. */
   #handOver(list: MemberList, configuration: Configuration): boolean {
-    const { nodeId, diskCapacity: room } = this.host;
+    const { nodeId, capacity } = this.host;
     const eligible = configuration.voters.map(nodeOf).filter((node) => mayLead(list, node));
     if (eligible.length === 0) return false;
     // A node with a nearly full disk would transfer leadership again immediately.
-    const withSpace = eligible.filter((node) => room.hasSpace(node));
+    const withSpace = eligible.filter((node) => capacity.hasSpace(node));
     const nodes = withSpace.length > 0 ? withSpace : eligible;
     if (nodes.includes(nodeId)) return false;
     this.#handOverTo(nodes);

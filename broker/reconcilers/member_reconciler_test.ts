@@ -12,7 +12,7 @@ import { changedConfiguration, members } from "../../raft/state/membership.ts";
 import type { EncodableCommand } from "../../wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { Members } from "../cluster/members.ts";
-import { DiskCapacity } from "../cluster/disk_capacity.ts";
+import { ClusterCapacity } from "../cluster/cluster_capacity.ts";
 import { JOIN_TIMEOUT_MS } from "../common/member_rules.ts";
 import { MemberReconciler } from "./member_reconciler.ts";
 
@@ -31,7 +31,7 @@ class Rig {
     1,
     [1, 2, 3].map((id) => ({ id, peerAddress: { hostname: "n", port: id } })),
   );
-  readonly room = new DiskCapacity();
+  readonly room = new ClusterCapacity();
   readonly reconciler: MemberReconciler;
   readonly away = new Set<NodeId>();
   configuration: Configuration = bootstrapConfiguration([1, 2, 3]);
@@ -58,7 +58,7 @@ class Rig {
       if (reply.kind !== "ok") throw new Error(reply.kind);
     };
     const { members, clock } = this;
-    const host = shardHost({ clock, members, diskCapacity: this.room, shardCount: () => 2 }, {
+    const host = shardHost({ clock, members, capacity: this.room, shardCount: () => 2 }, {
       submit,
     });
     this.reconciler = new MemberReconciler(runningShard(this), host);

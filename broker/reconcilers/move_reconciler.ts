@@ -100,8 +100,11 @@ export class MoveReconciler extends Reconciler<number> {
       bytes += leftBytes;
       if (id === partitionId) break;
     }
-    const { nodeId, disk, diskCapacity: room } = this.host;
-    const full = [...disk.writableBytes < bytes ? [nodeId] : [], ...room.nodesWithLessThan(bytes)]
+    const { nodeId, disk, capacity } = this.host;
+    const full = [
+      ...disk.writableBytes < bytes ? [nodeId] : [],
+      ...capacity.nodesWithLessThan(bytes),
+    ]
       .sort();
     if (full.length === 0) return;
     const subject = full.length === 1

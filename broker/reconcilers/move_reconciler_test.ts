@@ -22,7 +22,7 @@ import {
 import type { ArrivalProgress, ClusterClient } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { MoveReconciler } from "./move_reconciler.ts";
-import { DiskCapacity } from "../cluster/disk_capacity.ts";
+import { ClusterCapacity } from "../cluster/cluster_capacity.ts";
 
 const P = 7;
 const [OLD, NEW] = [1, 2];
@@ -42,7 +42,7 @@ class Rig {
   isCatalogAway = false;
   /** The free space on this node and on its peers. */
   readonly disk = { writableBytes: Infinity };
-  readonly room = new DiskCapacity();
+  readonly room = new ClusterCapacity();
   reconciler!: MoveReconciler;
   readonly #entries = new Map<number, Entry>();
   #index = 0;
@@ -99,7 +99,7 @@ class Rig {
     const { clock, disk, room } = this;
     this.reconciler = new MoveReconciler(
       source,
-      shardHost({ clock, disk, diskCapacity: room }, client),
+      shardHost({ clock, disk, capacity: room }, client),
     );
     this.reconciler.setLeading(true);
   }

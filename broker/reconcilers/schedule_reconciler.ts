@@ -38,19 +38,26 @@ export class ScheduleReconciler extends Reconciler<"fire"> {
     const dueMs = this.shard.machine.schedules.firstDueMs;
     if (dueMs === undefined) return [];
     const waitMs = dueMs - this.shard.calendarMs;
-    if (waitMs <= 0 && this.shard.canPublish) return ["fire"];
+    if (waitMs <= 0 && !this.#firable().next().done) return ["fire"];
     this.checkIn(waitMs > 0 ? Math.min(waitMs, CLOCK_POLL_MS) : BLOCKED_RETRY_MS);
     return [];
   }
 
   protected override async execute(): Promise<void> {
-    const { machine, calendarMs: nowMs } = this.shard;
-    const round = machine.schedules.dueBy(nowMs)
+    const { calendarMs: nowMs } = this.shard;
+    const round = this.#firable()
       .filter((schedule) => this.#timesOf(schedule) !== undefined).take(ROUND_MAX).toArray();
     if (round.length === 0) throw new Error("This node cannot evaluate the due schedules");
     const failures = await Promise.all(round.map((schedule) => this.#fire(schedule, nowMs)));
     const failure = failures.find((one) => one !== undefined);
     if (failure !== undefined) throw new Error(failure);
+  }
+
+  /** The due schedules, except those that must wait for capacity. */
+  #firable(): IteratorObject<Schedule, undefined> {
+    const { machine, calendarMs } = this.shard;
+    return machine.schedules.dueBy(calendarMs)
+      .filter(({ partitionId }) => this.shard.canPublish(partitionId));
   }
 
   /** Fires or replans a schedule. Returns the reason if that fails. */

@@ -22,7 +22,7 @@ class FakeShard {
   readonly published: string[] = [];
   readonly proposals: { readonly command: Uint8Array; readonly done: OutcomeCallback }[] = [];
   readonly reconciler: ScheduleReconciler;
-  canPublish = true;
+  canPublish = () => true;
   #index = 0;
   #timers = new Map<number, { readonly atMs: number; readonly callback: () => void }>();
   #timerId = 0;
@@ -203,11 +203,11 @@ Deno.test("ScheduleReconciler recovers after clocks that were far ahead or behin
 Deno.test("ScheduleReconciler waits while the shard cannot accept messages", async () => {
   const shard = new FakeShard();
   shard.reconciler.setLeading(true);
-  shard.canPublish = false;
+  shard.canPublish = () => false;
   shard.add("beat", minutely, shard.calendarMs + 60_000);
   await shard.pass(61_500);
   assertEquals(shard.proposals.length, 0);
-  shard.canPublish = true;
+  shard.canPublish = () => true;
   await shard.pass(1_000);
   await shard.commit();
   assertEquals(shard.published, ["beat 2026-01-01T00:01:00.000Z"]);

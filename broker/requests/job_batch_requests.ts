@@ -19,12 +19,13 @@ import {
   utf8Length,
 } from "../../wire/mod.ts";
 import type { jobBatchRequests } from "../../wire/messages/job_batch_messages.ts";
-import { type Applied, rejectDiskFull, rejectOutcome } from "../clients/responses.ts";
+import { type Applied, rejectOutcome, rejectShortage } from "../clients/responses.ts";
 import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "../inspection/incoming.ts";
 import { withDates } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
+import { ROW_BYTES } from "../../queue/memory/memory_costs.ts";
 
 /** The most batches in one page of a list. */
 const PAGE_BATCHES_MAX = 1_000;
@@ -104,8 +105,10 @@ function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
     const message = `The completion job can have at most ${bytesMax} bytes: it has ${bytes}`;
     return call.reject("messageTooLarge", message);
   }
-  const lacking = host.diskCapacity.blockingNodes(shard.configuration);
-  if (lacking.length > 0) return rejectDiskFull(link, frame, lacking);
+  const { backpressure } = shard;
+  const shortage = backpressure.diskShortage ??
+    backpressure.memoryShortage(request.partitionId, ROW_BYTES.jobBatch);
+  if (shortage !== undefined) return rejectShortage(link, frame, shortage);
   if (shard.full) return call.reject("overloaded", "Too many requests are pending");
   shard.propose(encodeCreateBatch(request, body, headers), (outcome) => {
     if (outcome.kind === "applied") respondWithBatch(call, outcome);

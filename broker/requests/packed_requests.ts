@@ -32,10 +32,10 @@ import {
 } from "../../wire/mod.ts";
 import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
 import {
-  rejectDiskFull,
   rejectOutcome,
   rejectOverloaded,
   rejectRequest,
+  rejectShortage,
   rejectTooLarge,
   rejectWithReply,
 } from "../clients/responses.ts";
@@ -43,6 +43,7 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations, PackedKind } from "./declaration.ts";
 import { featureLevelMessage, rejectUnsupported, type ServingHost } from "./shard_call.ts";
+import type { Shortage } from "../cluster/backpressure.ts";
 
 export const packedDeclarations: Declarations<PackedKind> = {
   publish: { permission: ["partition", "publish"], isAudited: false, serveFrame: publish },
@@ -55,8 +56,9 @@ export const packedDeclarations: Declarations<PackedKind> = {
 };
 
 function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
-  if (rejectWithoutCapacity(link, frame, shard, host)) return;
-  const limits = limitsFor(shard, commandPartitionId(frame.payload), host.limits);
+  if (rejectWithoutCapacity(link, frame, shard)) return;
+  const partitionId = commandPartitionId(frame.payload);
+  const limits = limitsFor(shard, partitionId, host.limits);
   const tooLarge = checkPublishCommand(frame.payload, limits);
   if (tooLarge >= 0) {
     shard.counters.publishRejected("messageTooLarge");
@@ -67,8 +69,15 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
   const rejection = earlyRejection(frame.payload, shard);
   if (rejection !== undefined) return rejectPublish(link, frame, shard, rejection);
+  const { backpressure } = shard;
+  const hasOptions = publishDetails(frame.payload)?.hasOptions ?? false;
+  const bytes = backpressure.batchBytes(partitionId, publishCount(frame.payload), hasOptions);
+  const shortage = backpressure.memoryShortage(partitionId, bytes);
+  if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
   const startMs = shard.coarseMs;
+  backpressure.reserve(bytes);
   shard.propose(frame.payload, (outcome) => {
+    backpressure.reserve(-bytes);
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     const { reply } = outcome;
     if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
@@ -77,7 +86,6 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     if (!duplicate && repeats?.at(-1)?.refusal === "queueFull") {
       shard.counters.publishRejected("queueFull");
     }
-    const partitionId = commandPartitionId(frame.payload);
     const publishedAtMs = shard.dateOf(reply.publishedAtMs);
     // The fields are listed, because spreading `reply` would cost more than everything else here.
     const published = {
@@ -173,7 +181,7 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
 }
 
 function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
-  if (rejectWithoutCapacity(link, frame, shard, host)) return;
+  if (rejectWithoutCapacity(link, frame, shard)) return;
   const tooLarge = checkSettleAndPublish(frame.payload, host.limits);
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
   const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
@@ -201,18 +209,20 @@ function rejectWithoutCapacity(
   link: ClientLink,
   frame: Frame,
   shard: Shard,
-  { diskCapacity: room }: ServingHost,
 ): boolean {
   if (shard.full) {
     shard.counters.publishRejected("overloaded");
     rejectOverloaded(link, frame);
     return true;
   }
-  const lacking = room.blockingNodes(shard.configuration);
-  if (lacking.length === 0) return false;
-  shard.counters.publishRejected("diskFull");
-  rejectDiskFull(link, frame, lacking);
-  return true;
+  const { diskShortage } = shard.backpressure;
+  if (diskShortage !== undefined) rejectForShortage(link, frame, shard, diskShortage);
+  return diskShortage !== undefined;
+}
+
+function rejectForShortage(link: ClientLink, frame: Frame, shard: Shard, shortage: Shortage): void {
+  shard.counters.publishRejected(shortage.reason);
+  rejectShortage(link, frame, shortage);
 }
 
 /** Proposes the validated settle command in a frame. */

@@ -37,7 +37,6 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { KnownCluster } from "../cluster/cluster_identity.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
-import type { DiskCapacity } from "../cluster/disk_capacity.ts";
 import type { Shard } from "../shard/shard.ts";
 
 /** The node services that request handlers need. */
@@ -50,7 +49,6 @@ export interface ServingHost {
   readonly clock: Clock;
   readonly log: Logger;
   readonly throttle: LogThrottle;
-  readonly diskCapacity: DiskCapacity;
   readonly limits: WireLimits;
   /** Whether publishing to a missing queue creates it. */
   readonly autoCreate: boolean;
@@ -176,6 +174,13 @@ export class ShardCall {
     if (this.shard.machine.level < level) {
       ended?.();
       return this.reject("overloaded", featureLevelMessage(level, this.shard));
+    }
+    const cost = this.shard.machine.memoryCostOf(command);
+    const shortage = cost && this.shard.backpressure.memoryShortage(cost.partitionId, cost.bytes);
+    if (shortage !== undefined) {
+      ended?.();
+      // Unlike a publish, a declaration does not wait.
+      return this.reject("limitReached", shortage.message);
     }
     this.shard.proposeCommand(command, (outcome) => {
       ended?.();

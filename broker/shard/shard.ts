@@ -84,6 +84,7 @@ import { SnapshotManager } from "../snapshots/snapshot_manager.ts";
 import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
+import { Backpressure } from "../cluster/backpressure.ts";
 
 /** A turn yields after applying this many commands, or after this long. */
 const APPLY_COMMANDS_MAX = 4_096;
@@ -111,6 +112,7 @@ export class Shard implements RunningShard {
   readonly flow: FlowMeter;
   /** Publish latency, rejected publishes and leader changes, for metrics. */
   readonly counters = new ShardCounters();
+  readonly backpressure: Backpressure;
   readonly writer: ReadyWriter;
   /** Hashes the state at marks (tick commands with an ID) in the log, to compare replicas. */
   readonly hashes: StateHashes;
@@ -169,6 +171,7 @@ export class Shard implements RunningShard {
       rewritten: (done) => observer?.rewritten?.(this, done),
       failed: fail,
     });
+    this.backpressure = new Backpressure(this, host);
     this.hashes = new StateHashes(clock);
     this.backups = new ShardBackups(this, host, () => this.#reclaim());
     this.flow = new FlowMeter(clock, host.clusterClock);
@@ -285,8 +288,11 @@ export class Shard implements RunningShard {
     return this.#proposals.isFull;
   }
 
-  get canPublish(): boolean {
-    return !this.full && this.#host.diskCapacity.blockingNodes(this.configuration).length === 0;
+  canPublish(partitionId: number): boolean {
+    const { backpressure } = this;
+    const bytes = backpressure.batchBytes(partitionId, 1, true);
+    return !this.full &&
+      (backpressure.diskShortage ?? backpressure.memoryShortage(partitionId, bytes)) === undefined;
   }
 
   /** Resolves when proposals are accepted again. */

@@ -7,6 +7,7 @@
 import type { NodeId } from "../../raft/mod.ts";
 import type { ErrorName } from "../../wire/mod.ts";
 import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
+import type { Shortage } from "../cluster/backpressure.ts";
 
 /**
  * The errors that count as a rejected publish. Others, such as `notLeader` and `sequenceGap`, are steps of the protocol
@@ -15,10 +16,11 @@ import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogra
 const REJECTION_REASONS = [
   "queueFull",
   "diskFull",
+  "memoryFull",
   "overloaded",
   "messageTooLarge",
   "permissionDenied",
-] as const satisfies readonly ErrorName[];
+] as const satisfies readonly (ErrorName | Shortage["reason"])[];
 
 export type RejectionReason = typeof REJECTION_REASONS[number];
 
@@ -38,7 +40,7 @@ export class ShardCounters {
   #leaderChanges = 0;
   #lastLeader: NodeId = 0;
 
-  publishRejected(error: ErrorName): void {
+  publishRejected(error: ErrorName | Shortage["reason"]): void {
     const reason = REJECTION_REASONS.find((one) => one === error);
     if (reason !== undefined) this.#rejections.set(reason, this.#rejections.get(reason)! + 1);
   }

@@ -211,10 +211,10 @@ export class ShardPeers {
    * node.
    */
   #abstains(commit: number, recordsBytes: number): boolean {
-    const { nodeId, disk, diskCapacity: room, clock } = this.#host;
+    const { nodeId, disk, capacity, clock } = this.#host;
     if (!disk.isScarce(recordsBytes)) return false;
     const isBehind = commit > this.#shard.store.lastIndex();
-    if (!room.canCommitWithout(this.#shard.configuration, nodeId, isBehind)) return false;
+    if (!capacity.canCommitWithout(this.#shard.configuration, nodeId, isBehind)) return false;
     return this.#abstention.mayAbstain(commit, isBehind, clock.monotonic());
   }
 

@@ -194,10 +194,10 @@ export class ShardRunner {
    * If this node's disk is nearly full or too slow, transfers leadership to a node with free space.
    */
   #shedLeadership(): void {
-    const { disk, diskCapacity: room, members } = this.#host;
+    const { disk, capacity, members } = this.#host;
     for (const shard of this.list()) {
       if (disk.isLow || shard.writer.lagsBehind) {
-        shard.transferLeadership((node) => room.hasSpace(node) && mayLead(members.list, node));
+        shard.transferLeadership((node) => capacity.hasSpace(node) && mayLead(members.list, node));
       }
     }
   }

@@ -15,7 +15,12 @@ import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { type KnownCluster, rootOf } from "../cluster/cluster_identity.ts";
 import { ClusterView } from "../cluster/cluster_view.ts";
 import { InternalClient } from "../cluster/internal_client.ts";
-import { connectionsMax, DISK_RESERVE_BYTES, type NodeConfig } from "../common/config.ts";
+import {
+  connectionsMax,
+  DISK_RESERVE_BYTES,
+  memoryLimitOf,
+  type NodeConfig,
+} from "../common/config.ts";
 import { DISK_CHECK_MS, DISK_IDLE_CHECK_MS, DiskSpace } from "../common/disk_space.ts";
 import { peerLoginOf } from "../common/peer_login.ts";
 import { Ports } from "../listeners/ports.ts";
@@ -36,6 +41,7 @@ import type { PeerConnections } from "../peers/peer_network.ts";
 import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
+import { NodeMemory } from "../common/node_memory.ts";
 
 /** How often connections are checked for timeouts and invalid tokens. */
 const CONNECTION_CHECK_MS = 400;
@@ -64,8 +70,10 @@ export interface ThreadHost extends
   /** The node state to announce, once the shards may run. */
   nodeState(): LocalNodeState | undefined;
   readonly passOn: RequestHost["passOn"];
-  /** Called when the disk becomes low or recovers. */
-  diskChanged?(): void;
+  /** The size of each thread's state: see `node_memory.ts`. */
+  readonly stateCounters: Uint32Array;
+  /** Called when the disk or memory becomes low or recovers. */
+  capacityChanged?(): void;
   /** Whether there is work outside this thread's shards. */
   isBusy?(): boolean;
   /** Resolves when other threads accept more requests; `undefined` if they already do. */
@@ -82,6 +90,7 @@ export interface ThreadMeasures {
 export class NodeThread {
   readonly rounds: Rounds;
   readonly disk: DiskSpace;
+  readonly memory: NodeMemory;
   /** The state received from peers, and the state announced to them. */
   readonly clusterView: ClusterView;
   readonly announcer: NodeStateAnnouncer;
@@ -111,7 +120,7 @@ export class NodeThread {
     const eventLog = thread === 0 ? log : silentLogger;
     const isConnected = (node: NodeId) => peers.connected(node);
     this.clusterView = new ClusterView(nodeId, members, clock, eventLog, isConnected, host.level);
-    const { clusterClock, levels, diskCapacity: room } = this.clusterView;
+    const { clusterClock, levels, capacity } = this.clusterView;
     const disk = new DiskSpace({
       files: runtime.files,
       path: config.dataDirectory,
@@ -120,16 +129,35 @@ export class NodeThread {
       clock,
       log: eventLog,
       changed: () => {
-        room.record(nodeId, disk.isLow);
-        host.diskChanged?.();
+        capacity.record(nodeId, disk.isLow);
+        host.capacityChanged?.();
         if (disk.isLow) this.runner.releaseSpares();
       },
     });
     this.disk = disk;
+    const memory = new NodeMemory({
+      runtime,
+      limitBytes: memoryLimitOf(config, runtime),
+      thread,
+      counters: host.stateCounters,
+      stateBytes: () => {
+        let bytes = 0;
+        for (const { machine } of this.runner.list()) bytes += machine.memory.bytes;
+        return bytes;
+      },
+      log: eventLog,
+      changed: () => {
+        capacity.recordMemory(nodeId, memory.isLow, memory.budgets.stateBytes);
+        host.capacityChanged?.();
+      },
+    });
+    this.memory = memory;
+    capacity.recordMemory(nodeId, false, memory.budgets.stateBytes);
     this.announcer = new NodeStateAnnouncer({
       members,
       clusterClock,
       disk,
+      memory,
       peers,
       nodeState: host.nodeState,
     });
@@ -149,8 +177,9 @@ export class NodeThread {
       peerLogin,
       clusterClock,
       levels,
-      diskCapacity: room,
+      capacity,
       disk,
+      memory,
       client: this.internal,
       send: (to, parts) => peers.sendRaft(to, parts),
       busy: () => this.rounds.wake(),
@@ -164,7 +193,6 @@ export class NodeThread {
       clock,
       log,
       throttle: new LogThrottle(clock),
-      diskCapacity: room,
       limits,
       autoCreate,
       shards: this.runner,
@@ -247,10 +275,14 @@ export class NodeThread {
     this.rounds.every(PING_INTERVAL_MS, () => this.#host.peers.check());
   }
 
-  /** Checks the free disk space now and periodically. */
-  watchDisk(): void {
-    this.disk.check();
-    this.rounds.every(DISK_CHECK_MS, () => this.disk.check(), DISK_IDLE_CHECK_MS);
+  /** Checks the free disk space and memory now and periodically. */
+  watchCapacity(): void {
+    const check = (): void => {
+      this.disk.check();
+      this.memory.check();
+    };
+    check();
+    this.rounds.every(DISK_CHECK_MS, check, DISK_IDLE_CHECK_MS);
   }
 
   /** Starts the opened shards. */
@@ -283,7 +315,7 @@ export class NodeThread {
 
   /** How long the thread can stay idle unless a request arrives. */
   get #idleMs(): number {
-    if (this.disk.isLow || this.#host.isBusy?.()) return 0;
+    if (this.disk.isLow || this.memory.isLow || this.#host.isBusy?.()) return 0;
     return Math.min(idleMsMax(this.#host.members.ids.length), this.runner.idleMs);
   }
 

@@ -127,8 +127,9 @@ class ShardThread {
     port: ThreadPort,
     runtime: NodeRuntime,
     observer: ShardObserver | undefined,
-    { thread, config: plain, keys, cluster: hello, meta, members: list, firstShards }: OpenMessage,
+    open: OpenMessage,
   ) {
+    const { thread, config: plain, keys, cluster: hello, meta, members: list, firstShards } = open;
     const { tls, peerTls } = keys;
     const config: NodeConfig = {
       ...plain,
@@ -165,6 +166,7 @@ class ShardThread {
         return new Promise((resolve) => this.#metaWaiters.push(resolve));
       }),
       cluster: { hello },
+      stateCounters: open.stateCounters,
       members,
       shardCount: () => Math.max(firstShards, this.#openShards),
       level: () => this.#nodeState?.level ?? 0,
@@ -262,7 +264,7 @@ class ShardThread {
     this.#nodeState = nodeState;
     thread.announcer.announce();
     if (!isFirst) return thread.runner.run();
-    thread.watchDisk();
+    thread.watchCapacity();
     thread.watchConnections(() => this.#acceptClients());
     thread.start();
     thread.rounds.every(UPDATE_MS, () => this.#sendUpdates());

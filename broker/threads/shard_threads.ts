@@ -104,6 +104,7 @@ export class ShardProxy {
 export interface ThreadsHost {
   readonly log: Logger;
   readonly members: KnownMembers;
+  readonly stateCounters: Uint32Array;
   /**
    * Handles a thread's relay frame: a request from its reconcilers, or a response from its shards.
    */
@@ -388,7 +389,10 @@ export class ShardThreads {
   /** Opens shards without starting them. Returns each replica's initial term, by shard. */
   async open(
     ids: readonly number[],
-    order: Omit<OpenMessage, "kind" | "thread" | "config" | "keys" | "members" | "shards">,
+    order: Omit<
+      OpenMessage,
+      "kind" | "thread" | "config" | "keys" | "members" | "shards" | "stateCounters"
+    >,
   ): Promise<Map<number, ReplicaTerm>> {
     const config = threadConfig(this.#config);
     const keys = keysOf(this.#config);
@@ -404,6 +408,7 @@ export class ShardThreads {
           keys,
           members,
           shards,
+          stateCounters: this.#host.stateCounters,
           ...order,
         });
       }),

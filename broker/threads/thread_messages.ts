@@ -34,6 +34,7 @@ export type ThreadConfig = Pick<
   | "messageBytesMax"
   | "storage"
   | "diskReserveBytes"
+  | "memoryLimitBytes"
   | "raft"
   | "limits"
   | "threads"
@@ -72,6 +73,8 @@ export type MessageToShards =
     readonly members: MemberList | undefined;
     readonly shards: readonly number[];
     readonly isInitialMember: boolean;
+    /** In shared memory: see `node_memory.ts`. */
+    readonly stateCounters: Uint32Array;
     /** How many shards share the memory of the node. */
     readonly sharing: number;
     /** The cluster's initial shard count. */

@@ -44,6 +44,7 @@ import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";
 import { systemdNotifier, watchdogMs } from "../node/systemd.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { TraceFile } from "../node/trace_file.ts";
+import { MEMORY_LIMIT_MIN } from "../../broker/common/memory_budgets.ts";
 
 /** Node settings, available as flags, as variables and in the `--config` file. */
 export const nodeSettings = {
@@ -158,6 +159,12 @@ export const nodeSettings = {
     default: "64MiB",
     minimum: 0,
     maximum: 2 ** 40,
+  }),
+  memoryLimit: sizeFlag({
+    help: "The memory that the node may use. As it fills, publishes to the largest queues wait. " +
+      "The default is the limit of its container or service, or else the machine's memory.",
+    minimum: MEMORY_LIMIT_MIN,
+    maximum: 2 ** 44,
   }),
   holdUpgrade: switchFlag({
     help:
@@ -337,6 +344,7 @@ export const serve = defineCommand({
       storage: { segmentBytesMax: values.segmentBytes },
       limits: { snapshotBytes: values.snapshotBytes },
       diskReserveBytes: values.diskReserveBytes,
+      ...omitUndefined({ memoryLimitBytes: values.memoryLimit }),
       log: logger,
       adminRequest: () => findAdminRequest(values.data, logger),
       ...security,

@@ -28,9 +28,12 @@ const heapGrowthPercent = 50;
  */
 const semiSpaceMiBMax = 16;
 
-/** V8 reads these flags only at process start, so `deno task start` repeats them. */
+/**
+ * V8 reads these flags only at process start, so `deno task start` repeats them. `--expose-gc` lets a
+ * node near its memory limit collect garbage.
+ */
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
-  `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax}`;
+  `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc`;
 
 /** The size of the block to free. It must stay below 32 MiB, or the C library ignores it. */
 const keptBytesMax = 24 << 20;

@@ -59,6 +59,10 @@ export class JobBatches {
       this.members.lists.bytes === 0;
   }
 
+  get memoryBytes(): number {
+    return this.#batches.size * 1_500 + this.members.sources.size * 800;
+  }
+
   /** The batches by offset, ascending. */
   get batches(): ReadonlyMap<number, JobBatch> {
     return this.#batches;

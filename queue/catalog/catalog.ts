@@ -110,6 +110,11 @@ export class Catalog {
     this.#counts = new PartitionCounts(limits.partitionsPerShard);
   }
 
+  /** The number of queues and topics. */
+  get size(): number {
+    return this.#queues.size;
+  }
+
   find(name: string): QueueInfo | undefined {
     return this.#queues.get(name)?.info;
   }

@@ -23,7 +23,7 @@ import type { CopiesPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { TransferTarget } from "../format/transfer.ts";
 import { invariant } from "../structures/invariant.ts";
-import { OffsetSet } from "../structures/offset_set.ts";
+import { OffsetSet, PAGE_BYTES } from "../structures/offset_set.ts";
 import { laneKey, type Outbox } from "../tables/outbox.ts";
 
 export type CopyOutbox = Pick<Outbox, "copy" | "isFullAbove" | "isFullForCopies">;
@@ -112,6 +112,10 @@ export abstract class Copies {
   /** The number of pending copies. A message counts once per target partition. */
   get size(): number {
     return this.#size;
+  }
+
+  get memoryBytes(): number {
+    return this.#pageCount * PAGE_BYTES + this.#waiting.size * 400;
   }
 
   /** The lowest pending offset; `Infinity` for none. */

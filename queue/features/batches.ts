@@ -19,6 +19,7 @@ export const BATCHES: PartitionFeature<JobBatches, JobBatchPart> = {
   // `job_batch_index.ts` discards it, when it updates the shard's totals.
   isUnused: null,
   isIdle: () => false,
+  memoryBytes: (batches) => batches.memoryBytes,
   release: null,
   published(batches, _, { given: { members }, firstOffset, repeats, nowMs }) {
     if (members !== undefined) batches.members.join(firstOffset, members, repeats, nowMs);

@@ -40,6 +40,10 @@ export class Cancellations {
   readonly #delivered = new Map<number, CancellationRecord>();
   readonly #tables = [this.#undelivered, this.#delivered];
 
+  get memoryBytes(): number {
+    return (this.#undelivered.size + this.#delivered.size) * 100;
+  }
+
   /** Whether a record may have been evicted before it was due. */
   get isFull(): boolean {
     return this.#tables.some(({ size }) => size === CANCELLATION_BOUNDS.countMax);
@@ -117,6 +121,7 @@ export const CANCELLATIONS: PartitionFeature<Cancellations> = {
   applySettings: null,
   isUnused: (records) => records.firstDeadlineMs === Infinity,
   isIdle: () => false,
+  memoryBytes: (records) => records.memoryBytes,
   release: null,
   published: null,
   delivered: null,

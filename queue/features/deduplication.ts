@@ -18,6 +18,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
   applySettings: null,
   isUnused: (dedup) => dedup.isEmpty,
   isIdle: (dedup) => dedup.isEmpty,
+  memoryBytes: (dedup) => dedup.memoryBytes,
   release: (dedup) => dedup.releaseBudget(),
   // Only now, because a replaced message may belong to the batch, whose event must come first.
   published(_, host, { replacements }) {

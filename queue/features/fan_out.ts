@@ -19,6 +19,7 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
     copies.applySettings(identity, messages.nextOffset, shard.level),
   isUnused: (copies) => copies.isUnused,
   isIdle: (copies) => !copies.hasPending,
+  memoryBytes: (copies) => copies.memoryBytes,
   release: null,
   published(copies, host, { firstOffset, given: { count, entryIndex, labels } }) {
     if (labels === undefined) return;

@@ -48,6 +48,8 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
    * idle is reduced to its snapshot header.
    */
   readonly isIdle: (state: State) => boolean;
+  /** The memory to charge to its queue (`memory_ledger.ts`). Must take constant time. */
+  readonly memoryBytes: (state: State, host: FeatureHost) => number;
   /** Returns its share of the shard's budgets, when it is discarded or the partition leaves. */
   readonly release: Hook<State>;
 

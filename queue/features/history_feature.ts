@@ -18,6 +18,7 @@ export const HISTORY: PartitionFeature<History, Part> = {
   applySettings: (history, { identity }) => history.setWindow(identity.settings.historyMs),
   isUnused: (history) => history.isUnused,
   isIdle: () => false,
+  memoryBytes: (history) => history.bytes,
   release: (history) => history.releaseBudget(),
   published: (history, _, { firstOffset, given: { count, sessionId } }) =>
     history.recordRange(HistoryEventKind.published, firstOffset, count, sessionId),

@@ -17,6 +17,7 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
   applySettings: null,
   isUnused: (_, { identity }) => identity.settings.resultTtlMs === 0,
   isIdle: (jobs) => jobs.isEmpty,
+  memoryBytes: (jobs) => jobs.ackedBytes + jobs.otherBytes + jobs.customIdBytes,
   release: (jobs) => jobs.close(),
   published: null,
   delivered: null,

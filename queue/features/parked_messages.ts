@@ -45,6 +45,10 @@ export class ParkedMessages {
     return this.#groups.values().reduce((sum, { offsets }) => sum + offsets.size, 0);
   }
 
+  get memoryBytes(): number {
+    return this.#groups.size * 3_000;
+  }
+
   /** The groups, oldest first. Messages may be deleted during the iteration. */
   get groups(): Iterable<ParkedGroup> {
     return this.#groups.values();
@@ -104,6 +108,7 @@ export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
   applySettings: null,
   isUnused: (parked) => parked.isEmpty,
   isIdle: (parked) => parked.isEmpty,
+  memoryBytes: (parked) => parked.memoryBytes,
   release: null,
   published: null,
   delivered: null,

@@ -39,6 +39,11 @@ export class KeyLinks {
     this.#keys = keys;
   }
 
+  /** Includes the next doubling. */
+  get memoryBytes(): number {
+    return Math.max(this.#offsets.length, 2 * this.#size) * 22;
+  }
+
   /** Adds a message, and returns its link. */
   add(key: number, offset: number, rank: number): number {
     if (this.#free === NO_SLOT) this.#grow();

@@ -59,6 +59,11 @@ export class KeyTable {
     return this.#size;
   }
 
+  /** Includes the next doubling. */
+  get memoryBytes(): number {
+    return Math.max(this.hashes.length, 2 * this.#size) * 45 + this.#size * 48;
+  }
+
   /** The slot of a key, or `NO_SLOT`. */
   find(hash: number): number {
     return this.#indexes[hash & INDEXES - 1]!.find(hash);

@@ -57,6 +57,7 @@ import { TermHistory } from "../tables/term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { JobBudget } from "../features/job_table.ts";
 import { JobBatchIndex } from "./job_batch_index.ts";
+import { MemoryLedger } from "../memory/memory_ledger.ts";
 
 export class ShardTables {
   readonly shard: number;
@@ -93,6 +94,7 @@ export class ShardTables {
   readonly departures: Departures;
   /** The partitions that are moving here, by id, in start order. */
   readonly arrivals = new Map<number, Arrival>();
+  readonly memory: MemoryLedger = new MemoryLedger(this);
   readonly terms = new TermHistory();
   /** The deleted partitions whose queues the catalog has yet to delete, by id. */
   readonly retired = new Map<number, RetiredPartition>();
@@ -256,6 +258,7 @@ export class ShardTables {
   removePartition(partition: Partition): void {
     const { id } = partition.identity;
     this.partitions.delete(partition);
+    this.memory.changed(partition);
     partition.features.notify("release");
     this.#draining.delete(partition);
     this.#moving.delete(partition);
@@ -416,6 +419,7 @@ export class ShardTables {
 
   /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #watchOrQuiesce(partition: Partition): void {
+    this.memory.changed(partition);
     if (partition.jobBatches !== undefined) this.jobBatches.update(partition);
     if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);

@@ -101,6 +101,10 @@ export class DedupWindows {
     this.#budget = budget;
   }
 
+  get memoryBytes(): number {
+    return this.#bytes;
+  }
+
   get isEmpty(): boolean {
     return this.#spans.length === 0;
   }

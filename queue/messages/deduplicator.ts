@@ -70,6 +70,10 @@ export class Deduplicator {
     return this.#windows ??= new DedupWindows(this.#budget);
   }
 
+  get memoryBytes(): number {
+    return (this.#liveKeys?.size ?? 0) * 200 + (this.#windows?.memoryBytes ?? 0);
+  }
+
   get isEmpty(): boolean {
     return this.#liveKeys === undefined && this.#windows === undefined;
   }

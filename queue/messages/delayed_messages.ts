@@ -36,6 +36,10 @@ export class DelayedMessages {
     return this.#size;
   }
 
+  get memoryBytes(): number {
+    return this.#heap.memoryBytes + this.dated.memoryBytes;
+  }
+
   /** The earliest due time; `Infinity` if there is none. */
   get firstDueMs(): number {
     const heap = this.#heap;

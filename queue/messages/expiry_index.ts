@@ -50,6 +50,10 @@ export class ExpiryIndex {
     return this.#ranges.size;
   }
 
+  get memoryBytes(): number {
+    return this.#ranges.memoryBytes + this.#heap.memoryBytes;
+  }
+
   /** The last expired range. */
   get lastExpired(): { readonly expiresAtMs: number; readonly offset: number } {
     return { expiresAtMs: this.#lastExpiredMs, offset: this.#lastExpiredOffset };

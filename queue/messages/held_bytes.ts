@@ -42,6 +42,10 @@ export class HeldBytes {
     return this.#sizes.size;
   }
 
+  get memoryBytes(): number {
+    return this.#sizes.memoryBytes;
+  }
+
   /** The bytes of all live messages; 0 while not tracking. */
   get bytes(): number {
     return this.#bytes;

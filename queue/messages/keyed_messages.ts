@@ -64,6 +64,10 @@ export class KeyedMessages {
     return this.#size;
   }
 
+  get memoryBytes(): number {
+    return this.#keys.memoryBytes + this.#links.memoryBytes + this.#keys.size * 8;
+  }
+
   /** The number of ready messages, including those blocked by their key. */
   get ready(): number {
     return this.#ready;

@@ -91,6 +91,10 @@ export class LeaseTable {
     return this.#size;
   }
 
+  get memoryBytes(): number {
+    return this.#slots.capacity * 48;
+  }
+
   /**
    * The placeholder holder of unshared sessionless leases. It is never registered or dispatched to.
    */

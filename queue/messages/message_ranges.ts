@@ -61,6 +61,10 @@ export class MessageRanges {
     return this.#held;
   }
 
+  get memoryBytes(): number {
+    return this.batches.memoryBytes + this.expiries.memoryBytes + this.held.memoryBytes;
+  }
+
   isExpired(offset: number, nowMs: number): boolean {
     return this.expiries.at(offset) <= nowMs;
   }

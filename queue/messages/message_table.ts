@@ -134,6 +134,10 @@ export class MessageTable {
     return this.#size;
   }
 
+  get memoryBytes(): number {
+    return this.#size * 28 + this.#pages.size * 900;
+  }
+
   has(offset: number): boolean {
     return this.#find(offset) >= 0;
   }

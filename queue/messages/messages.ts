@@ -196,6 +196,11 @@ export class Messages {
     return this.#fresh.size + this.#table.size;
   }
 
+  get memoryBytes(): number {
+    return this.#table.memoryBytes + this.#fresh.passed.memoryBytes + this.#lines.memoryBytes +
+      this.#delayed.memoryBytes + this.leases.memoryBytes + (this.#keyed?.memoryBytes ?? 0);
+  }
+
   /**
    * The next deadline: a lease expires, a message is due or expires, or a throttled key resumes.
    */

@@ -23,6 +23,10 @@ export class ReadyLists {
     return this.#size;
   }
 
+  get memoryBytes(): number {
+    return this.#size === 0 ? 0 : this.#lines.reduce((sum, line) => sum + line.memoryBytes, 0);
+  }
+
   /** Adds a message. The priority is 0 to 15. */
   add(offset: number, priority: number): void {
     while (this.#lines.length <= priority) this.#lines = [...this.#lines, new OffsetSet()];

@@ -57,6 +57,11 @@ export class Arrival {
     this.#shard = shard;
   }
 
+  /** It keeps the parts, and the partition that is built from them. */
+  get memoryBytes(): number {
+    return this.#batches.memoryBytes + 2 * (this.#partition?.memoryBytes ?? 0);
+  }
+
   get partCount(): number {
     return this.#parts.length;
   }

@@ -161,6 +161,12 @@ export class Features implements FeatureStates {
     return true;
   }
 
+  get memoryBytes(): number {
+    let bytes = 0;
+    for (const { feature, state } of this.active) bytes += feature.memoryBytes(state, this.#host);
+    return bytes;
+  }
+
   get firstDeadlineMs(): number {
     let firstMs = Infinity;
     for (const { feature, state } of this.active) {

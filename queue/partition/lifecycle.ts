@@ -181,6 +181,10 @@ export class Lifecycle implements FeatureHost {
     return this.#partition.identity;
   }
 
+  get memoryBytes(): number {
+    return (this.#releaseCounts.size + this.poisonCandidates.size) * 60 + this.features.memoryBytes;
+  }
+
   // States
 
   /** `undefined` if the message is not live. */

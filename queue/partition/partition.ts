@@ -54,6 +54,10 @@ export type QueueState = Pick<
   "settings" | "paused" | "revision" | "growingFrom" | "movingTo" | "feedPartitions"
 >;
 
+/** The memory of a partition without messages that is not idle, and of a consumer. */
+const PARTITION_BYTES = 1_500;
+const CONSUMER_BYTES = 400;
+
 export class Partition {
   #identity: PartitionIdentity;
   /** Owned by `ShardTables`: set while a dispatch is pending. */
@@ -62,6 +66,8 @@ export class Partition {
   watchedMs = Infinity;
   /** Owned by `PartitionTable`: whether it is in the busy set. */
   isBusy = false;
+  /** Owned by `MemoryLedger`: whether its charge is up to date. */
+  isCharged = true;
 
   readonly #consumers = new PartitionConsumers();
   readonly #ranges = new MessageRanges();
@@ -164,6 +170,12 @@ export class Partition {
 
   get delayed(): number {
     return this.#messages.delayed;
+  }
+
+  /** The memory to charge to its queue: see `memory_ledger.ts`. */
+  get memoryBytes(): number {
+    return PARTITION_BYTES + this.consumers.size * CONSUMER_BYTES + this.#messages.memoryBytes +
+      this.#ranges.memoryBytes + this.lifecycle.memoryBytes;
   }
 
   get isAtLimit(): boolean {

@@ -21,15 +21,27 @@ export interface ProducerCapture {
 }
 
 /** All producer windows of a shard. */
+/** The memory of a typical window. */
+const WINDOW_BYTES = 1_500;
+
 export class PublisherTable {
   readonly #limits: MachineLimits;
   /** By session, then by partition. */
   readonly #windows = new Map<number, Map<number, ProducerWindow>>();
   /** By partition: the sessions that have a window for it. */
   readonly #sessions = new Map<number, Set<number>>();
+  #size = 0;
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
+  }
+
+  get memoryBytes(): number {
+    return this.#size * WINDOW_BYTES;
+  }
+
+  memoryBytesOf(partitionId: number): number {
+    return (this.#sessions.get(partitionId)?.size ?? 0) * WINDOW_BYTES;
   }
 
   window(sessionId: number, partitionId: number): ProducerWindow | undefined {
@@ -81,6 +93,7 @@ export class PublisherTable {
     for (const partitionId of this.#windows.get(sessionId)?.keys() ?? []) {
       const sessionIds = this.#sessions.get(partitionId)!;
       sessionIds.delete(sessionId);
+      this.#size--;
       if (sessionIds.size === 0) this.#sessions.delete(partitionId);
     }
     this.#windows.delete(sessionId);
@@ -90,6 +103,7 @@ export class PublisherTable {
     for (const sessionId of this.#sessions.get(partitionId) ?? []) {
       const windows = this.#windows.get(sessionId)!;
       windows.delete(partitionId);
+      this.#size--;
       if (windows.size === 0) this.#windows.delete(sessionId);
     }
     this.#sessions.delete(partitionId);
@@ -142,5 +156,6 @@ export class PublisherTable {
     const sessionIds = this.#sessions.get(partitionId);
     if (sessionIds === undefined) this.#sessions.set(partitionId, new Set([sessionId]));
     else sessionIds.add(sessionId);
+    this.#size++;
   }
 }

@@ -11,6 +11,8 @@ import { StepReader, StepWriter } from "./step_codec.ts";
 
 const PAGE_BITS = 4_096;
 const PAGE_WORDS = PAGE_BITS / 32;
+/** The memory of a page, with its objects. */
+export const PAGE_BYTES = 800;
 
 interface BitPage extends Page {
   readonly words: Uint32Array;
@@ -35,6 +37,10 @@ export class OffsetSet {
 
   get size(): number {
     return this.#size;
+  }
+
+  get memoryBytes(): number {
+    return this.#pages.size * PAGE_BYTES;
   }
 
   /** The number of allocated pages. Equal sets have equal counts. */

@@ -110,6 +110,10 @@ export class RangeIndex {
     return this.#hasLone ? 1 : this.#size;
   }
 
+  get memoryBytes(): number {
+    return this.#size * (this.#makeNumbers === anyNumbers ? 12 : 5);
+  }
+
   /** The start of the first range; `Infinity` if there is none. */
   get firstOffset(): number {
     if (this.#size === 0) return this.#hasLone ? this.#lastOffset : Infinity;

@@ -59,6 +59,10 @@ export class RankHeap {
     return this.#size;
   }
 
+  get memoryBytes(): number {
+    return 2 * this.#ranks.byteLength + this.#runs.length * RUN_LENGTH * 8;
+  }
+
   /** The rank of the first item. The heap must not be empty. */
   get firstRank(): number {
     const run = this.#firstRun;

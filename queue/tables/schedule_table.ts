@@ -17,9 +17,16 @@ export class ScheduleTable {
   readonly #numbers = new Map<number, Map<string, number>>();
   /** The due times, by schedule number. */
   readonly #due = new DeadlineHeap();
+  /** By partition: the memory of its schedules. */
+  readonly #charges = new Map<number, number>();
+  memoryBytes = 0;
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
+  }
+
+  memoryBytesOf(partitionId: number): number {
+    return this.#charges.get(partitionId) ?? 0;
   }
 
   /** The earliest due time, if any. */
@@ -72,6 +79,7 @@ export class ScheduleTable {
     const current = numbers.get(id);
     invariant(current === undefined || current === number, "An id identifies one schedule");
     numbers.set(id, number);
+    this.#recharge(partitionId, this.#schedules.get(number), schedule);
     this.#schedules.set(number, schedule);
     const dueMs = dueMsOf(schedule);
     if (dueMs === undefined) this.#due.delete(number);
@@ -92,6 +100,7 @@ export class ScheduleTable {
     const numbers = this.#numbers.get(partitionId);
     numbers?.delete(id);
     if (numbers?.size === 0) this.#numbers.delete(partitionId);
+    this.#recharge(partitionId, this.#schedules.get(number), undefined);
     this.#schedules.delete(number);
     this.#due.delete(number);
   }
@@ -125,6 +134,21 @@ export class ScheduleTable {
     for (const numbers of this.#numbers.values()) ids += numbers.size;
     invariant(ids === this.#schedules.size, "The index of schedule ids has no stale entries");
   }
+
+  #recharge(partitionId: number, old: Schedule | undefined, now: Schedule | undefined): void {
+    if (old?.message === now?.message) return;
+    const change = (now ? scheduleBytes(now.message) : 0) - (old ? scheduleBytes(old.message) : 0);
+    this.memoryBytes += change;
+    const bytes = this.memoryBytesOf(partitionId) + change;
+    if (bytes === 0) this.#charges.delete(partitionId);
+    else this.#charges.set(partitionId, bytes);
+  }
+}
+
+/** The memory of a schedule with this message. */
+export function scheduleBytes({ key = "", headers, body }: Schedule["message"]): number {
+  const texts = [key, ...Object.entries(headers).flat()];
+  return texts.reduce((bytes, text) => bytes + 40 + text.length, 1_000 + body.length);
 }
 
 /** When the reconciler must next process a schedule, if ever. */

@@ -78,7 +78,10 @@ export class Topics implements TopicGraph {
     return this.#nodes.size;
   }
 
-  get subscriptions(): Pick<SubscriptionTable, "all" | "ofTopic" | "ofTarget" | "list"> {
+  get subscriptions(): Pick<
+    SubscriptionTable,
+    "all" | "characters" | "ofTopic" | "ofTarget" | "list"
+  > {
     return this.#table;
   }
 

@@ -11,6 +11,7 @@ import { denoListen } from "./deno_listener.ts";
 import { startThread } from "./deno_threads.ts";
 import { nameDialer } from "./name_dialer.ts";
 import type { NodeRuntime } from "../runtime.ts";
+import { memoryLimit } from "./deno_memory_limit.ts";
 
 export function denoNodeRuntime(): NodeRuntime {
   const files = openFilesMax();
@@ -26,6 +27,9 @@ export function denoNodeRuntime(): NodeRuntime {
     secureRandom: (length) => crypto.getRandomValues(new Uint8Array(length)),
     startThread,
     memoryBytes: () => Deno.memoryUsage().rss,
+    memoryBytesMax: memoryLimit(),
+    // Defined by `--expose-gc` (`cli/node/memory.ts`).
+    collectGarbage: () => (globalThis as { gc?(): void }).gc?.(),
     ...(Deno.build.os === "linux" && { giveBackMemory }),
     ...files,
   };

@@ -59,6 +59,8 @@ function needsDisk({ threads = 1, dataDirectory = MEMORY_PATH }: Partial<NodeCon
  */
 export class TestCluster implements AsyncDisposable {
   readonly nodes = new Map<number, RunningNode>();
+  /** The resident size that nodes in memory report. */
+  residentBytes = 1;
   readonly #configs = new Map<number, NodeConfig>();
   readonly #clock = new ClusterClock(Date.now());
   readonly #disks = new Map<number, SimulatedDisk>();
@@ -156,7 +158,8 @@ export class TestCluster implements AsyncDisposable {
       capacityBytes: DISK_BYTES,
     });
     this.#disks.set(id, files);
-    return { ...denoNodeRuntime(), clock, files };
+    // The process's memory is shared with other nodes and tests.
+    return { ...denoNodeRuntime(), clock, files, memoryBytes: () => this.residentBytes };
   }
 
   async stopNode(id: number): Promise<void> {

@@ -64,6 +64,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "broker/requests/packed_requests.ts",
       find: "  shard.propose(frame.payload, (outcome) => {\n" +
+        "    backpressure.reserve(-bytes);\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +
         '    if (reply.kind !== "published")',
@@ -81,6 +82,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         "    frame.correlationId,\n" +
         "  ));\n" +
         "  shard.propose(frame.payload, (outcome) => {\n" +
+        "    backpressure.reserve(-bytes);\n" +
         "    if (early >= 0) return;\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +

@@ -142,6 +142,13 @@ export interface NodeStatus {
   readonly uptimeMs: number;
   /** The memory usage of the process. */
   readonly memoryBytes: number;
+  /** The memory that the process may use. Absent if it is unknown, and before 0.5.0. */
+  readonly memoryLimitBytes?: number;
+  /** Whether the process is close to that limit. */
+  readonly isMemoryLow?: boolean;
+  /** The memory that queues use on this node, and the cluster's budget for it. */
+  readonly stateBytes?: number;
+  readonly stateBytesMax?: number;
   /** Free disk space, or `null` if unknown. */
   readonly diskFreeBytes: number | null;
   /** Whether the disk is nearly full. */
@@ -261,6 +268,10 @@ export const nodeStatus: Reader<NodeStatus> = record({
   peerAddress: text,
   uptimeMs: amount,
   memoryBytes: amount,
+  "memoryLimitBytes?": amount,
+  "isMemoryLow?": boolean,
+  "stateBytes?": amount,
+  "stateBytesMax?": amount,
   diskFreeBytes: orNull(amount),
   isDiskLow: boolean,
   "clockAheadMs?": integer,

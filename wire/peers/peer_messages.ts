@@ -143,6 +143,9 @@ const nodeState = {
    * it, and in version 0.1.0.
    */
   "diskRoomBytes?": uint,
+  /** Since 0.5.0: the node's memory is nearly full; and its budget for the state of its shards. */
+  "isMemoryLow?": boolean,
+  "stateBytesMax?": uint,
   /**
    * The highest feature level that the node accepts (`queue/format/feature_level.ts`). Not sent by
    * version 0.1.0.

@@ -1,5 +1,5 @@
 /**
- * Decides whether there is disk space for new messages. A publish is confirmed once a majority has
+ * Decides whether there is disk space and memory for new messages. A publish is confirmed once a majority has
  * stored it, so a majority needs free space.
  *
  * Nodes announce when their disks are nearly full (`disk_space.ts`). While those are a minority,
@@ -9,17 +9,31 @@
  *
  * Nodes also announce their free space, so that an operation that would fill a disk is not started.
  *
+ * Low memory follows the same rule. Every node holds the same state, however, so the smallest budget
+ * for it applies to all, even while that node is down.
+ *
  * @module
  */
 
 import { type Configuration, type NodeId, quorumVote } from "../../raft/mod.ts";
 import { nodeOf } from "../common/replica_id.ts";
 
-/** One node's view of the free disk space of all nodes. */
-export class DiskCapacity {
+/** A node's budget for the state of its shards. */
+export interface StateBudget {
+  readonly node: NodeId;
+  readonly stateBytesMax: number;
+}
+
+const NO_BUDGET: StateBudget = { node: 0, stateBytesMax: Infinity };
+
+/** One node's view of the disk space and memory of all nodes. */
+export class ClusterCapacity {
   readonly #low = new Set<NodeId>();
   /** By node: the announced bytes that it can write before its disk is nearly full. */
   readonly #freeBytes = new Map<NodeId, number>();
+  readonly #lowOnMemory = new Set<NodeId>();
+  readonly #budgets = new Map<NodeId, StateBudget>();
+  #smallestMemory = NO_BUDGET;
   readonly #isReachable: (node: NodeId) => boolean;
 
   /** @param reachable Whether a node can be reached; `true` for this node itself. */
@@ -34,13 +48,24 @@ export class DiskCapacity {
     this.#freeBytes.set(node, roomBytes);
   }
 
+  /** Records a node's announced memory state. Nodes before 0.5.0 have no budget. */
+  recordMemory(node: NodeId, isLow = false, stateBytesMax = Infinity): void {
+    if (isLow) this.#lowOnMemory.add(node);
+    else this.#lowOnMemory.delete(node);
+    this.#budgets.set(node, { node, stateBytesMax });
+    this.#findSmallestMemory();
+  }
+
   /** Forgets all nodes except these. */
   keep(nodes: readonly NodeId[]): void {
-    for (const node of this.#freeBytes.keys()) {
-      if (nodes.includes(node)) continue;
-      this.#low.delete(node);
-      this.#freeBytes.delete(node);
+    for (const table of [this.#low, this.#freeBytes, this.#lowOnMemory, this.#budgets]) {
+      for (const node of table.keys()) if (!nodes.includes(node)) table.delete(node);
     }
+    this.#findSmallestMemory();
+  }
+
+  get smallestMemory(): StateBudget {
+    return this.#smallestMemory;
   }
 
   /** The peers whose last announced free space is less than `bytes`. */
@@ -55,10 +80,12 @@ export class DiskCapacity {
 
   /** The nodes with nearly full disks, if no majority has free space; otherwise empty. */
   blockingNodes(configuration: Configuration): NodeId[] {
-    if (this.#low.size === 0) return [];
-    const votes = votesOf(configuration, (node) => this.hasSpace(node) && this.#isReachable(node));
-    if (quorumVote(configuration, votes) === "won") return [];
-    return [...votes.keys()].map(nodeOf).filter((node) => !this.hasSpace(node)).sort();
+    return this.#blocking(configuration, this.#low);
+  }
+
+  /** The same for memory. */
+  nodesLowOnMemory(configuration: Configuration): NodeId[] {
+    return this.#blocking(configuration, this.#lowOnMemory);
   }
 
   /**
@@ -73,6 +100,18 @@ export class DiskCapacity {
       return other !== node && this.#isReachable(other) && this.hasSpace(other);
     });
     return quorumVote(configuration, votes) === "won";
+  }
+
+  #blocking(configuration: Configuration, low: ReadonlySet<NodeId>): NodeId[] {
+    if (low.size === 0) return [];
+    const votes = votesOf(configuration, (node) => !low.has(node) && this.#isReachable(node));
+    if (quorumVote(configuration, votes) === "won") return [];
+    return [...votes.keys()].map(nodeOf).filter((node) => low.has(node)).sort();
+  }
+
+  #findSmallestMemory(): void {
+    this.#smallestMemory = this.#budgets.values()
+      .reduce((least, one) => one.stateBytesMax < least.stateBytesMax ? one : least, NO_BUDGET);
   }
 }
 

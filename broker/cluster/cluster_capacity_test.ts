@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { bootstrapConfiguration } from "../../raft/mod.ts";
-import { DiskCapacity } from "./disk_capacity.ts";
+import { ClusterCapacity } from "./cluster_capacity.ts";
 
 const configuration = bootstrapConfiguration([1, 2, 3]);
 
 Deno.test("publishes are allowed while a majority has disk space", () => {
-  const capacity = new DiskCapacity();
+  const capacity = new ClusterCapacity();
   assertEquals(capacity.blockingNodes(configuration), []);
   capacity.record(2, true);
   assertEquals(
@@ -20,7 +20,7 @@ Deno.test("publishes are allowed while a majority has disk space", () => {
 
 Deno.test("the disk space of an unreachable node does not count", () => {
   const reachable = new Set([1, 2, 3]);
-  const capacity = new DiskCapacity((node) => reachable.has(node));
+  const capacity = new ClusterCapacity((node) => reachable.has(node));
   reachable.delete(2);
   assertEquals(capacity.blockingNodes(configuration), []);
   capacity.record(3, true);
@@ -30,14 +30,14 @@ Deno.test("the disk space of an unreachable node does not count", () => {
 });
 
 Deno.test("the disk of a non-voter does not count", () => {
-  const capacity = new DiskCapacity();
+  const capacity = new ClusterCapacity();
   capacity.record(2, true);
   capacity.record(4, true);
   assertEquals(capacity.blockingNodes({ ...configuration, learners: [4] }), []);
 });
 
 Deno.test("during a joint configuration, both majorities need disk space", () => {
-  const capacity = new DiskCapacity();
+  const capacity = new ClusterCapacity();
   const joint = { ...configuration, voters: [1, 2, 3 + 4_096], votersOutgoing: [1, 2, 4] };
   capacity.record(3, true);
   assertEquals(capacity.blockingNodes(joint), []);
@@ -49,7 +49,7 @@ Deno.test("during a joint configuration, both majorities need disk space", () =>
 
 Deno.test("a node may abstain while a reachable majority without it has disk space", () => {
   const reachable = new Set([1, 2, 3]);
-  const capacity = new DiskCapacity((node) => reachable.has(node));
+  const capacity = new ClusterCapacity((node) => reachable.has(node));
   const isSpared = (isBehind = false) => capacity.canCommitWithout(configuration, 3, isBehind);
   capacity.record(3, true);
   assertEquals(isSpared(), true);

@@ -1,0 +1,48 @@
+/**
+ * Divides a node's memory limit between the runtime, the ports and the queues, and the part for the
+ * queues between them. `docs/design/memory.md` has the reasons.
+ *
+ * @module
+ */
+
+/** The code, the young heap, log caches, entries in flight, and garbage. */
+const RUNTIME_BYTES = 192 << 20;
+
+/** The same for each further thread. */
+const THREAD_BYTES = 96 << 20;
+
+/** The lowest limit that `--memory-limit` accepts. */
+export const MEMORY_LIMIT_MIN: number = 256 << 20;
+
+/** The parts of a memory limit. */
+export interface MemoryBudgets {
+  /** For the buffers of all client, HTTP and AMQP connections together. */
+  readonly portBytes: number;
+  /** For the state of all shards. A snapshot, a move or a catch-up may need as much again. */
+  readonly stateBytes: number;
+}
+
+/** Without a limit, all budgets are `Infinity`. */
+export function memoryBudgets(limitBytes: number, threads = 1): MemoryBudgets {
+  if (limitBytes === Infinity) return { portBytes: Infinity, stateBytes: Infinity };
+  const runtimeBytes = Math.min(RUNTIME_BYTES + (threads - 1) * THREAD_BYTES, limitBytes / 2);
+  const portBytes = Math.floor(limitBytes / 8);
+  return { portBytes, stateBytes: Math.floor((limitBytes - runtimeBytes - portBytes) / 2) };
+}
+
+/** With this factor, a single queue can use 91% of the budget. */
+const SHARE_FACTOR = 128;
+
+/**
+ * Whether a queue that has `ownBytes` may add `addedBytes`. Its share shrinks with the square of the
+ * free memory, so the largest queues wait first, and any number of them leaves some for the others.
+ */
+export function isWithinShare(
+  ownBytes: number,
+  addedBytes: number,
+  freeBytes: number,
+  budgetBytes: number,
+): boolean {
+  return addedBytes <= freeBytes / 2 &&
+    ownBytes + addedBytes <= SHARE_FACTOR * freeBytes * (freeBytes / budgetBytes);
+}

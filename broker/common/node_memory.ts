@@ -1,0 +1,118 @@
+/**
+ * Monitors a node's memory, as `disk_space.ts` does its disk.
+ *
+ * The state of the shards is estimated, and limited to a budget (`backpressure.ts`). The resident
+ * size is the second line of defense: near the limit the node collects garbage, and if that does not
+ * help, its memory is low and no queue may grow.
+ *
+ * @module
+ */
+
+import type { NodeRuntime } from "../../runtime/runtime.ts";
+import type { Logger } from "./logger.ts";
+import { type MemoryBudgets, memoryBudgets } from "./memory_budgets.ts";
+
+/** From this fraction of the limit on, the node collects garbage. */
+const COLLECT_FRACTION = 0.75;
+
+/** From this fraction on, its memory is low, until it falls below the second. */
+const LOW_FRACTION = 0.9;
+const RECOVERY_FRACTION = 0.85;
+
+/** After a collection, the next waits for this multiple of its duration, and at least this long. */
+const COLLECT_PAUSE_FACTOR = 10;
+const COLLECT_PAUSE_MS = 250;
+
+/** Unless memory is low, the next collection also waits for this fraction of the limit to be added. */
+const COLLECT_GROWTH_FRACTION = 0.04;
+
+export interface NodeMemoryHost {
+  readonly runtime: Pick<
+    NodeRuntime,
+    "clock" | "memoryBytes" | "collectGarbage" | "giveBackMemory"
+  >;
+  readonly limitBytes: number;
+  /** The number of this thread. */
+  readonly thread: number;
+  /** From {@linkcode stateCounters}, shared by all threads. */
+  readonly counters: Uint32Array;
+  /** The memory of the state of this thread's shards. */
+  stateBytes(): number;
+  readonly log: Logger;
+  /** Called when `isLow` changes. */
+  changed(): void;
+}
+
+/** Allocates the counters in which each thread publishes the size of its state, in KiB. */
+export function stateCounters(threads: number): Uint32Array {
+  return threads === 1 ? new Uint32Array(1) : new Uint32Array(new SharedArrayBuffer(4 * threads));
+}
+
+export class NodeMemory {
+  readonly limitBytes: number;
+  readonly budgets: MemoryBudgets;
+  /** The memory that the messages in this thread's pending proposals may add. */
+  pendingBytes = 0;
+  readonly #host: NodeMemoryHost;
+  #stateBytes = 0;
+  #isLow = false;
+  #collectAtMs = -Infinity;
+  /** The lowest resident size since the last collection. */
+  #collectedBytes = 0;
+
+  constructor(host: NodeMemoryHost) {
+    this.#host = host;
+    this.limitBytes = host.limitBytes;
+    this.budgets = memoryBudgets(host.limitBytes, host.counters.length);
+  }
+
+  /** Whether the process is close to its limit, for any reason. */
+  get isLow(): boolean {
+    return this.#isLow;
+  }
+
+  /** The memory of the state of all shards, when it was last measured. */
+  get stateBytes(): number {
+    return this.#stateBytes;
+  }
+
+  measureState(): number {
+    const { counters, thread } = this.#host;
+    const ownBytes = this.#host.stateBytes();
+    counters[thread] = Math.ceil(ownBytes / 1024);
+    const othersKiB = counters.reduce((sum, kiB, at) => at === thread ? sum : sum + kiB, 0);
+    return this.#stateBytes = ownBytes + othersKiB * 1024;
+  }
+
+  /** Called as often as the disk is checked. */
+  check(): void {
+    const { runtime, limitBytes, log } = this.#host;
+    const stateBytes = this.measureState();
+    if (limitBytes === Infinity) return;
+    const residentBytes = this.#collect(runtime.memoryBytes());
+    const isLow = residentBytes >= (this.#isLow ? RECOVERY_FRACTION : LOW_FRACTION) * limitBytes;
+    if (isLow === this.#isLow) return;
+    this.#isLow = isLow;
+    const fields = { residentBytes, stateBytes, limitBytes };
+    if (isLow) log.warn("Memory is nearly full", fields);
+    else log.info("Memory recovered", fields);
+    this.#host.changed();
+  }
+
+  /** Collects garbage if that is due, and returns the resident size afterward. */
+  #collect(residentBytes: number): number {
+    const { runtime, limitBytes } = this.#host;
+    this.#collectedBytes = Math.min(this.#collectedBytes, residentBytes);
+    const hasGrown = residentBytes - this.#collectedBytes >= COLLECT_GROWTH_FRACTION * limitBytes;
+    const isDue = this.#isLow || residentBytes >= LOW_FRACTION * limitBytes ||
+      hasGrown && residentBytes >= COLLECT_FRACTION * limitBytes;
+    const startMs = runtime.clock.monotonic();
+    if (!isDue || startMs < this.#collectAtMs) return residentBytes;
+    runtime.collectGarbage?.();
+    runtime.giveBackMemory?.();
+    const endMs = runtime.clock.monotonic();
+    this.#collectAtMs = endMs +
+      Math.max(COLLECT_PAUSE_MS, COLLECT_PAUSE_FACTOR * (endMs - startMs));
+    return this.#collectedBytes = runtime.memoryBytes();
+  }
+}

@@ -1,0 +1,100 @@
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+/** Leaves 768 KiB for the state. */
+const memoryLimitBytes = 4 << 20;
+
+/** Calls `add` until it has waited for a while, and returns its error and the number of successes. */
+async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>) {
+  for (let count = 0; count < 10_000; count++) {
+    const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));
+    if (error === undefined) continue;
+    assert(error instanceof FlowMQError, String(error));
+    return { error, count };
+  }
+  throw new Error("The memory never filled");
+}
+
+function keyed(client: Client, queue: string) {
+  return (i: number) =>
+    client.queue(queue).publishBatch(
+      Array.from({ length: 50 }, (_, j) => ({ body: "a", key: `${i}/${j}` })),
+      { timeoutMs: 1_000 },
+    );
+}
+
+Deno.test("a queue that has reached its share of memory waits, and the others do not", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("large", { order: "key" });
+  const { error, count } = await fill(cluster, keyed(client, "large"));
+  assertEquals([error.code, error.maybeApplied], [ErrorCode.diskFull, false]);
+  assertStringIncludes(error.message, 'Queue "large" has reached its share of memory');
+  const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
+  assert(stateBytes! > 0.8 * stateBytesMax! && stateBytes! < stateBytesMax!, `${stateBytes}`);
+
+  await client.createQueue("small", { order: "key" });
+  await keyed(client, "small")(0);
+  const waiting = client.queue("large").publishBatch(
+    Array.from({ length: 50 }, () => ({ body: "a", key: "last" })),
+  );
+  const { acked } = await cluster.advanceDuring(
+    client.queue("large").work(() => {}, { drain: true, concurrency: 100 }),
+  );
+  await cluster.advanceDuring(waiting);
+  assertEquals(acked + (await client.queue("large").info()).ready, 50 * count + 50);
+});
+
+Deno.test("many queues that fill memory leave some for a new one", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.queue("other").publish("a");
+  for (let i = 0; i < 10; i++) await client.createQueue(`large-${i}`, { order: "key" });
+  for (let i = 0; i < 10; i++) await fill(cluster, keyed(client, `large-${i}`));
+  await client.queue("other").publish("b");
+});
+
+Deno.test("the smallest memory limit applies to the cluster", async () => {
+  await using cluster = await TestCluster.start(3);
+  const follower = await cluster.leader() % 3 + 1;
+  await cluster.stopNode(follower);
+  await cluster.startNode(follower, { memoryLimitBytes });
+  await using client = await cluster.connect();
+  await client.createQueue("large", { order: "key" });
+  const { error } = await fill(cluster, keyed(client, "large"));
+  assertStringIncludes(error.message, `that node ${follower} has for them`);
+});
+
+Deno.test("without memory for more queues, existing ones can be declared, used and deleted", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes: 1 << 20 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const create = (i: number) => client.createQueue(`q${i}`);
+  const { error, count } = await fill(cluster, create);
+  assertStringIncludes(error.message, "no memory for more queues");
+  await client.ensureQueue("q0");
+  await client.queue("q0").publish("a");
+  for (let i = 0; i < 10; i++) await client.deleteQueue(`q${i}`);
+  await create(count);
+});
+
+Deno.test("while the process is close to its limit, publishes wait and acks continue", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  await queue.publish("a");
+  cluster.residentBytes = 0.95 * memoryLimitBytes;
+  await cluster.advance(500);
+  await assertRejects(
+    () => cluster.advanceDuring(queue.publish("b", { timeoutMs: 1_000 })),
+    FlowMQError,
+    "The memory of node 1 is nearly full",
+  );
+  assertEquals((await queue.work(() => {}, { drain: true })).acked, 1);
+  cluster.residentBytes = 0.5 * memoryLimitBytes;
+  await cluster.advanceDuring(queue.publish("c"));
+});
