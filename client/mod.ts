@@ -38,6 +38,7 @@ export {
 export { JobCanceledError } from "./common/job_canceled.ts";
 export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./jobs/job_status.ts";
 export type { JobState } from "../queue/format/job_status.ts";
+export type { QueueMemory } from "../queue/format/queue_info.ts";
 export type { JobMemory, JobMemoryPool } from "../queue/format/job_memory.ts";
 export type { Cancellation } from "./manage/cancel_job.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";

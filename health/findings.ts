@@ -10,6 +10,7 @@ import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
+import { memoryProblems } from "./memory.ts";
 
 /** One problem. */
 export interface Finding {
@@ -22,6 +23,8 @@ export interface Finding {
     | "disconnected"
     | "catchingUp"
     | "diskLow"
+    | "memoryFull"
+    | "memoryNearlyFull"
     | "jobRecordsFull"
     | "jobRecordsNearlyFull"
     | "clock"
@@ -57,6 +60,8 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ),
     ...connectionErrorFindings(health),
     ...nodes.flatMap((node) => resourceFindings(node, nowMs)),
+    ...memoryProblems(nodes.flatMap(({ status }) => status ?? []))
+      .map(({ kind, message }) => (kind === "memoryFull" ? critical : warning)(kind, message)),
     ...jobMemoryFindings(nodes),
   ];
   return all.sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));

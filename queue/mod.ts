@@ -155,4 +155,6 @@ export {
 } from "./format/job_status.ts";
 export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
 export { ANY_JOB } from "./features/job_table.ts";
-export { batchBytes, type MemoryCost } from "./memory/memory_costs.ts";
+export { batchBytes, type MemoryCost, ROW_BYTES } from "./memory/memory_costs.ts";
+export type { QueueMemory } from "./format/queue_info.ts";
+export type { TableUse } from "./memory/table_shares.ts";

@@ -8,6 +8,8 @@
 import { ANY_JOB } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import { fairShare } from "../common/memory_budgets.ts";
+import { Counts } from "../../queue/structures/counts.ts";
 
 /** The maximum duration of one wait. */
 const WAIT_MS_MAX = 60_000;
@@ -29,18 +31,25 @@ export class JobWaiters {
   readonly #timers = new Map<JobWaiter, TimerId>();
   /** By partition, then by offset. */
   readonly #byJob = new Map<number, Map<number, Set<JobWaiter>>>();
+  /** By partition. */
+  readonly #counts = new Counts<number>();
   readonly #byLink = new Map<ClientLink, Set<JobWaiter>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  get hasCapacity(): boolean {
-    return this.#timers.size < WAITERS_MAX;
+  get use(): readonly [rows: number, capacity: number] {
+    return [this.#timers.size, WAITERS_MAX];
+  }
+
+  hasCapacityFor(partitionId: number): boolean {
+    return this.#counts.of(partitionId) < fairShare(this.#timers.size, WAITERS_MAX);
   }
 
   add(waiter: JobWaiter, waitMs: number): void {
     const { link, partitionId, offset } = waiter;
+    this.#counts.add(partitionId, 1);
     const wake = () => this.#wake(waiter);
     this.#timers.set(waiter, this.#clock.setTimeout(wake, Math.min(waitMs, WAIT_MS_MAX)));
     const jobs = this.#byJob.get(partitionId) ?? new Map<number, Set<JobWaiter>>();
@@ -77,6 +86,7 @@ export class JobWaiters {
     const { link, partitionId, offset } = waiter;
     this.#clock.clearTimeout(this.#timers.get(waiter)!);
     this.#timers.delete(waiter);
+    this.#counts.add(partitionId, -1);
     const jobs = this.#byJob.get(partitionId)!;
     removeFrom(jobs, offset, waiter);
     if (jobs.size === 0) this.#byJob.delete(partitionId);

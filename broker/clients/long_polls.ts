@@ -13,6 +13,7 @@ import type { PartitionStats } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { fairShare } from "../common/memory_budgets.ts";
 
 /** How long a woken client has to request messages. */
 const CLAIM_MS_MAX = 250;
@@ -82,9 +83,14 @@ export class LongPolls {
     this.#clock = clock;
   }
 
-  /** Whether another long poll can be accepted. */
-  get hasCapacity(): boolean {
-    return this.#size < WAITS_MAX;
+  get use(): readonly [rows: number, capacity: number] {
+    return [this.#size, WAITS_MAX];
+  }
+
+  /** Whether a partition may have another long poll. */
+  hasCapacityFor(partitionId: number): boolean {
+    const own = this.#waitersByPartition.get(partitionId)?.size ?? 0;
+    return own < fairShare(this.#size, WAITS_MAX);
   }
 
   /** Whether clients wait for messages of a partition. */

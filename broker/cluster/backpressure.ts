@@ -7,12 +7,20 @@
  * @module
  */
 
-import { batchBytes, type MemoryCost } from "../../queue/mod.ts";
+import {
+  batchBytes,
+  type Command,
+  type MemoryCost,
+  type QueueMemory,
+  ROW_BYTES,
+  type TableUse,
+} from "../../queue/mod.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { isWithinShare } from "../common/memory_budgets.ts";
+import { fairShare } from "../common/memory_budgets.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "./shard_host.ts";
+import { formatBytes } from "../../text/sizes.ts";
 
 /** Why a request must wait. */
 export interface Shortage {
@@ -20,18 +28,40 @@ export interface Shortage {
   readonly message: string;
 }
 
+/** A partition may always have this many leases, and a consumer this prefetch, so that it drains. */
+const LEASES_MIN = 1_024;
+const PREFETCH_MIN = 16;
+
+/** Reports name this many queues, if they use this much, or a thousandth of the budget. */
+const LARGEST_COUNT = 5;
+const LARGE_BYTES = 1 << 20;
+const LARGEST_CACHE_MS = 500;
+
 const STILL_CONSUMED = "Existing messages can still be consumed";
 
 export class Backpressure {
   readonly #shard: Pick<RunningShard, "machine" | "configuration">;
-  readonly #host: Pick<ShardHost, "nodeId" | "memory" | "capacity">;
+  readonly #host: Pick<ShardHost, "nodeId" | "clock" | "memory" | "capacity">;
+  #largest: { readonly queues: readonly QueueMemory[]; readonly atMs: number } | undefined;
 
   constructor(
     shard: Pick<RunningShard, "machine" | "configuration">,
-    host: Pick<ShardHost, "nodeId" | "memory" | "capacity">,
+    host: Pick<ShardHost, "nodeId" | "clock" | "memory" | "capacity">,
   ) {
     this.#shard = shard;
     this.#host = host;
+  }
+
+  /** The queues that use the most memory. Cached, because finding them visits many partitions. */
+  get largestQueues(): readonly QueueMemory[] {
+    const atMs = this.#host.clock.monotonic();
+    if (this.#largest === undefined || atMs - this.#largest.atMs >= LARGEST_CACHE_MS) {
+      const { stateBytesMax } = this.#host.capacity.smallestMemory;
+      const bytesMin = Math.min(LARGE_BYTES, stateBytesMax / 1_000);
+      const queues = this.#shard.machine.memory.largestQueues(LARGEST_COUNT, bytesMin);
+      this.#largest = { queues, atMs };
+    }
+    return this.#largest.queues;
   }
 
   /** Set if no majority has disk space. */
@@ -57,6 +87,31 @@ export class Backpressure {
     this.#host.memory.pendingBytes += bytes;
   }
 
+  /** Why a client's command must be rejected for lack of memory or of rows in a table, if it must. */
+  refusalOf(command: Command): string | undefined {
+    const { memory } = this.#shard.machine;
+    const cost = memory.costOf(command);
+    return (cost && this.memoryShortage(cost.partitionId, cost.bytes)?.message) ??
+      tableRefusal(memory.tableUseOf(command));
+  }
+
+  /**
+   * How many of `count` more messages may be leased. A waiting message takes less memory than a
+   * leased one, so a consumer of a partition that has reached its share gets fewer.
+   */
+  leasesAllowed(partitionId: number, count: number): number {
+    const { ready = 0, leased = 0 } = this.#shard.machine.stats(partitionId) ?? {};
+    const added = Math.min(count, ready);
+    const isAllowed = leased + added <= LEASES_MIN ||
+      this.memoryShortage(partitionId, added * ROW_BYTES.lease) === undefined;
+    return isAllowed ? count : Math.max(0, LEASES_MIN - leased);
+  }
+
+  prefetchAllowed(partitionId: number, prefetch: number): number {
+    if (prefetch <= PREFETCH_MIN) return prefetch;
+    return Math.max(PREFETCH_MIN, this.leasesAllowed(partitionId, prefetch));
+  }
+
   /** Set if a partition, or without one the definitions of queues, may not grow by `bytes`. */
   memoryShortage(partitionId: MemoryCost["partitionId"], bytes: number): Shortage | undefined {
     const { memory, capacity, nodeId } = this.#host;
@@ -72,9 +127,11 @@ export class Backpressure {
     const ownBytes = partitionId === undefined
       ? machine.memory.definitionBytes
       : machine.memory.bytesOf(partitionId);
-    if (isWithinShare(ownBytes, bytes, stateBytesMax - usedBytes, stateBytesMax)) return undefined;
-    const use = `${inMiB(ownBytes)}, and all queues ${inMiB(usedBytes)} of the ${
-      inMiB(stateBytesMax)
+    // One batch must not take all that is left.
+    const fits = bytes <= (stateBytesMax - usedBytes) / 2;
+    if (fits && ownBytes + bytes <= fairShare(usedBytes, stateBytesMax)) return undefined;
+    const use = `${formatBytes(ownBytes)}, and all queues ${formatBytes(usedBytes)} of the ${
+      formatBytes(stateBytesMax)
     } that node ${node} has for them`;
     if (partitionId === undefined) {
       return memoryFull(
@@ -92,6 +149,15 @@ export class Backpressure {
   }
 }
 
+/** Why an owner may not have another row. A full table is left to the state machine. */
+export function tableRefusal(use: TableUse | undefined): string | undefined {
+  if (use === undefined) return undefined;
+  const { rows, owner, own, used, capacity } = use;
+  if (used >= capacity || own < fairShare(used, capacity)) return undefined;
+  return `${owner} has reached its share of the shard's ${rows}: it has ${own}, and ${used} of ` +
+    `${capacity} are in use. Retry when it has fewer`;
+}
+
 function memoryFull(problem: string, fix: string): Shortage {
   return {
     reason: "memoryFull",
@@ -101,8 +167,4 @@ function memoryFull(problem: string, fix: string): Shortage {
 
 function listOf(nodes: readonly NodeId[]): string {
   return `${nodes.length === 1 ? "node" : "nodes"} ${nodes}`;
-}
-
-function inMiB(bytes: number): string {
-  return `${Number((bytes / 2 ** 20).toFixed(1))} MiB`;
 }

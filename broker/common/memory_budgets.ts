@@ -30,19 +30,14 @@ export function memoryBudgets(limitBytes: number, threads = 1): MemoryBudgets {
   return { portBytes, stateBytes: Math.floor((limitBytes - runtimeBytes - portBytes) / 2) };
 }
 
-/** With this factor, a single queue can use 91% of the budget. */
+/** With this factor, a single owner can use 91% of the capacity. */
 const SHARE_FACTOR = 128;
 
 /**
- * Whether a queue that has `ownBytes` may add `addedBytes`. Its share shrinks with the square of the
- * free memory, so the largest queues wait first, and any number of them leaves some for the others.
+ * The most that one owner may have of a resource. It shrinks with the square of what is free, so
+ * the largest owners wait first, and any number of them leaves some for the others.
  */
-export function isWithinShare(
-  ownBytes: number,
-  addedBytes: number,
-  freeBytes: number,
-  budgetBytes: number,
-): boolean {
-  return addedBytes <= freeBytes / 2 &&
-    ownBytes + addedBytes <= SHARE_FACTOR * freeBytes * (freeBytes / budgetBytes);
+export function fairShare(used: number, capacity: number): number {
+  const free = Math.max(0, capacity - used);
+  return SHARE_FACTOR * free * (free / capacity);
 }

@@ -38,6 +38,7 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
     hasBegunTerm: true,
     machine,
     clusterFacts: { includes: (wanted: number) => wanted <= level },
+    backpressure: { leasesAllowed: (_: number, count: number) => count },
     access: { isOpen: true, whenOpen: (next: () => void) => next() },
     read(done: (isCurrent: boolean) => void) {
       steps.push("read");

@@ -91,7 +91,8 @@ Deno.test("a consumer is not attached over a connection that is losing its sessi
   const waiting: OutcomeCallback[] = [];
   const shard = {
     leading: true,
-    machine: { access: new AccessTable(), memoryCostOf: () => undefined },
+    machine: { access: new AccessTable() },
+    backpressure: { refusalOf: () => undefined, prefetchAllowed: (_: number, n: number) => n },
     access: { isOpen: true },
     proposeCommand({ kind }: EncodableCommand, done: OutcomeCallback) {
       proposed.push(kind);

@@ -27,6 +27,9 @@ const CONSUMERS_MAX = 1_000;
 /** The maximum number of consumers listed per response, so that it fits into a frame. */
 const CONSUMERS_TOTAL_MAX = 65_536;
 
+/** A partition waits for memory if it would reject a batch of this many messages. */
+const TYPICAL_BATCH_COUNT = 1_000;
+
 /** How many keys are counted between two yields. */
 const KEYS_PER_SLICE = 32_768;
 
@@ -53,6 +56,21 @@ export async function inspectPartitions(
     await slices.step();
   }
   return found;
+}
+
+/** Adds why publishes to a partition wait for memory, if they do. */
+export function withMemoryShortage(
+  { backpressure, authorizer }: Shard,
+  caller: ClientLink,
+  found: PartitionInspection,
+): PartitionInspection {
+  const bytes = backpressure.batchBytes(found.partitionId, TYPICAL_BATCH_COUNT, true);
+  const shortage = backpressure.memoryShortage(found.partitionId, bytes);
+  if (shortage === undefined) return found;
+  const largestQueues = backpressure.largestQueues.filter(({ name }) =>
+    authorizer.canSee(caller, name)
+  );
+  return { ...found, memoryShortage: { message: shortage.message, largestQueues } };
 }
 
 /** Adds the shard's memory for job records to the first partition that depends on it. */

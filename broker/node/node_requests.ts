@@ -108,9 +108,12 @@ export class NodeRequests {
     const status = this.report.status(link);
     const authorizer = this.#host.thread.runner.get(0)?.authorizer;
     const canSee = (queue: string) => authorizer?.canSee(link, queue) === true;
-    const shards = status.shards.map((shard) =>
-      shard.jobMemory ? { ...shard, jobMemory: visibleJobMemory(shard.jobMemory, canSee) } : shard
-    );
+    const shards = status.shards.map((shard) => ({
+      ...shard,
+      ...shard.jobMemory && { jobMemory: visibleJobMemory(shard.jobMemory, canSee) },
+      ...shard.largestQueues &&
+        { largestQueues: shard.largestQueues.filter(({ name }) => canSee(name)) },
+    }));
     return { ...status, shards };
   }
 

@@ -12,7 +12,12 @@ import type { Clock } from "../../runtime/runtime.ts";
 import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { listIncoming } from "../inspection/incoming.ts";
-import { inspectPartitions, messageHistory, withJobMemory } from "../inspection/inspect.ts";
+import {
+  inspectPartitions,
+  messageHistory,
+  withJobMemory,
+  withMemoryShortage,
+} from "../inspection/inspect.ts";
 import { findMessage, peek } from "../inspection/peek.ts";
 import type { Shard } from "../shard/shard.ts";
 import { withDates } from "../time/dates.ts";
@@ -93,7 +98,9 @@ async function responseOf(
         kind: "inspectReply",
         nowMs,
         index,
-        partitions: withJobMemory(shard, caller, partitions),
+        partitions: withJobMemory(shard, caller, partitions).map((one) =>
+          withMemoryShortage(shard, caller, one)
+        ),
       };
     }
   }

@@ -45,7 +45,7 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
     const mustWait = job !== undefined && isPendingJob(job.state) && job.resultTtlMs > 0;
     if (!mustWait || waitMs === 0 || link.closed) return respond(call, partitionId, job);
     const { jobWaiters } = shard.clients;
-    if (!jobWaiters.hasCapacity) {
+    if (!jobWaiters.hasCapacityFor(partitionId)) {
       return call.reject("overloaded", `Too many clients wait for jobs in shard ${shard.id}`);
     }
     const wake = (isLeader: boolean): void => {

@@ -63,7 +63,14 @@ function lease(call: ShardCall, request: RequestOf<"receive">): void {
   const { shard } = call;
   const { partitionId } = request;
   const { longPolls: waits } = shard.clients;
-  const countMax = Math.min(request.countMax, likelyCount(shard, partitionId));
+  const wanted = Math.min(request.countMax, likelyCount(shard, partitionId));
+  const countMax = shard.backpressure.leasesAllowed(partitionId, wanted);
+  if (countMax === 0 && wanted > 0) {
+    return call.reject(
+      "overloaded",
+      "The queue has no memory for more leases: settle received messages first",
+    );
+  }
   call.propose({ ...request, countMax }, ({ reply }) => {
     if (reply.kind !== "received") return call.rejectWithReply(reply);
     waits.taken(partitionId, reply.messages.length);
@@ -145,7 +152,7 @@ function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): vo
   const { waitId, partitions, waitMs } = request;
   const { longPolls: waits, uses } = shard.clients;
   for (const id of partitions) uses.record(id);
-  if (!waits.hasCapacity) {
+  if (!partitions.every((id) => waits.hasCapacityFor(id))) {
     return call.reject("overloaded", `Too many long polls on shard ${shard.id}`);
   }
   call.read(() => {

@@ -113,7 +113,8 @@ function proposeAttach(
   if (!clients.bindings.isServedBy(sessionId, link)) {
     return rejectConflict(link, frame, sessionId);
   }
-  call.propose(command, (done) => {
+  const prefetch = call.shard.backpressure.prefetchAllowed(partitionId, command.prefetch);
+  call.propose({ ...command, prefetch }, (done) => {
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
     respond(done);
     clients.uses.record(partitionId);

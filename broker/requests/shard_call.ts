@@ -175,23 +175,26 @@ export class ShardCall {
       ended?.();
       return this.reject("overloaded", featureLevelMessage(level, this.shard));
     }
-    const cost = this.shard.machine.memoryCostOf(command);
-    const shortage = cost && this.shard.backpressure.memoryShortage(cost.partitionId, cost.bytes);
-    if (shortage !== undefined) {
+    const refusal = this.shard.backpressure.refusalOf(command);
+    if (refusal !== undefined) {
       ended?.();
-      // Unlike a publish, a declaration does not wait.
-      return this.reject("limitReached", shortage.message);
+      this.#warnOfLimit(refusal);
+      return this.reject("limitReached", refusal);
     }
     this.shard.proposeCommand(command, (outcome) => {
       ended?.();
       if (outcome.kind !== "applied") return rejectOutcome(this.link, this.frame, outcome);
       if (outcome.reply.kind !== "refused") return applied(outcome);
       const { reason, message } = outcome.reply;
-      if (reason === "limitReached" && this.host.throttle.allows(message)) {
-        this.host.log.warn(message, { shard: this.shard.id, client: this.link.name });
-      }
+      if (reason === "limitReached") this.#warnOfLimit(message);
       this.rejectWithReply(outcome.reply);
     });
+  }
+
+  #warnOfLimit(message: string): void {
+    // The numbers in a message vary, and must not defeat the throttle.
+    if (!this.host.throttle.allows(message.replaceAll(/[\d.]+/g, ""))) return;
+    this.host.log.warn(message, { shard: this.shard.id, client: this.link.name });
   }
 
   /** Runs `serve` as a linearizable read, after rechecking the client's permissions. */

@@ -27,6 +27,8 @@ export interface ShardMeasures extends ShardCounts {
   /** Totals of the messages published, delivered and settled while this node led. */
   readonly tally: Tally;
   readonly writes: WriteCounts;
+  /** The rows and the capacity of each table of fixed size. */
+  readonly tables: Readonly<Record<string, readonly [rows: number, capacity: number]>>;
   readonly alive?: Omit<LiveCounts, "longestWait"> & Age;
   readonly partitions: readonly PartitionMeasures[];
   /** Set only for shard 0, on followers too. */
@@ -68,6 +70,11 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
     ...shard.counters.report,
     tally: { ...shard.flow.tally },
     writes: shard.writer.times.report,
+    tables: {
+      ...machine.memory.tableSizes(),
+      longPolls: shard.clients.longPolls.use,
+      jobWaiters: shard.clients.jobWaiters.use,
+    },
     partitions: partitionIds.flatMap((id) => measurePartition(shard, id) ?? []),
   };
   if (!isAliveWanted) return measures;

@@ -31,6 +31,7 @@ export function statusOf(
   jobMemory: JobMemory | undefined = shard.machine.jobMemory(),
 ): ShardStatus {
   const status = shard.status();
+  const { largestQueues } = shard.backpressure;
   const { role, term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
   return {
     id: shard.id,
@@ -48,6 +49,7 @@ export function statusOf(
       .filter((set) => set.length > 0).map((set) => set.map(nodeOf)),
     ...(role === "leader" && { followers: followersOf(status) }),
     ...(jobMemory && { jobMemory }),
+    ...(largestQueues.length > 0 && { largestQueues }),
   };
 }
 

@@ -18,6 +18,7 @@ import {
   explainCounts,
   explainEmpty,
   explainJobMemory,
+  explainMemory,
   explainMessage,
   explainParked,
   explainShard,
@@ -128,6 +129,7 @@ async function explainQueue(
   return [
     ...memory.filter(({ reason }) => reason === "jobRecordsFull"),
     ...explanations.length > 0 ? explanations : [explainEmpty(name)],
+    ...explainMemory(activity),
     ...memory.filter(({ reason }) => reason !== "jobRecordsFull"),
   ];
 }

@@ -19,6 +19,7 @@ import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
+import { describeLargest } from "../../health/memory.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
@@ -40,6 +41,7 @@ import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
  * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
  * - `underWay`: it is being delivered right now;
  * - `noSubscription`, `copiesBlocked`: a topic has no subscriptions, or a queue rejects its copies;
+ * - `memoryFull`: publishes wait, because the queue has reached its share of memory;
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
  * - `noQuorum`: the shard has lost its quorum;
@@ -63,6 +65,7 @@ export type ExplanationReason =
   | "noCredit"
   | "heldBack"
   | "underWay"
+  | "memoryFull"
   | "jobRecordsFull"
   | "jobRecordsNearlyFull"
   | "noSubscription"
@@ -158,6 +161,18 @@ export function explainJobMemory(
 ): Explanation[] {
   return jobMemoryProblems(shard, jobMemory)
     .map(({ kind, message }) => ({ reason: kind, sentence: message, shard }));
+}
+
+/** Explains that publishes to a queue wait for memory, if they do for any of its partitions. */
+export function explainMemory(
+  partitions: readonly (Pick<PartitionInspection, "memoryShortage"> & { readonly shard: number })[],
+): Explanation[] {
+  const { shard, memoryShortage } = partitions.find((one) => one.memoryShortage) ?? {};
+  if (memoryShortage === undefined) return [];
+  const sentence = `Publishes wait. ${memoryShortage.message}. ${
+    describeLargest(memoryShortage.largestQueues)
+  }`;
+  return [{ reason: "memoryFull", sentence: sentence.trimEnd(), shard: shard! }];
 }
 
 /** Explains a queue that has no messages. */

@@ -200,7 +200,7 @@ spec:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 5
             timeoutSeconds: 5
-          # Watch flowmq_memory_bytes, and raise the limit for many queues or connections.
+          # The node reads its memory limit from here. Raise it if flowmq_state_bytes nears its limit.
           resources:
             requests: { cpu: 500m, memory: 1Gi }
             limits: { memory: 2Gi }

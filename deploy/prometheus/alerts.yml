@@ -112,6 +112,40 @@ groups:
           summary: "The disk of {{ $labels.instance }} is nearly full"
           description: "Publishes are rejected once the disks of a majority are nearly full."
 
+      - alert: FlowMQMemoryLow
+        expr: flowmq_memory_low == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is close to its memory limit"
+          description: "Publishes wait while it leads, or is needed for a majority. Raise its --memory-limit."
+
+      - alert: FlowMQMemoryNearlyFull
+        expr: max by (job) (flowmq_state_bytes / flowmq_state_bytes_limit) >= 0.75
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queues use {{ $value | humanizePercentage }} of their memory"
+          description: "From about 90%, publishes to the largest wait. flowmq cluster status names them."
+
+      - alert: FlowMQQueueFillsMemory
+        expr: >-
+          max by (job, queue) (sum by (job, instance, queue) (flowmq_largest_queue_state_bytes)
+          / on (job, instance) group_left flowmq_state_bytes_limit) >= 0.5
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.queue }} uses {{ $value | humanizePercentage }} of the memory for all queues"
+          description: "Consume or purge it, shorten its retention, or raise --memory-limit."
+
+      - alert: FlowMQTableNearlyFull
+        expr: max by (job, shard, table) (flowmq_table_rows / flowmq_table_rows_limit) >= 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The table of {{ $labels.table }} in shard {{ $labels.shard }} is {{ $value | humanizePercentage }} full"
+          description: "Its largest users are rejected first. Look for a leak, or add shards."
+
       - alert: FlowMQDiskFillsUp
         expr: predict_linear(flowmq_disk_free_bytes[3h], 86400) < 0
         for: 1h

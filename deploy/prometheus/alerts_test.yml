@@ -304,6 +304,18 @@ tests:
         values: "250x240"
       - series: 'flowmq_job_record_bytes_limit{job="flowmq", instance="a", shard="0", pool="other"}'
         values: "250x240"
+      - series: 'flowmq_memory_low{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_state_bytes{job="flowmq", instance="a"}'
+        values: "90x240"
+      - series: 'flowmq_state_bytes_limit{job="flowmq", instance="a"}'
+        values: "100x240"
+      - series: 'flowmq_largest_queue_state_bytes{job="flowmq", instance="a", shard="0", queue="jobs"}'
+        values: "60x240"
+      - series: 'flowmq_table_rows{job="flowmq", instance="a", shard="0", table="sessions"}'
+        values: "90x240"
+      - series: 'flowmq_table_rows_limit{job="flowmq", instance="a", shard="0", table="sessions"}'
+        values: "100x240"
       - series: 'flowmq_disk_free_bytes{job="flowmq", instance="a"}'
         values: "50000000000-100000000x240"
       - series: 'flowmq_log_sync_seconds_sum{job="flowmq", instance="a"}'
@@ -334,6 +346,10 @@ tests:
           - { labels: '{alertname="FlowMQFrequentLeaderChanges"}', value: 1 }
           - { labels: '{alertname="FlowMQFollowerBehind"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskLow"}', value: 1 }
+          - { labels: '{alertname="FlowMQMemoryLow"}', value: 1 }
+          - { labels: '{alertname="FlowMQMemoryNearlyFull"}', value: 1 }
+          - { labels: '{alertname="FlowMQQueueFillsMemory"}', value: 1 }
+          - { labels: '{alertname="FlowMQTableNearlyFull"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskSlow"}', value: 1 }
           - { labels: '{alertname="FlowMQJobRecordsFull"}', value: 1 }

@@ -99,6 +99,8 @@ export function nodeMetrics(
     ),
     gauge("log_bytes", "Size of the logs on disk", sum(status.shards, ({ logBytes }) => logBytes)),
     gauge("memory_bytes", "Resident memory of the process", status.memoryBytes),
+    ...memoryMetrics(status, isRestricted),
+    ...tableMetrics(shards),
     gauge("client_connections", "Open client connections", sum(threads, ({ clients }) => clients)),
     counter("failed_logins_total", "Failed authentication attempts", status.failedLogins ?? 0),
     labeled(
@@ -179,6 +181,39 @@ function shardMetrics(
         }))
       ),
     ),
+  ];
+}
+
+function memoryMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
+  const largest = status.shards.flatMap(({ id: shard, largestQueues = [] }) =>
+    largestQueues.map(({ name: queue, bytes: value }) => ({ value, labels: { shard, queue } }))
+  );
+  return [
+    gauge("memory_bytes_limit", "Memory that the process may use", status.memoryLimitBytes),
+    gauge(
+      "memory_low",
+      "Whether the process is close to its memory limit",
+      status.isMemoryLow ?? false,
+    ),
+    gauge("state_bytes", "Estimated memory of all queues", status.stateBytes),
+    gauge("state_bytes_limit", "Memory that all queues may use", status.stateBytesMax),
+    labeled(
+      "largest_queue_state_bytes",
+      "gauge",
+      "Estimated memory of the largest queues of each shard",
+      isRestricted ? [] : largest,
+    ),
+  ];
+}
+
+function tableMetrics(shards: readonly ShardMeasures[]): Metric[] {
+  const samples = (at: 0 | 1): Sample[] =>
+    shards.flatMap(({ id: shard, tables }) =>
+      Object.entries(tables).map(([table, use]) => ({ value: use[at], labels: { shard, table } }))
+    );
+  return [
+    labeled("table_rows", "gauge", "Rows in a table of fixed size", samples(0)),
+    labeled("table_rows_limit", "gauge", "Capacity of a table of fixed size", samples(1)),
   ];
 }
 

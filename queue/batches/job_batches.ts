@@ -60,7 +60,8 @@ export class JobBatches {
   }
 
   get memoryBytes(): number {
-    return this.#batches.size * 1_500 + this.members.sources.size * 800;
+    return this.#batches.size * 1_500 + (this.members.sources.size + this.#reportCount) * 800 +
+      this.places.finishedCount * 100 + this.members.lists.bytes;
   }
 
   /** The batches by offset, ascending. */

@@ -61,6 +61,8 @@ import { type TopicSettings, topicSettings } from "../format/topic.ts";
 import { notAQueue, restoredKindProblem } from "../topics/entry_kinds.ts";
 import { Topics } from "../topics/topics.ts";
 import { FLOOR_MAX, OffsetFloors } from "./offset_floors.ts";
+import { Counts } from "../structures/counts.ts";
+import { textSettingsBytes } from "../format/settings.ts";
 
 const NONE: readonly never[] = [];
 
@@ -75,6 +77,8 @@ interface CatalogShard {
 export class Catalog {
   readonly topics: Topics;
   readonly floors = new OffsetFloors();
+  /** By queue: the memory of its tags and port settings. */
+  readonly charges = new Counts<string>();
   readonly #limits: MachineLimits;
   /** By name. */
   readonly #queues = new Map<string, CatalogQueue>();
@@ -676,6 +680,7 @@ export class Catalog {
     if (saved.isShadow) this.#restorations.addShadow(queue);
     else {
       this.#queues.set(info.name, queue);
+      this.#recharge(info.name);
       this.#links.update(name, undefined, settings);
       this.topics.entryChanged(name, info);
     }
@@ -860,6 +865,7 @@ export class Catalog {
   /** Updates the sorted list and the topics after a queue was created, changed or deleted. */
   #updateSorted(name: string): void {
     this.topics.entryChanged(name, this.find(name));
+    this.#recharge(name);
     const sorted = this.#sorted;
     if (sorted === undefined) return;
     const at = indexByName(sorted, name);
@@ -867,6 +873,11 @@ export class Catalog {
     const info = this.#queues.get(name)?.info;
     if (info === undefined) sorted.splice(at, wasListed);
     else sorted.splice(at, wasListed, info);
+  }
+
+  #recharge(name: string): void {
+    const settings = this.#queues.get(name)?.info.settings;
+    this.charges.add(name, (settings ? textSettingsBytes(settings) : 0) - this.charges.of(name));
   }
 
   /** Adds a task, replacing any earlier one for the same partition. */

@@ -83,3 +83,11 @@ export interface PartitionIdentity {
    */
   readonly isTopic?: true;
 }
+
+/** The memory that a queue or topic uses in one shard. */
+export interface QueueMemory {
+  /** The queue's name, or `topic:NAME`. */
+  readonly name: string;
+  /** The estimated size of its state. */
+  readonly bytes: number;
+}

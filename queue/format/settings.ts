@@ -368,6 +368,16 @@ export function sharedSettings(requested: GivenSettings): QueueSettings {
 /** The settings that only the catalog stores, because they can be large. */
 const CATALOG_SETTING_NAMES = ["tags", ...PORT_SETTING_NAMES] as const;
 
+/** The memory of those settings. */
+export function textSettingsBytes(settings: GivenSettings): number {
+  let bytes = 0;
+  for (const name of CATALOG_SETTING_NAMES) {
+    const texts = settings[name] ?? {};
+    for (const key in texts) bytes += 80 + key.length + (texts[key]?.length ?? 0);
+  }
+  return bytes;
+}
+
 /** The settings that partitions store. */
 export function partitionSettings(settings: QueueSettings): QueueSettings {
   const isBare = CATALOG_SETTING_NAMES.every((name) =>

@@ -11,19 +11,24 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { type KeyTable, resized } from "./key_table.ts";
+import { grownCapacity, type KeyTable, resized, shrunkCapacity } from "./key_table.ts";
 import { NO_BYTES, NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-const CAPACITY_MIN = 16;
-/** When empty, the arrays keep up to this capacity. */
-const CAPACITY_KEPT = 65_536;
+/** The value of `#inHeap` for a free link. */
+const FREE = 2;
+
+/** The table that stores each message's key and link. */
+interface LinkOwner {
+  hashOf(offset: number): number;
+  setPlace(offset: number, link: number): void;
+}
 
 export class KeyLinks {
   readonly #keys: KeyTable;
   #offsets = NO_NUMBERS;
   #ranks = NO_BYTES;
-  /** 1 for a message in a heap, 0 for one in a list. */
+  /** 1 for a message in a heap, 0 for one in a list, or `FREE`. */
   #inHeap = NO_BYTES;
   /** The next link in a list, the next sibling in a heap, or the next free link. */
   #next = NO_WORDS;
@@ -39,9 +44,9 @@ export class KeyLinks {
     this.#keys = keys;
   }
 
-  /** Includes the next doubling. */
+  /** Includes the next growth of the arrays. */
   get memoryBytes(): number {
-    return Math.max(this.#offsets.length, 2 * this.#size) * 22;
+    return Math.max(this.#offsets.length, grownCapacity(this.#size)) * 22;
   }
 
   /** Adds a message, and returns its link. */
@@ -80,9 +85,22 @@ export class KeyLinks {
     if (this.#inHeap[link] === 1) this.#removeFromHeap(key, link);
     else this.#removeFromList(key, link);
     this.#size--;
-    if (this.#size === 0 && this.#offsets.length > CAPACITY_KEPT) return this.clear();
-    this.#next[link] = this.#free;
-    this.#free = link;
+    this.#release(link);
+  }
+
+  /** Frees unused capacity. This changes the links of messages, in `table` too. */
+  shrink(table: LinkOwner): void {
+    const from = this.#offsets.length;
+    const capacity = shrunkCapacity(from, this.#size);
+    if (capacity === from) return;
+    this.#free = NO_SLOT;
+    for (let link = capacity - 1; link >= 0; link--) {
+      if (this.#inHeap[link] === FREE) this.#release(link);
+    }
+    for (let link = capacity; link < from; link++) {
+      if (this.#inHeap[link] !== FREE) this.#move(link, table);
+    }
+    this.#resize(capacity);
   }
 
   /** Removes all messages, without updating the key table. */
@@ -199,12 +217,38 @@ export class KeyLinks {
 
   #grow(): void {
     const from = this.#offsets.length;
-    const capacity = Math.max(CAPACITY_MIN, from * 2);
+    const capacity = grownCapacity(from);
     this.#resize(capacity);
-    for (let link = capacity - 1; link >= from; link--) {
-      this.#next[link] = this.#free;
-      this.#free = link;
+    for (let link = capacity - 1; link >= from; link--) this.#release(link);
+  }
+
+  #release(link: number): void {
+    this.#inHeap[link] = FREE;
+    this.#next[link] = this.#free;
+    this.#free = link;
+  }
+
+  /** Moves a message to the first free link, and updates all references to it. */
+  #move(from: number, table: LinkOwner): void {
+    const to = this.#free;
+    this.#free = this.#next[to]!;
+    const offset = this.#offsets[to] = this.#offsets[from]!;
+    const next = this.#next[to] = this.#next[from]!;
+    const previous = this.#previous[to] = this.#previous[from]!;
+    const child = this.#child[to] = this.#child[from]!;
+    this.#ranks[to] = this.#ranks[from]!;
+    this.#inHeap[to] = this.#inHeap[from]!;
+    if (next !== NO_SLOT) this.#previous[next] = to;
+    if (child !== NO_SLOT) this.#previous[child] = to;
+    if (previous !== NO_SLOT) {
+      (this.#child[previous] === from ? this.#child : this.#next)[previous] = to;
     }
+    const { heads, tails, roots } = this.#keys;
+    const key = this.#keys.find(table.hashOf(offset));
+    if (heads[key] === from) heads[key] = to;
+    if (tails[key] === from) tails[key] = to;
+    if (roots[key] === from) roots[key] = to;
+    table.setPlace(offset, to);
   }
 
   #resize(capacity: number): void {

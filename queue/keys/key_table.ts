@@ -18,6 +18,9 @@ const CAPACITY_MIN = 16;
 /** An empty table keeps up to this capacity. */
 const CAPACITY_KEPT = 4_096;
 
+/** Above that capacity, arrays grow by this factor, so that little of them is unused. */
+const GROWTH = 1.25;
+
 // Shared, because many partitions may have no keys.
 const NO_INDEXES: readonly SlotIndex[] = makeIndexes();
 
@@ -59,9 +62,12 @@ export class KeyTable {
     return this.#size;
   }
 
-  /** Includes the next doubling. */
+  /** Includes the next growth of the arrays and indexes. */
   get memoryBytes(): number {
-    return Math.max(this.hashes.length, 2 * this.#size) * 45 + this.#size * 48;
+    const indexBytes = this.#indexes === NO_INDEXES
+      ? 0
+      : INDEXES * 150 + Math.min(this.#size, INDEXES) * 400 + this.#size * 48;
+    return Math.max(this.hashes.length, grownCapacity(this.#size)) * 45 + indexBytes;
   }
 
   /** The slot of a key, or `NO_SLOT`. */
@@ -109,6 +115,40 @@ export class KeyTable {
     this.#sweepSlot = 0;
   }
 
+  /** Frees unused capacity. This changes the slots of keys. */
+  shrink(): void {
+    const capacity = shrunkCapacity(this.hashes.length, this.#size);
+    if (capacity === this.hashes.length) return;
+    const { hashes, ready, leased, delayed, returned, places, refilledAtMs, heads, tails, roots } =
+      this;
+    const columns = [
+      hashes,
+      ready,
+      leased,
+      delayed,
+      returned,
+      places,
+      refilledAtMs,
+      heads,
+      tails,
+      roots,
+    ];
+    for (let from = capacity, to = 0; from < hashes.length; from++) {
+      const hash = hashes[from]!;
+      if (hash === 0) continue;
+      while (hashes[to] !== 0) to++;
+      for (const column of columns) column[to] = column[from]!;
+      this.#indexes[hash & INDEXES - 1]!.set(hash, to);
+    }
+    this.#resize(capacity);
+    this.#free = NO_SLOT;
+    for (let key = capacity - 1; key >= 0; key--) {
+      if (this.hashes[key] !== 0) continue;
+      this.heads[key] = this.#free;
+      this.#free = key;
+    }
+  }
+
   /** Yields the slots of all keys, unordered. */
   *slots(): Generator<number> {
     for (let key = 0; key < this.hashes.length; key++) if (this.hashes[key] !== 0) yield key;
@@ -134,7 +174,7 @@ export class KeyTable {
 
   #grow(): void {
     const from = this.hashes.length;
-    this.#resize(Math.max(CAPACITY_MIN, from * 2));
+    this.#resize(grownCapacity(from));
     for (let key = this.hashes.length - 1; key >= from; key--) {
       this.heads[key] = this.#free;
       this.#free = key;
@@ -153,6 +193,18 @@ export class KeyTable {
     this.tails = resized(this.tails, new Uint32Array(capacity));
     this.roots = resized(this.roots, new Uint32Array(capacity));
   }
+}
+
+/** The next capacity of a full array. */
+export function grownCapacity(capacity: number): number {
+  return Math.max(CAPACITY_MIN, Math.ceil(capacity * (capacity < CAPACITY_KEPT ? 2 : GROWTH)));
+}
+
+/** The capacity that an array with `size` items should have. It shrinks once it is mostly unused. */
+export function shrunkCapacity(capacity: number, size: number): number {
+  return capacity <= CAPACITY_KEPT || size * 3 > capacity
+    ? capacity
+    : Math.max(CAPACITY_KEPT, grownCapacity(size));
 }
 
 /** Copies as much of an array as fits into another. */

@@ -100,7 +100,6 @@ import { applyJobBatchCommand } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
 import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
 import type { TopicInfo } from "../format/topic.ts";
-import { costOf, type MemoryCost } from "../memory/memory_costs.ts";
 import type { MemoryLedger } from "../memory/memory_ledger.ts";
 
 /** A pending move of a partition to another shard. */
@@ -352,11 +351,6 @@ export class ShardMachine {
   /** The memory that its state uses. */
   get memory(): Omit<MemoryLedger, "changed"> {
     return this.#tables.memory;
-  }
-
-  /** The memory that a client's command would add, if any. */
-  memoryCostOf(command: Command): MemoryCost | undefined {
-    return costOf(this.#tables, command);
   }
 
   /** The memory for job records; `undefined` if none is in use. */

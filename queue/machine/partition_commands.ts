@@ -133,6 +133,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   }
   if (admitted < count) repeats = withOverflow(repeats, admitted, count);
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
+  tables.publishers.recharge(partitionId, window);
   tables.touch(partition);
   const duplicate = false;
   return repeats === undefined

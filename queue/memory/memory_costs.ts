@@ -5,7 +5,7 @@
  */
 
 import type { Command } from "../format/commands.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import { type QueueSettings, textSettingsBytes } from "../format/settings.ts";
 import { normalSubscription, subscriptionKey, topicTarget } from "../format/topic.ts";
 import { scheduleBytes } from "../tables/schedule_table.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
@@ -14,15 +14,16 @@ import type { ChargedTables } from "./memory_ledger.ts";
 export const ROW_BYTES = {
   queue: 1_000,
   idlePartition: 300,
-  subscription: 700,
+  subscription: 1_300,
   jobBatch: 1_500,
+  lease: 80,
   session: 700,
   transfer: 250,
 } as const;
 
 /** A batch of messages without options, and each message that has a key, options or a record. */
 const BATCH_BYTES = 64;
-const MESSAGE_BYTES = 200;
+const MESSAGE_BYTES = 300;
 
 /** Memory that a command adds to a partition or, without one, to the definitions of queues. */
 export interface MemoryCost {
@@ -51,12 +52,19 @@ export function costOf(
     case "restoreQueue":
     case "stageQueue": {
       if (command.kind === "createQueue" && catalog?.find(command.name)) return undefined;
-      return { bytes: ROW_BYTES.queue + command.settings.partitions * ROW_BYTES.idlePartition };
+      const { settings } = command;
+      return {
+        bytes: ROW_BYTES.queue + settings.partitions * ROW_BYTES.idlePartition +
+          textSettingsBytes(settings),
+      };
     }
     case "editQueue": {
-      const { partitions = 0 } = command.settings;
-      const added = partitions - (catalog?.find(command.name)?.partitions.length ?? partitions);
-      return added > 0 ? { bytes: added * ROW_BYTES.idlePartition } : undefined;
+      const old = catalog?.find(command.name)?.settings;
+      if (old === undefined) return undefined;
+      const settings = { ...old, ...command.settings } as QueueSettings;
+      const bytes = (settings.partitions - old.partitions) * ROW_BYTES.idlePartition +
+        textSettingsBytes(settings) - textSettingsBytes(old);
+      return bytes > 0 ? { bytes } : undefined;
     }
     case "createTopic":
       return catalog?.find(topicTarget(command.topic)) ? undefined : { bytes: ROW_BYTES.queue };

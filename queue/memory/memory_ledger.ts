@@ -15,7 +15,13 @@ import type { Partition } from "../partition/partition.ts";
 import type { PartitionTable } from "../partition/partition_table.ts";
 import type { PublisherTable } from "../sessions/publisher_table.ts";
 import type { ScheduleTable } from "../tables/schedule_table.ts";
-import { ROW_BYTES } from "./memory_costs.ts";
+import { costOf, type MemoryCost, ROW_BYTES } from "./memory_costs.ts";
+import type { SessionTable } from "../sessions/session_table.ts";
+import type { MachineLimits } from "../format/limits.ts";
+import { Counts } from "../structures/counts.ts";
+import type { Command } from "../format/commands.ts";
+import { jobBatchUseOf, type TableUse, tableUseOf } from "./table_shares.ts";
+import type { QueueMemory } from "../format/queue_info.ts";
 
 /** The tables that use memory. */
 export interface ChargedTables {
@@ -25,15 +31,16 @@ export interface ChargedTables {
   readonly departures: Departures;
   readonly arrivals: ReadonlyMap<number, Arrival>;
   readonly catalog: Catalog | undefined;
-  readonly sessions: { readonly size: number };
+  readonly sessions: SessionTable;
+  readonly limits: MachineLimits;
+  readonly jobBatches: { readonly usage: { readonly live: number } };
   readonly outbox: { readonly size: number };
 }
 
 export class MemoryLedger {
   readonly #tables: ChargedTables;
   /** By id: the charges of the partitions that are not idle. */
-  readonly #charges = new Map<number, number>();
-  #chargedBytes = 0;
+  readonly #charges = new Counts<number>();
   /** The partitions to measure again. That happens on demand, to keep it out of the hot path. */
   readonly #changed = new Set<number>();
 
@@ -50,12 +57,9 @@ export class MemoryLedger {
 
   /** The memory of the whole shard. The cost is linear in the partitions that have changed. */
   get bytes(): number {
-    if (this.#changed.size > 0) {
-      for (const id of this.#changed) this.#charge(id);
-      this.#changed.clear();
-    }
+    this.#chargeChanged();
     const { publishers, schedules, departures, arrivals, sessions, outbox } = this.#tables;
-    let bytes = this.#chargedBytes + publishers.memoryBytes + schedules.memoryBytes +
+    let bytes = this.#charges.total + publishers.charges.total + schedules.charges.total +
       this.definitionBytes + sessions.size * ROW_BYTES.session + outbox.size * ROW_BYTES.transfer;
     for (const { partition } of departures.closed) bytes += partition.memoryBytes;
     for (const arrival of arrivals.values()) bytes += arrival.memoryBytes;
@@ -68,26 +72,72 @@ export class MemoryLedger {
     const bytes = partitions.size * ROW_BYTES.idlePartition;
     if (catalog === undefined) return bytes;
     const { all, characters } = catalog.topics.subscriptions;
-    return bytes + catalog.size * ROW_BYTES.queue + all.size * ROW_BYTES.subscription +
+    return bytes + catalog.size * ROW_BYTES.queue + catalog.charges.total +
+      all.size * ROW_BYTES.subscription +
       2 * characters;
   }
 
   /** The memory of a partition, with its schedules and producer windows. */
   bytesOf(partitionId: number): number {
     const { publishers, schedules, arrivals } = this.#tables;
-    return this.#charge(partitionId) + publishers.memoryBytesOf(partitionId) +
-      schedules.memoryBytesOf(partitionId) + (arrivals.get(partitionId)?.memoryBytes ?? 0);
+    return this.#charge(partitionId) + publishers.charges.of(partitionId) +
+      schedules.charges.of(partitionId) + (arrivals.get(partitionId)?.memoryBytes ?? 0);
+  }
+
+  /** The memory that a client's command would add, if any. */
+  costOf(command: Command): MemoryCost | undefined {
+    return costOf(this.#tables, command);
+  }
+
+  tableUseOf(command: Command): TableUse | undefined {
+    return tableUseOf(this.#tables, command);
+  }
+
+  /** The rows and the capacity of each table of fixed size. */
+  tableSizes(): Record<string, readonly [rows: number, capacity: number]> {
+    const { limits, sessions, schedules, jobBatches, partitions, catalog } = this.#tables;
+    return {
+      sessions: [sessions.size, limits.sessions],
+      schedules: [schedules.size, limits.schedulesPerShard],
+      jobBatches: [jobBatches.usage.live, limits.batches],
+      partitions: [partitions.size, limits.partitionsPerShard],
+      ...catalog && {
+        queues: [catalog.size, limits.queues],
+        subscriptions: [catalog.topics.subscriptions.all.size, limits.subscriptions],
+      },
+    };
+  }
+
+  jobBatchUseOf(partitionId: number): TableUse {
+    return jobBatchUseOf(this.#tables, partitionId);
+  }
+
+  /** The queues that use the most, largest first. The cost is linear in the partitions that use any. */
+  largestQueues(count: number, bytesMin: number): QueueMemory[] {
+    const { partitions, publishers, schedules } = this.#tables;
+    this.#chargeChanged();
+    const byQueue = new Map<string, number>();
+    for (const charges of [this.#charges, publishers.charges, schedules.charges]) {
+      for (const id of charges.keys()) {
+        const name = partitions.identity(id)?.queueName;
+        if (name !== undefined) byQueue.set(name, (byQueue.get(name) ?? 0) + charges.of(id));
+      }
+    }
+    return Array.from(byQueue, ([name, bytes]) => ({ name, bytes }))
+      .filter(({ bytes }) => bytes >= bytesMin).sort((a, b) => b.bytes - a.bytes).slice(0, count);
+  }
+
+  #chargeChanged(): void {
+    if (this.#changed.size === 0) return;
+    for (const id of this.#changed) this.#charge(id);
+    this.#changed.clear();
   }
 
   #charge(id: number): number {
     const partition = this.#tables.partitions.findBusy(id);
     const bytes = partition?.memoryBytes ?? 0;
-    this.#chargedBytes += bytes - (this.#charges.get(id) ?? 0);
-    if (partition === undefined) this.#charges.delete(id);
-    else {
-      this.#charges.set(id, bytes);
-      partition.isCharged = true;
-    }
+    this.#charges.add(id, bytes - this.#charges.of(id));
+    if (partition !== undefined) partition.isCharged = true;
     return bytes;
   }
 }

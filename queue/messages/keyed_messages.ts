@@ -272,6 +272,12 @@ export class KeyedMessages {
     this.#line.restoreRates(rates);
   }
 
+  /** Frees unused capacity. The caller must hold no slot or link. */
+  shrink(): void {
+    this.#keys.shrink();
+    this.#links.shrink(this.#table);
+  }
+
   capture(nowMs: number): KeysCapture {
     return { ...this.#line.capture(), rates: this.#line.rates(nowMs), runs: this.#runs.offsets() };
   }

@@ -70,6 +70,9 @@ const Column = {
 type Column = (typeof Column)[keyof typeof Column];
 const NO_COLUMNS: readonly Float64Array[] = Object.values(Column).map(() => NO_NUMBERS);
 
+/** The number of columns in each set of them. */
+const COLUMN_COUNTS = [0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4];
+
 /** The rows of one page of offsets, as a hash table. */
 interface Rows extends Page {
   generation: number;
@@ -129,13 +132,19 @@ export class MessageTable {
    */
   #newest = -1;
   #size = 0;
+  /** One bit per column that has been written since the table was cleared. */
+  #columnsUsed = 0;
 
   get size(): number {
     return this.#size;
   }
 
   get memoryBytes(): number {
-    return this.#size * 28 + this.#pages.size * 900;
+    const columns = COLUMN_COUNTS[this.#columnsUsed]!;
+    // Includes the next page. A sparse page has up to eight rows per message.
+    const denseRows = Math.max(this.#pages.size * PAGE_LENGTH, this.#size + PAGE_LENGTH);
+    const rows = Math.min(denseRows, 8 * this.#size);
+    return rows * (4 + 8 * columns) + this.#pages.size * 900;
   }
 
   has(offset: number): boolean {
@@ -243,7 +252,7 @@ export class MessageTable {
     this.#page = EMPTY_PAGE;
     this.#offset = NO_OFFSET;
     this.#newest = -1;
-    this.#size = 0;
+    this.#size = this.#columnsUsed = 0;
   }
 
   capture(): MessageTable {
@@ -420,6 +429,7 @@ export class MessageTable {
   #write(row: number, column: Column, number: number): void {
     const page = this.#page;
     if ((page.owned & 1 << column) === 0) ownColumn(page, column);
+    this.#columnsUsed |= 1 << column;
     page.columns[column]![row] = number;
   }
 }

@@ -561,6 +561,7 @@ export class Messages {
    * lookup.
    */
   advanceLowOffset(): boolean {
+    this.#keyed?.shrink();
     const before = this.lowOffset;
     const farOffset = before + STEPS_MIN;
     const { firstOffset } = this.#fresh;

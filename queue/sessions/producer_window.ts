@@ -65,6 +65,8 @@ const NO_BATCHES = new Int32Array(0);
 
 /** The last batches of one producer, in a ring buffer. */
 export class ProducerWindow {
+  /** Owned by `PublisherTable`: the memory that is charged for it. */
+  chargedBytes = 0;
   readonly #capacityMax: number;
   #nextSequence: number;
   /** Has 32-bit fields until a number does not fit, because windows are most of a shard's memory. */
@@ -101,6 +103,11 @@ export class ProducerWindow {
   /** The number of recorded runs of deduplicated messages. */
   get runCount(): number {
     return this.#runCount;
+  }
+
+  get memoryBytes(): number {
+    const duplicateBytes = (this.#duplicates?.size ?? 0) * 250 + this.#runCount * RUN_FIELDS * 8;
+    return 600 + this.#ring.length * this.#ring.BYTES_PER_ELEMENT + duplicateBytes;
   }
 
   /** Classifies a batch by its sequence numbers. */

@@ -12,6 +12,7 @@ import type { MachineLimits } from "../format/limits.ts";
 import type { ProducerSnapshot } from "../format/machine_snapshot.ts";
 import { ProducerWindow } from "./producer_window.ts";
 import type { ProducerPosition } from "../format/replies.ts";
+import { Counts } from "../structures/counts.ts";
 
 /** A captured window. */
 export interface ProducerCapture {
@@ -21,27 +22,24 @@ export interface ProducerCapture {
 }
 
 /** All producer windows of a shard. */
-/** The memory of a typical window. */
-const WINDOW_BYTES = 1_500;
-
 export class PublisherTable {
   readonly #limits: MachineLimits;
   /** By session, then by partition. */
   readonly #windows = new Map<number, Map<number, ProducerWindow>>();
   /** By partition: the sessions that have a window for it. */
   readonly #sessions = new Map<number, Set<number>>();
-  #size = 0;
+  /** By partition: the memory of its windows. */
+  readonly charges = new Counts<number>();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
   }
 
-  get memoryBytes(): number {
-    return this.#size * WINDOW_BYTES;
-  }
-
-  memoryBytesOf(partitionId: number): number {
-    return (this.#sessions.get(partitionId)?.size ?? 0) * WINDOW_BYTES;
+  /** Call after a window has recorded a batch. */
+  recharge(partitionId: number, window: ProducerWindow): void {
+    const { memoryBytes } = window;
+    this.charges.add(partitionId, memoryBytes - window.chargedBytes);
+    window.chargedBytes = memoryBytes;
   }
 
   window(sessionId: number, partitionId: number): ProducerWindow | undefined {
@@ -90,10 +88,10 @@ export class PublisherTable {
   }
 
   deleteSession(sessionId: number): void {
-    for (const partitionId of this.#windows.get(sessionId)?.keys() ?? []) {
+    for (const [partitionId, window] of this.#windows.get(sessionId) ?? []) {
       const sessionIds = this.#sessions.get(partitionId)!;
       sessionIds.delete(sessionId);
-      this.#size--;
+      this.charges.add(partitionId, -window.chargedBytes);
       if (sessionIds.size === 0) this.#sessions.delete(partitionId);
     }
     this.#windows.delete(sessionId);
@@ -103,10 +101,10 @@ export class PublisherTable {
     for (const sessionId of this.#sessions.get(partitionId) ?? []) {
       const windows = this.#windows.get(sessionId)!;
       windows.delete(partitionId);
-      this.#size--;
       if (windows.size === 0) this.#windows.delete(sessionId);
     }
     this.#sessions.delete(partitionId);
+    this.charges.add(partitionId, -this.charges.of(partitionId));
   }
 
   capture(): ProducerCapture[] {
@@ -156,6 +154,6 @@ export class PublisherTable {
     const sessionIds = this.#sessions.get(partitionId);
     if (sessionIds === undefined) this.#sessions.set(partitionId, new Set([sessionId]));
     else sessionIds.add(sessionId);
-    this.#size++;
+    this.recharge(partitionId, window);
   }
 }

@@ -26,6 +26,7 @@ import { invariant, unreachable } from "../structures/invariant.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import type { SessionSnapshot, SessionState } from "../format/machine_snapshot.ts";
 import { SettleWindow } from "./settle_window.ts";
+import { Counts } from "../structures/counts.ts";
 
 /** A description of a session, for the broker and for display. */
 export interface SessionInfo {
@@ -152,6 +153,8 @@ export class SessionTable {
   readonly #deadlines = new DeadlineHeap();
   /** The newest session of each named producer. */
   readonly #named = new Map<string, Session>();
+  /** The number of sessions of each user. */
+  readonly byUser = new Counts<string | undefined>();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
@@ -232,6 +235,7 @@ export class SessionTable {
     invariant(session.consumerCount === 0, "A deleted session has no consumers");
     this.#deadlines.delete(session.id);
     this.#sessions.delete(session.id);
+    this.byUser.add(session.user, -1);
     const { producer } = session;
     if (producer !== undefined && this.#named.get(producer) === session) {
       this.#named.delete(producer);
@@ -319,6 +323,7 @@ export class SessionTable {
 
   #add(session: Session): void {
     this.#sessions.set(session.id, session);
+    this.byUser.add(session.user, 1);
     if (session.producer !== undefined) this.#named.set(session.producer, session);
   }
 

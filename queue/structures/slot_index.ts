@@ -13,6 +13,8 @@ import { NO_NUMBERS, NO_WORDS } from "./empty_collections.ts";
 
 const EMPTY = -1;
 const CAPACITY_MIN = 16;
+/** An index does not shrink below this capacity. */
+const CAPACITY_KEPT = 256;
 /** 2^32 divided by the golden ratio, which spreads consecutive ids far apart. */
 const SPREAD = 0x9e37_79b1;
 
@@ -43,9 +45,19 @@ export class SlotIndex {
 
   /** Adds an id, which must not be present. */
   add(id: number, slot: number): void {
-    if ((this.#size + 1) * 2 > this.#keys.length) this.#grow();
+    if ((this.#size + 1) * 2 > this.#keys.length) {
+      this.#resize(Math.max(CAPACITY_MIN, this.#keys.length * 2));
+    }
     this.#insert(id, slot);
     this.#size++;
+  }
+
+  /** Changes the slot of an id, which must be present. */
+  set(id: number, slot: number): void {
+    const keys = this.#keys;
+    let at = this.#home(id);
+    while (keys[at] !== id) at = (at + 1) & keys.length - 1;
+    this.#slots[at] = slot;
   }
 
   /** Removes an id, which must be present. */
@@ -69,7 +81,9 @@ export class SlotIndex {
       }
     }
     keys[hole] = EMPTY;
-    this.#size--;
+    if (--this.#size * 8 < keys.length && keys.length > CAPACITY_KEPT) {
+      this.#resize(keys.length / 2);
+    }
   }
 
   /** Removes all ids, and frees the memory. */
@@ -97,10 +111,9 @@ export class SlotIndex {
     this.#slots[at] = slot;
   }
 
-  #grow(): void {
+  #resize(capacity: number): void {
     const keys = this.#keys;
     const slots = this.#slots;
-    const capacity = Math.max(CAPACITY_MIN, keys.length * 2);
     this.#keys = new Float64Array(capacity).fill(EMPTY);
     this.#slots = new Uint32Array(capacity);
     this.#shift = Math.clz32(capacity) + 1;

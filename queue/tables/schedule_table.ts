@@ -8,6 +8,7 @@ import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import type { Schedule } from "../format/schedule.ts";
+import { Counts } from "../structures/counts.ts";
 
 export class ScheduleTable {
   readonly #limits: MachineLimits;
@@ -18,15 +19,18 @@ export class ScheduleTable {
   /** The due times, by schedule number. */
   readonly #due = new DeadlineHeap();
   /** By partition: the memory of its schedules. */
-  readonly #charges = new Map<number, number>();
-  memoryBytes = 0;
+  readonly charges = new Counts<number>();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
   }
 
-  memoryBytesOf(partitionId: number): number {
-    return this.#charges.get(partitionId) ?? 0;
+  get size(): number {
+    return this.#schedules.size;
+  }
+
+  sizeOf(partitionId: number): number {
+    return this.#numbers.get(partitionId)?.size ?? 0;
   }
 
   /** The earliest due time, if any. */
@@ -138,10 +142,7 @@ export class ScheduleTable {
   #recharge(partitionId: number, old: Schedule | undefined, now: Schedule | undefined): void {
     if (old?.message === now?.message) return;
     const change = (now ? scheduleBytes(now.message) : 0) - (old ? scheduleBytes(old.message) : 0);
-    this.memoryBytes += change;
-    const bytes = this.memoryBytesOf(partitionId) + change;
-    if (bytes === 0) this.#charges.delete(partitionId);
-    else this.#charges.set(partitionId, bytes);
+    this.charges.add(partitionId, change);
   }
 }
 

@@ -1,9 +1,10 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
+import { memoryProblems } from "../../health/memory.ts";
 
-/** Leaves 768 KiB for the state. */
-const memoryLimitBytes = 4 << 20;
+/** Leaves 1.5 MiB for the state. */
+const memoryLimitBytes = 8 << 20;
 
 /** Calls `add` until it has waited for a while, and returns its error and the number of successes. */
 async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>) {
@@ -97,4 +98,47 @@ Deno.test("while the process is close to its limit, publishes wait and acks cont
   assertEquals((await queue.work(() => {}, { drain: true })).acked, 1);
   cluster.residentBytes = 0.5 * memoryLimitBytes;
   await cluster.advanceDuring(queue.publish("c"));
+});
+
+Deno.test("the status, the findings and explain name the queue that fills memory", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("large", { order: "key" });
+  await fill(cluster, keyed(client, "large"));
+  const status = await client.cluster.nodeStatus();
+  assertEquals(status.shards[0]!.largestQueues?.map(({ name }) => name), ["large"]);
+  assertStringIncludes(memoryProblems([status])[0]!.message, 'Largest queues: "large"');
+  const found = (await client.explain("large")).find(({ reason }) => reason === "memoryFull");
+  assertStringIncludes(found!.sentence, "has reached its share of memory");
+});
+
+Deno.test("a consumer gets a lower prefetch if its leases would not fit", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  for (let i = 0; i < 20; i++) await queue.publishBatch(Array(1_000).fill({ body: "a" }));
+  for await (const _ of queue.consume({ prefetch: 20_000 })) {
+    assertEquals((await queue.info()).leased, 1_024);
+    break;
+  }
+});
+
+Deno.test("one queue cannot fill the table of schedules", async () => {
+  await using cluster = await TestCluster.start(1, {
+    limits: { machine: { schedulesPerShard: 200 } },
+  });
+  await using client = await cluster.connect();
+  for (const name of ["large", "small"]) await client.createQueue(name);
+  const add = (queue: string, i: number) =>
+    client.queue(queue).schedules.ensure(`s${i}`, { cron: "@daily" });
+  const { error, count } = await fill(cluster, (i) => add("large", i));
+  assertStringIncludes(
+    error.message,
+    `Queue "large" has reached its share of the shard's schedules`,
+  );
+  assertEquals(count, 184);
+  await add("large", 0);
+  await add("small", 0);
 });

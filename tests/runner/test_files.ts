@@ -29,6 +29,7 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/examples_test.ts",
   "tests/cluster/url_import_test.ts",
   "tests/doc_samples_test.ts",
+  "tests/memory/estimates_test.ts",
   "tests/packaging/public_types_test.ts",
   "tests/packaging/systemd_test.ts",
   // These start many threads, or restart whole clusters on real disks.

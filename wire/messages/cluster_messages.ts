@@ -17,6 +17,7 @@ import {
   type TypeOf,
   uint,
 } from "../format/readers.ts";
+import type { QueueMemory } from "../../queue/format/queue_info.ts";
 
 /** The client protocol version that this build implements. */
 export const clientProtocolVersion = 1;
@@ -114,6 +115,8 @@ export interface ShardStatus {
   readonly followers?: readonly FollowerStatus[];
   /** The memory for job records; absent if none is in use. Since 0.4.0. */
   readonly jobMemory?: JobMemory;
+  /** Up to five queues that use much memory, largest first, if the user can see them. Since 0.5.0. */
+  readonly largestQueues?: readonly QueueMemory[];
 }
 
 /** The responding node's connection to another node. */
@@ -225,6 +228,8 @@ const peer: Reader<PeerStatus> = record({
   "obstacle?": text,
 });
 
+export const queueMemory: Reader<QueueMemory> = record({ name: text, bytes: amount });
+
 const jobMemoryPool: Reader<JobMemoryPool> = record({
   bytes: uint,
   bytesMax: uint,
@@ -252,6 +257,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "voterSets?": [readerOf([uint])],
   "followers?": [follower],
   "jobMemory?": jobMemory,
+  "largestQueues?": [queueMemory],
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

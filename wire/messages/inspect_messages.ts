@@ -13,7 +13,7 @@ import type {
   MessageHappening,
   SeenState,
 } from "../../queue/partition/message_view.ts";
-import { jobMemory } from "./cluster_messages.ts";
+import { jobMemory, queueMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";
 import {
@@ -32,6 +32,7 @@ import {
   uintOr0,
   word,
 } from "../format/readers.ts";
+import type { QueueMemory } from "../../queue/format/queue_info.ts";
 
 /** A consumer of a partition. */
 export interface ConsumerReport {
@@ -191,6 +192,13 @@ export interface PartitionInspection {
    * in each shard has it.
    */
   readonly jobMemory?: JobMemory;
+  /** Present while publishes to the partition wait for memory. Since 0.5.0. */
+  readonly memoryShortage?: {
+    /** The error that publishers get. */
+    readonly message: string;
+    /** The largest queues of the shard that the user can see. */
+    readonly largestQueues: readonly QueueMemory[];
+  };
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
     /** The number of dead letters. */
@@ -315,6 +323,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
     share: uint,
   }),
   "jobMemory?": jobMemory,
+  "memoryShortage?": record({ message: text, largestQueues: [queueMemory] }),
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,
     queue: text,

@@ -79,6 +79,10 @@ function jsonOf(
       peerAddress: status.peerAddress,
       uptimeMs: status.uptimeMs,
       memoryBytes: status.memoryBytes,
+      memoryLimitBytes: status.memoryLimitBytes,
+      isMemoryLow: status.isMemoryLow,
+      stateBytes: status.stateBytes,
+      stateBytesMax: status.stateBytesMax,
       diskFreeBytes: status.diskFreeBytes,
       isDiskLow: status.isDiskLow,
       clockAheadMs: status.clockAheadMs,
@@ -352,6 +356,7 @@ export const clusterStatus = clusterCommand({
       json: jsonOf(clusterId, health, members, versions),
       text: [
         summary(clusterId, health, paint) +
+        (findings.some(({ kind }) => kind === "memoryFull") ? paint.red(", memory full") : "") +
         (findings.some(({ kind }) => kind === "jobRecordsFull")
           ? paint.red(", job record memory full")
           : ""),

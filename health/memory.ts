@@ -1,0 +1,56 @@
+/**
+ * The problems with the cluster's memory, for its findings and for `explain`.
+ *
+ * @module
+ */
+
+import type { QueueMemory } from "../queue/format/queue_info.ts";
+import { formatBytes } from "../text/sizes.ts";
+import type { NodeStatus } from "../wire/mod.ts";
+
+/** `deploy/prometheus/alerts.yml` uses the same fractions. A single queue stops at 91%. */
+const NEARLY_FULL = 0.75;
+const FULL = 0.9;
+
+export interface MemoryProblem {
+  readonly kind: "memoryFull" | "memoryNearlyFull";
+  readonly message: string;
+}
+
+/** The problem with the memory for queues, which is the same on all nodes, and those of each node. */
+export function memoryProblems(statuses: readonly NodeStatus[]): MemoryProblem[] {
+  const low = statuses.filter(({ isMemoryLow }) => isMemoryLow).map((status): MemoryProblem => ({
+    kind: "memoryFull",
+    message: `Node ${status.nodeId} uses ${formatBytes(status.memoryBytes)} of its ` +
+      `${
+        formatBytes(status.memoryLimitBytes!)
+      } of memory. Publishes wait while it leads, or is needed for a majority. ` +
+      "Raise its --memory-limit.",
+  }));
+  const [fullest] = statuses.toSorted((a, b) => fractionOf(b) - fractionOf(a));
+  if (fullest === undefined || fractionOf(fullest) < NEARLY_FULL) return low;
+  const { stateBytes, stateBytesMax, shards } = fullest;
+  const isFull = fractionOf(fullest) >= FULL;
+  const use = `Queues use ${formatBytes(stateBytes!)} of the ${
+    formatBytes(stateBytesMax!)
+  } of memory for them.`;
+  const effect = isFull
+    ? "Publishes to the largest ones wait."
+    : "Publishes to the largest ones will wait soon.";
+  const largest = describeLargest(shards.flatMap(({ largestQueues = [] }) => largestQueues));
+  const message = `${use} ${effect} ${largest}Consume or purge them, or raise --memory-limit.`;
+  return [{ kind: isFull ? "memoryFull" : "memoryNearlyFull", message }, ...low];
+}
+
+/** Names the largest queues in a sentence that ends with a space; empty if there are none. */
+export function describeLargest(parts: readonly QueueMemory[]): string {
+  const byName = new Map<string, number>();
+  for (const { name, bytes } of parts) byName.set(name, (byName.get(name) ?? 0) + bytes);
+  const names = [...byName].sort((a, b) => b[1] - a[1]).slice(0, 3)
+    .map(([name, bytes]) => `${JSON.stringify(name)} (${formatBytes(bytes)})`);
+  return names.length === 0 ? "" : `Largest queues: ${names.join(", ")}. `;
+}
+
+function fractionOf({ stateBytes = 0, stateBytesMax = Infinity }: NodeStatus): number {
+  return stateBytes / stateBytesMax;
+}

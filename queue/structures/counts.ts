@@ -1,0 +1,31 @@
+/**
+ * Amounts by key, with their total.
+ *
+ * @module
+ */
+
+export class Counts<Key> {
+  readonly #counts = new Map<Key, number>();
+  #total = 0;
+
+  get total(): number {
+    return this.#total;
+  }
+
+  of(key: Key): number {
+    return this.#counts.get(key) ?? 0;
+  }
+
+  /** `change` may be negative. A key whose amount is 0 uses no memory. */
+  add(key: Key, change: number): void {
+    if (change === 0) return;
+    const count = this.of(key) + change;
+    if (count === 0) this.#counts.delete(key);
+    else this.#counts.set(key, count);
+    this.#total += change;
+  }
+
+  keys(): MapIterator<Key> {
+    return this.#counts.keys();
+  }
+}
