@@ -62,6 +62,8 @@ export interface CommandResponse {
   readonly takenId?: number;
   /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
   readonly grownTo?: number;
+  /** After a transfer that was rejected because it does not fit: how many of its messages would. */
+  readonly capacity?: number;
   /** After `deletePartition`: the partition's next offset, unless it is 0 or unknown. */
   readonly endOffset?: number;
   /** After `reportBatch`. */
@@ -76,7 +78,7 @@ export interface CommandResponse {
   readonly producers?: readonly ProducerPosition[];
 }
 
-export interface TransferResponse extends Pick<CommandResponse, "grownTo"> {
+export interface TransferResponse extends Pick<CommandResponse, "grownTo" | "capacity"> {
   readonly takenId: number;
 }
 
@@ -170,10 +172,11 @@ export class InternalClient implements ClientLink, ClusterClient {
   }
 
   async transfer(shardId: number, command: Uint8Array): Promise<TransferResponse> {
-    const { takenId, grownTo } = await this.#propose(shardId, command);
+    const { takenId, grownTo, capacity } = await this.#propose(shardId, command);
     if (takenId === undefined) {
       throw new Error(`Unexpected response from shard ${shardId} to a transfer`);
     }
+    if (capacity !== undefined) return { takenId, capacity };
     return grownTo === undefined ? { takenId } : { takenId, grownTo };
   }
 

@@ -78,7 +78,8 @@ function responseOf(reply: Reply): CommandResponse {
   }
   if (reply.kind === "founding") return { isFounder: reply.isFounder };
   if (reply.kind !== "transferred") return {};
-  const { takenId, grownTo } = reply;
+  const { takenId, grownTo, capacity } = reply;
+  if (capacity !== undefined) return { takenId, capacity };
   return grownTo === undefined ? { takenId } : { takenId, grownTo };
 }
 

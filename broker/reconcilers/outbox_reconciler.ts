@@ -86,8 +86,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
   readonly #queues = new Map<string, QueueInfo>();
   readonly #routing = new KeyRouting(this.shard);
-  /** Lanes whose target had no capacity for a large transfer. An emptied lane starts afresh. */
-  readonly #nearlyFull = new WeakSet<TransferLane>();
+  /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
+  readonly #countsMax = new WeakMap<TransferLane, number>();
 
   readonly #scheduler = new LaneScheduler((target) => this.#localPlace(target)?.shard ?? -1);
   /** The lanes that were opened since the last check. */
@@ -172,9 +172,13 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     if (batch.length === 0) throw new Error(BEHIND_MISROUTED);
     const { newestId } = this.shard.machine.outbox;
     const { ids, replyQueues, command } = this.#read(batch, place);
-    const { takenId, grownTo } = await client.transfer(place.shard, command);
+    const { takenId, grownTo, capacity } = await client.transfer(place.shard, command);
     if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
-    if (takenId < ids[0]!) this.#nearlyFull.add(lane);
+    if (takenId < ids[0]! || this.#countsMax.has(lane)) {
+      const { smallTransferCountMax } = COMMAND_BOUNDS;
+      const doubled = 2 * (this.#countsMax.get(lane) ?? Infinity);
+      this.#countsMax.set(lane, capacity ?? Math.min(doubled, smallTransferCountMax));
+    }
     const done = ids.filter((id) => id <= takenId && !replyQueues.has(id));
     if (done.length > 0) await client.submit(this.shard.id, { kind: "transferDone", ids: done });
     const replies = [...replyQueues].filter(([id]) => id <= takenId);
@@ -249,8 +253,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
    */
   #countMaxFor(lane: TransferLane): number {
     const isLarge = hasFeature(this.shard.machine.level, "largeTransfers") &&
-      !this.#nearlyFull.has(lane) && this.failureTo(lane.target) === undefined;
-    return isLarge ? BATCH_COUNT_MAX : COMMAND_BOUNDS.smallTransferCountMax;
+      this.failureTo(lane.target) === undefined;
+    return this.#countsMax.get(lane) ??
+      (isLarge ? BATCH_COUNT_MAX : COMMAND_BOUNDS.smallTransferCountMax);
   }
 
   /**

@@ -63,7 +63,7 @@ export class Model implements ModelShard {
   #deleted = new Set<number>();
 
   constructor(readonly limits: ModelLimits) {
-    this.outbox = new OutboxModel(limits.outboxTransfers, limits.outboxDeadLetters);
+    this.outbox = new OutboxModel(limits.outboxTransfers, limits.outboxDeadLetters, this);
   }
 
   apply(meta: CommandMeta, command: Command): ModelReply {
@@ -286,6 +286,10 @@ export class Model implements ModelShard {
         if (this.level < 2 && command.level >= 2) {
           const nowMs = this.nowMs + this.calendarAheadMs;
           this.schedules.markStale(({ lastMs }) => lastMs > nowMs);
+        }
+        if (this.level < 4 && command.level >= 4) {
+          this.level = command.level;
+          for (const partition of byId(this.partitions)) partition.sendPending([]);
         }
         this.level = Math.max(this.level, command.level);
         return { kind: "ok" };
@@ -561,7 +565,7 @@ export class Model implements ModelShard {
         : 1
     );
     if (statuses.some((status) => status !== 2)) return { kind: "settled", statuses };
-    if (!this.outbox.hasCapacityFor(targets.length)) return refused("overloaded");
+    if (!this.outbox.takesAll(targets)) return refused("overloaded");
     const isForDead = partition.isDeadLetterPartition;
     const comesBack = isForDead && this.level >= 2 ? { as: "return" } as const : {};
     if (isForDead || !this.#storeReplies(meta, command)) {
@@ -610,6 +614,14 @@ export class Model implements ModelShard {
       return { kind: "transferred", takenId, grownTo: partition.settings.partitions };
     }
     if (partition.isFull) return refused("queueFull");
+    const isExact = this.level >= 4 && !partition.isTopic &&
+      partition.settings.overflow === "reject";
+    if (isExact && count > 1 && !partition.fits(count, bytes)) {
+      let capacity = count - 1;
+      const each = Math.ceil(bytes / count);
+      while (capacity > 1 && !partition.fits(capacity, capacity * each)) capacity--;
+      return { kind: "transferred", takenId, capacity };
+    }
     if (this.level >= 3 && count > 256 && !partition.fits(count, bytes)) {
       return { kind: "transferred", takenId };
     }

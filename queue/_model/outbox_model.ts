@@ -12,19 +12,49 @@ export class OutboxModel {
   transfers: Transfer[] = [];
   readonly #max: number;
   readonly #deadLettersMax: number;
+  readonly #shard: { readonly level: number };
   #nextId = 1;
 
-  constructor(max: number, deadLettersMax: number) {
+  constructor(max: number, deadLettersMax: number, shard: { readonly level: number }) {
+    this.#shard = shard;
     this.#max = max;
     this.#deadLettersMax = deadLettersMax;
   }
 
+  get #hasShares(): boolean {
+    return this.#shard.level >= 4;
+  }
+
   /**
-   * Replays stop when the outbox is half full, leaving the rest to dead letters and ack-and-publish
-   * commands.
+   * Without shares, copies and replays stop when the outbox is half full, leaving the rest to dead
+   * letters and ack-and-publish commands.
    */
   get isHalfFull(): boolean {
-    return this.transfers.length * 2 >= this.#max;
+    return !this.#hasShares && this.transfers.length * 2 >= this.#max;
+  }
+
+  /** Whether a partition has no transfers, or stays within its share with `count` more. */
+  #isWithinShare(to: TransferTarget, count = 1, extra = 0, max = Infinity): boolean {
+    const all = [to, ...this.transfers.map(({ target }) => target)];
+    const own = all.filter(({ queue }) => queue === to.queue).map(({ partition }) => partition);
+    const waiting = own.filter((partition) => partition === to.partition).length - 1;
+    const ofQueue = this.#max / 10 / new Set(all.map(({ queue }) => queue)).size + extra;
+    return waiting === 0 || waiting + count <= Math.min(max, ofQueue / new Set(own).size);
+  }
+
+  takesReplay(target: TransferTarget): boolean {
+    return this.#hasShares ? this.#isWithinShare(target) : !this.isHalfFull;
+  }
+
+  /** Whether it takes all messages of an ack. */
+  takesAll(targets: readonly TransferTarget[]): boolean {
+    if (!this.#hasShares) return this.hasCapacityFor(targets.length);
+    return targets.every((to) => {
+      const same = targets.filter((one) =>
+        one.queue === to.queue && one.partition === to.partition
+      );
+      return this.#isWithinShare(to, same.length, Math.min(1_024, this.#max / 10));
+    });
   }
 
   /** The limit on copies in transit to one partition. */
@@ -37,6 +67,7 @@ export class OutboxModel {
    * fan-out copy.
    */
   takesFor({ queue, partition }: TransferTarget, isFromTopic = false): boolean {
+    if (this.#hasShares) return this.#isWithinShare({ queue, partition }, 1, 0, this.#max / 100);
     const lane = this.transfers.filter(({ target }) =>
       target.queue === queue && target.partition === partition
     );
@@ -45,12 +76,14 @@ export class OutboxModel {
     return lane.length < Math.max((this.#max / 4 - length) / 50, (this.#max / 2 - length) / 5_000);
   }
 
-  /** Whether it admits a dead letter that can be parked. */
-  takesDeadLetter(queue: string): boolean {
+  takesDeadLetter(queue: string, canWait = true): boolean {
     const lane = this.transfers.filter(({ target }) =>
       target.queue === queue && target.partition === 0
     );
-    return this.hasCapacityFor(lane.length + 1) && lane.length < this.#deadLettersMax;
+    if (lane.length >= this.#deadLettersMax) return false;
+    if (!this.#hasShares) return this.hasCapacityFor(lane.length + 1);
+    return this.#isWithinShare({ queue, partition: 0 }) ||
+      !canWait && lane.length + this.transfers.length < this.#max / 2;
   }
 
   hasCapacityFor(count: number): boolean {

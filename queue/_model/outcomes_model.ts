@@ -121,24 +121,26 @@ export class OutcomesModel {
   /** Drops or dead-letters a ready message of a full queue. */
   overflow(message: ModelMessage): void {
     const { deadLetterOverflow } = this.#owner.settings;
-    if (deadLetterOverflow && !this.#isDeadLetterQueue && this.#canSend) {
+    if (deadLetterOverflow && !this.#isDeadLetterQueue && this.#canSend(false)) {
       return this.#send(message, message.deliveryCount, { reason: "overflow" });
     }
     message.state = "dropped";
     this.#owner.note(HistoryEventKind.dropped, message);
   }
 
-  get #canSend(): boolean {
+  #canSend(canWait = true): boolean {
     const { outbox, level } = this.#shard;
     return this.#owner.settings.discardDeadLetters ||
-      (level < 3 ? outbox.hasCapacityFor(1) : outbox.takesDeadLetter(this.#deadLetterQueue));
+      (level < 3
+        ? outbox.hasCapacityFor(1)
+        : outbox.takesDeadLetter(this.#deadLetterQueue, canWait));
   }
 
   /** Sends parked messages while the outbox has capacity. */
   sendParked(): void {
     for (const { cause, messages } of this.#parked) {
       for (const message of messages.filter(isParked).sort((a, b) => a.offset - b.offset)) {
-        if (!this.#canSend) return;
+        if (!this.#canSend()) return;
         this.takeOut(message);
         this.#send(message, message.deliveryCount, cause);
       }
@@ -180,7 +182,7 @@ export class OutcomesModel {
   ): boolean {
     const cause = { reason, ...(detail === undefined ? {} : { detail }) };
     this.#parked = this.#parked.filter(({ messages }) => messages.some(isParked));
-    if (this.#parked.length === 0 && this.#canSend) {
+    if (this.#parked.length === 0 && this.#canSend()) {
       this.#send(message, deliveryCount, cause);
       return true;
     }

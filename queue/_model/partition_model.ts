@@ -280,8 +280,8 @@ export class PartitionModel {
     const target = { queue: this.queueName, partition: this.number };
     const fed = history.replaying.slice(0, Math.max(0, countMax - count));
     for (const [at, offset] of fed.entries()) {
-      if (outbox.isHalfFull) {
-        history.feedMs = nowMs + 1_000;
+      if (!outbox.takesReplay(target)) {
+        history.feedMs = nowMs + (this.#shard.level < 4 ? 1_000 : 100);
         return count + at;
       }
       const { entryIndex, position } = this.messages[offset]!;
@@ -705,7 +705,7 @@ export class PartitionModel {
   cancelJob(message: ModelMessage, { token, replyTo }: CommandOf<"cancelJob">): ModelReply {
     const { offset, entryIndex, position } = message;
     const { outbox, nowMs: atMs } = this.#shard;
-    if (replyTo !== undefined && isLive(message) && outbox.takesDeadLetter(replyTo)) {
+    if (replyTo !== undefined && isLive(message) && outbox.takesDeadLetter(replyTo, false)) {
       const place = { queue: this.queueName, partition: this.number, offset };
       const death = { ...place, ...CANCELED_REQUEST, atMs };
       outbox.put({ target: { queue: replyTo, partition: 0 }, entryIndex, position, death });

@@ -32,7 +32,8 @@ import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { HistoryEventsSnapshot, HistoryPart, OffsetRuns } from "../format/machine_snapshot.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
-import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { FULL_RETRY_MS, type Outbox, SHARE_RETRY_MS } from "../tables/outbox.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
@@ -270,7 +271,9 @@ export class History {
     let count = 0;
     for (const offset of this.#replaying.first(countMax)) {
       if (!take(offset)) {
-        this.#nextReplayMs = this.#shard.nowMs + FULL_RETRY_MS;
+        const { nowMs, level } = this.#shard;
+        const hasShares = hasFeature(level, "transitShares");
+        this.#nextReplayMs = nowMs + (hasShares ? SHARE_RETRY_MS : FULL_RETRY_MS);
         break;
       }
       this.#replaying.delete(offset);

@@ -166,6 +166,14 @@ export const FEATURES = {
   drainedTopicDeletion: 4,
   /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */
   consumersWithoutIsolation: 4,
+  /** Every target queue has an equal share of the outbox (`outbox.ts`). */
+  transitShares: 4,
+  /** A transfer of several messages is stored only if all fit (`outbox_commands.ts`). */
+  exactTransfers: 4,
+  /** A purge removes the messages in transit to its queue (`outbox_commands.ts`). */
+  transitPurges: 4,
+  /** A topic has a setting for the bytes that its waiting copies retain (`topic.ts`). */
+  topicByteLimits: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

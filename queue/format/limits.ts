@@ -52,7 +52,7 @@ export interface MachineLimits {
   readonly tombstones: number;
   /** Users of the cluster. @default {1_000} */
   readonly users: number;
-  /** Messages in the outbox of a shard, about 200 bytes each. @default {100_000} */
+  /** Messages in the outbox of a shard, about 200 bytes each: see `outbox.ts` for the shares. @default {100_000} */
   readonly outboxTransfers: number;
   /** Dead letters in the outbox of a shard, per dead-letter queue. @default {20_000} */
   readonly outboxDeadLetters: number;
@@ -139,8 +139,8 @@ export const COMMAND_BOUNDS = {
   /** Messages that one ack may publish. */
   settlePublishCountMax: 1_024,
   /**
-   * Messages of a transfer that a partition accepts whenever it is not full. This bounds how far
-   * it can exceed its limits, because a larger transfer must fit.
+   * Messages of a transfer that a partition accepts whenever it is not full, below feature level 4
+   * or with `dropOldest`. A larger transfer must fit.
    */
   smallTransferCountMax: 256,
   /** Ack-and-publish commands of one session that await a response. */

@@ -182,6 +182,8 @@ export type Reply =
      * partition count.
      */
     readonly grownTo?: number;
+    /** Set if nothing was stored because only this many of the messages fit. */
+    readonly capacity?: number;
   }
   /** The progress of a partition that is moving here. */
   | {

@@ -50,6 +50,11 @@ export function admittedCount(partition: Partition, command: PublishCommand): nu
   const each = Math.ceil(bytes / count);
   if (partition.fits(count, count * each)) return count;
   if (partition.isFull && partition.onlyReplaces(count, details)) return count;
+  return fittingCount(partition, count, each);
+}
+
+/** How many messages of `each` bytes fit into a partition, given that `count` do not. */
+export function fittingCount(partition: Partition, count: number, each: number): number {
   let admitted = 0;
   for (let tooMany = count; tooMany - admitted > 1;) {
     const middle = (admitted + tooMany) >>> 1;

@@ -53,7 +53,10 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
   if (!hasFeature(tables.level, "portSettings") && hasFeature(level, "portSettings")) {
     tables.catalog?.migrateReservedTags();
   }
+  const getsShares = !tables.outbox.hasShares && hasFeature(level, "transitShares");
   tables.level = level;
+  // These may have waited for the transfers of another, blocked target.
+  if (getsShares) tables.sendPending([]);
   if (becomesStrict) {
     for (const partition of tables.partitions.busy) {
       partition.applyFeatureLevel();

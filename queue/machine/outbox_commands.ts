@@ -15,7 +15,7 @@ import {
 } from "../format/commands.ts";
 import type { NewBatch } from "../fanout/copies.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import { hasMovedKey, queueFull } from "./admission.ts";
+import { fittingCount, hasMovedKey, queueFull } from "./admission.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
@@ -71,6 +71,14 @@ export function settleAndPublish(
       "overloaded",
       `The outbox of shard ${tables.shard} is too full for ${targets.length} more messages: ` +
         `${outbox.size} are pending`,
+    );
+  }
+  const full = outbox.hasShares ? outbox.fullTargetOf(targets) : undefined;
+  if (full !== undefined) {
+    return refused(
+      "overloaded",
+      `Queue "${full.queue}" is full or slow: ${outbox.lane(full)!.transfers.size} messages are ` +
+        "already in transit to it. Consume or purge that queue, or raise its limit",
     );
   }
   // A message published with the ack of a dead letter is that dead letter, returning to its queue.
@@ -161,6 +169,13 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
   );
   const rejection = customIds && customIdsRejection(tables);
   if (rejection !== undefined) return rejection;
+  const isExact = count > 1 && partition.identity.settings.overflow === "reject" &&
+    !partition.identity.isTopic && hasFeature(tables.level, "exactTransfers");
+  if (isExact && !partition.fits(count, bytes)) {
+    // As with a publish, the message that reaches a limit may exceed it.
+    const capacity = Math.max(1, fittingCount(partition, count, Math.ceil(bytes / count)));
+    return { kind: "transferred", takenId, capacity };
+  }
   const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
     hasFeature(tables.level, "largeTransfers");
   // The reconciler continues with small transfers.

@@ -641,7 +641,8 @@ export class Lifecycle implements FeatureHost {
     }
     const { outbox } = this.shard;
     const target = deadLetterTargetOf(queueName, settings);
-    if (this.#parksDeadLetters && !outbox.admitsDeadLetter(target)) return false;
+    const canWait = cause.reason !== "overflow";
+    if (this.#parksDeadLetters && !outbox.admitsDeadLetter(target, canWait)) return false;
     const route = routeOf(settings);
     const jobs = this.features.get(JOBS);
     const isTaken = outbox.deadLetter({
@@ -678,7 +679,7 @@ export class Lifecycle implements FeatureHost {
     }
     recordCancellation(this, offset, runner !== undefined, token);
     // Without outbox capacity, the cancellation still succeeds, and the requester times out.
-    if (replyTo !== undefined && outbox.admitsDeadLetter(replyTo)) {
+    if (replyTo !== undefined && outbox.admitsDeadLetter(replyTo, false)) {
       outbox.deadLetter({ ...this.#placeOf(offset), ...CANCELED_REQUEST, atMs }, replyTo);
     }
     this.#revoke(offset, ENDINGS.canceled);

@@ -18,9 +18,15 @@
  * repeated, even under different leaders. This requires that a transfer's target changes only after
  * that target has permanently rejected it because its key has moved (`reroute`).
  *
+ * Every target queue has an equal share, whatever the kind of its transfers (`#freeShare`). It does
+ * not depend on how many transfers other targets have, so blocked targets never stop another one.
+ * Below feature level 4, each kind has its own quota of a common capacity.
+ *
  * @module
  */
 
+import { hasFeature } from "../format/feature_level.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { DeadLetterRecord, Transfer, TransferTarget } from "../format/transfer.ts";
 
@@ -56,6 +62,7 @@ const NO_LANES: ReadonlyMap<number, Lane> = new Map();
 export class Outbox {
   readonly #capacity: number;
   readonly #deadLettersMax: number;
+  readonly #shard: { readonly level: number };
   /** By id. Ids increase, so insertion order is id order. */
   readonly #transfers = new Map<number, Transfer>();
   /** By target, each with its oldest transfer first. */
@@ -68,7 +75,8 @@ export class Outbox {
   #onNewLane: ((target: TransferTarget) => void) | undefined;
 
   /** @param deadLettersMax The limit per dead-letter queue: see `admitsDeadLetter`. */
-  constructor(capacity: number, deadLettersMax = capacity) {
+  constructor(capacity: number, deadLettersMax = capacity, shard = { level: 0 }) {
+    this.#shard = shard;
     this.#capacity = capacity;
     this.#deadLettersMax = deadLettersMax;
   }
@@ -91,9 +99,51 @@ export class Outbox {
     return this.#lanes.values();
   }
 
-  /** The remaining capacity. */
+  /** Whether every target queue has its own share. */
+  get hasShares(): boolean {
+    return hasFeature(this.#shard.level, "transitShares");
+  }
+
+  /** The remaining capacity. With shares, there is no common limit. */
   get freeCapacity(): number {
-    return this.#capacity - this.#transfers.size;
+    return this.hasShares ? Infinity : this.#capacity - this.#transfers.size;
+  }
+
+  /**
+   * How many more transfers a partition may get. The queues with transfers divide a tenth of the
+   * capacity, and each divides its part among its partitions. A queue that is blocked keeps what it
+   * got while there were fewer, so `n` queues have at most `1 + 1/2 + … + 1/n` times that tenth.
+   *
+   * A partition without transfers always has room. A source that waits can therefore rely on a
+   * transfer to its own target to complete.
+   *
+   * @param extra Added to the queue's part.
+   * @param max A limit for the partition's share.
+   */
+  #freeShare({ queue, partition }: TransferTarget, extra = 0, max = Infinity): number {
+    const lanes = this.#byQueue.get(queue);
+    const waiting = lanes?.get(partition)?.transfers.size ?? 0;
+    const queues = this.#byQueue.size + Number(lanes === undefined);
+    const partitions = (lanes?.size ?? 0) + Number(waiting === 0);
+    const share = Math.min(max, (this.#capacity / 10 / queues + extra) / partitions);
+    return Math.max(0, Math.max(1, Math.floor(share)) - waiting);
+  }
+
+  /**
+   * The first target that has no room for its messages of an ack, if any. An ack cannot be divided,
+   * and does not wait in line, so it may exceed the share that waiting copies keep filled.
+   */
+  fullTargetOf(targets: readonly TransferTarget[]): TransferTarget | undefined {
+    const extra = Math.min(COMMAND_BOUNDS.settlePublishCountMax, this.#capacity / 10);
+    const counts = new Map<TransferLane, number>();
+    for (const target of targets) {
+      const lane = this.lane(target);
+      if (lane !== undefined) counts.set(lane, (counts.get(lane) ?? 0) + 1);
+    }
+    for (const [{ target }, count] of counts) {
+      if (count > this.#freeShare(target, extra)) return target;
+    }
+    return undefined;
   }
 
   /** The transfers to a partition, if any. */
@@ -146,13 +196,18 @@ export class Outbox {
   }
 
   /**
-   * Whether a dead letter that can be parked may enter. Each dead-letter queue has a quota, and
-   * never more than half of what the others leave. A blocked one therefore stalls neither other
-   * queues nor the redrive that would unblock it.
+   * Whether a dead letter may enter. Without shares, each dead-letter queue has a quota, and never
+   * more than half of what the others leave.
+   *
+   * @param canWait `false` for one that is otherwise lost. It may exceed the share, while the outbox
+   *   is less than half full.
    */
-  admitsDeadLetter(deadLetterQueue: string): boolean {
-    const waiting = this.lane({ queue: deadLetterQueue, partition: 0 })?.transfers.size ?? 0;
-    return waiting < Math.min(this.#deadLettersMax, this.freeCapacity);
+  admitsDeadLetter(deadLetterQueue: string, canWait = true): boolean {
+    const target = { queue: deadLetterQueue, partition: 0 };
+    const waiting = this.lane(target)?.transfers.size ?? 0;
+    if (waiting >= this.#deadLettersMax) return false;
+    if (!this.hasShares) return waiting < this.freeCapacity;
+    return this.#freeShare(target) > 0 || !canWait && waiting < this.#capacity / 2 - this.size;
   }
 
   /**
@@ -172,11 +227,14 @@ export class Outbox {
 
   /**
    * The remaining capacity for messages to one target partition that can wait: fan-out copies and
-   * redriven dead letters. They may use only half of the outbox, and each target gets a small share
-   * of what is left of that half. Stalled targets therefore never exhaust the capacity for others.
-   * Completed transfers free capacity.
+   * redriven dead letters. They follow as soon as a transfer completes, so they need no more than a
+   * hundredth of the capacity.
+   *
+   * Without shares, they may use only half of the outbox, and each target gets a small part of what
+   * is left of that half.
    */
   freeCapacityFor(target: TransferTarget): number {
+    if (this.hasShares) return this.#freeShare(target, 0, this.#capacity / 100);
     const left = this.#capacity / 2 - this.#transfers.size;
     const waiting = this.lane(target)?.transfers.size ?? 0;
     return Math.max(0, Math.ceil(left / LANE_SHARES - waiting));
@@ -184,15 +242,16 @@ export class Outbox {
 
   /** Whether no target has capacity for a copy. Otherwise, every target without transfers has. */
   get isFullForCopies(): boolean {
-    return this.#transfers.size * 2 >= this.#capacity;
+    return !this.hasShares && this.#transfers.size * 2 >= this.#capacity;
   }
 
   /**
-   * The same as `freeCapacityFor`, for the copies of topics. Thousands of subscribers may stall at
+   * The same as `freeCapacityFor`, for the copies of topics. Without shares, thousands of subscribers may stall at
    * once, so only the first quarter of the outbox is handed out in large shares. The second gives a
    * few transfers to each of more than 10,000 targets.
    */
   #freeCapacityForTopics(target: TransferTarget): number {
+    if (this.hasShares) return this.freeCapacityFor(target);
     const { size } = this.#transfers;
     const large = (this.#capacity / 4 - size) / LANE_SHARES;
     const small = (this.#capacity / 2 - size) / SMALL_LANE_SHARES;
@@ -227,11 +286,11 @@ export class Outbox {
   }
 
   /**
-   * Adds a replayed message. Returns `false` if there is no capacity: replays may use only half of
-   * the outbox.
+   * Adds a replayed message. Returns `false` if there is no capacity. Without shares, replays may
+   * use half of the outbox.
    */
   replay(target: TransferTarget, offset: number, entryIndex: number, position: number): boolean {
-    if (this.#transfers.size * 2 >= this.#capacity) return false;
+    if (this.hasShares ? this.#freeShare(target) === 0 : this.isFullForCopies) return false;
     const replayOf = { ...target, offset };
     this.#add({ id: this.#nextId++, target, entryIndex, position, replayOf });
     return true;
@@ -353,7 +412,7 @@ export class Outbox {
   }
 
   checkInvariants(): void {
-    invariant(this.#transfers.size <= this.#capacity, "The outbox stays within its capacity");
+    invariant(this.freeCapacity >= 0, "The outbox stays within its capacity");
     let lastId = 0;
     for (const [id, transfer] of this.#transfers) {
       invariant(transfer.id === id && id > lastId, "Transfers are sorted by id");
@@ -428,6 +487,9 @@ const SMALL_LANE_SHARES = 5_000;
 
 /** The retry delay when the outbox is full: for a replay, and for a dead letter that is not parked. */
 export const FULL_RETRY_MS = 1_000;
+
+/** The same for a replay with shares, which are smaller than half of the outbox. */
+export const SHARE_RETRY_MS = 100;
 
 /** The map key for a target partition. */
 export function laneKey({ queue, partition }: TransferTarget): string {

@@ -167,7 +167,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         await client.createQueue("fast");
         await client.createQueue("slow", { maxMessages: 1 });
         await Promise.all([news.subscribe("fast"), news.subscribe("slow")]);
-        const bodies = Array.from({ length: 1_500 }, (_, at) => `${at}`);
+        const bodies = Array.from({ length: 2_500 }, (_, at) => `${at}`);
         const receive = async (queue: string) => {
           const seen: string[] = [];
           for await (const message of client.queue(queue).consume({ prefetch: 2_000 })) {

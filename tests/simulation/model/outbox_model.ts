@@ -107,12 +107,21 @@ export class OutboxModel {
   }
 
   /** Whether a dead letter for a partition must wait for outbox capacity. */
-  isFullFor({ queue, partition }: TransferTarget): boolean {
+  isFullFor({ queue, partition }: TransferTarget, level: number): boolean {
     const coming = [...this.#waiting.values(), ...this.#redriven];
     const isSame = ({ target }: Traveller) =>
       target.queue === queue && target.partition === partition;
     const { outboxTransfers } = DEFAULT_LIMITS;
-    return coming.filter(isSame).length >= (outboxTransfers / 2 - coming.length) / 50;
+    const { length } = coming.filter(isSame);
+    if (level < 4) return length >= (outboxTransfers / 2 - coming.length) / 50;
+    const targets = coming.map(({ target }) => target);
+    const queues = new Set(targets.map((one) => one.queue)).size;
+    const own = targets.filter((one) => one.queue === queue).map((one) => one.partition);
+    const share = Math.min(
+      outboxTransfers / 100,
+      outboxTransfers / 10 / queues / new Set(own).size,
+    );
+    return length > 0 && length + 1 > share;
   }
 
   /** Records a dead letter moved by a background redrive. */

@@ -813,7 +813,9 @@ export class ShardModel implements PartitionHost, ShardHost {
         const message = partition.messageAt(offset)!;
         const target = { queue, partition: partitions[at]! };
         const waits = message.state === "ready" || message.state === "delayed";
-        if (!waits || this.outbox.isFullFor(target) || before.moved + count === limit) continue;
+        if (!waits || this.outbox.isFullFor(target, this.level) || before.moved + count === limit) {
+          continue;
+        }
         partition.ack(message);
         const alive = nameOfAlive(message.id);
         this.posted.set(alive, entry.index);

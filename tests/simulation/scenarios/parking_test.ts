@@ -32,7 +32,7 @@ function parked({ cluster }: ScenarioHarness): number {
 }
 
 Deno.test("parked dead letters survive a snapshot, failovers and a move, and arrive once", async () => {
-  const machine = { outboxTransfers: 4 * QUOTA, outboxDeadLetters: QUOTA };
+  const machine = { outboxTransfers: 20 * QUOTA, outboxDeadLetters: QUOTA };
   const stage = new ScenarioHarness(1, {
     shards: 2,
     limits: { machine, snapshotBytes: 512 },
