@@ -277,7 +277,9 @@ function limitsPage(): string {
       "Messages in the outbox": formatCount(machine.outboxTransfers),
       "Dead letters in the outbox, per target": formatCount(machine.outboxDeadLetters),
       "Memory for message history, approximately": size(machine.historyBytes),
-      "Memory for deduplication windows, approximately": size(machine.rememberedBytes),
+      "Memory for deduplication windows below feature level 4, approximately": size(
+        machine.rememberedBytes,
+      ),
     },
     "Cluster": {
       "Nodes": formatCount(bounds.nodesMax),

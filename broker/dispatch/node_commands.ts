@@ -4,7 +4,7 @@
  * @module
  */
 
-import { declarationOf, type Reply } from "../../queue/mod.ts";
+import { type CommandOf, declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
 import { commandPartitionId, decodeCborMap, decodeCommand, type Frame } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
@@ -38,6 +38,12 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
       return link.send(encodeCommandReply(frame.correlationId, { refused }));
     }
   }
+  if (command.kind === "inheritTexts") {
+    const refused = inheritanceProblem(shard, command);
+    if (refused !== undefined) {
+      return link.send(encodeCommandReply(frame.correlationId, { refused }));
+    }
+  }
   const activates = command.kind === "createPartition" &&
     shard.machine.arrived(command.partitionId).length > 0;
   shard.propose(frame.payload, (outcome) => {
@@ -62,6 +68,17 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
       (error) => respondWith({ refused: messageOf(error) }),
     );
   });
+}
+
+/** Why a new partition cannot take deduplication windows yet. Their sender retries. */
+function inheritanceProblem(shard: Shard, command: CommandOf<"inheritTexts">): string | undefined {
+  const { partitionId, texts: { texts }, isHashed } = command;
+  if (isHashed && !hasFeature(shard.machine.level, "windowFingerprints")) {
+    return `Shard ${shard.id} has not finished its upgrade`;
+  }
+  if (texts.length === 0) return undefined;
+  const bytes = shard.backpressure.batchBytes(partitionId, texts.length, true);
+  return shard.backpressure.memoryShortage(partitionId, bytes)?.message;
 }
 
 function responseOf(reply: Reply): CommandResponse {

@@ -119,6 +119,7 @@ Deno.test("below its feature level, a request is rejected with the error that it
       "retirePartition",
       "route",
       "sealBatch",
+      "shortenWindows",
       "startRedrive",
       "startSelectiveRedrive",
       "subscribe",

@@ -128,7 +128,7 @@ export class GrowthReconciler extends Reconciler<Task> {
     const partition = this.shard.machine.partition(partitionId);
     if (partition?.identity.growingFrom === undefined) return;
     const { queueName, number, growingFrom } = partition.identity;
-    const texts = partition.dedupWindows();
+    const { texts, hashed } = partition.dedupWindows();
     const { partitions = [] } = await this.host.client.findQueue(queueName) ?? {};
     if (!partitions.some(({ id }) => id === partitionId)) {
       throw new Error(`Queue ${JSON.stringify(queueName)} was deleted`);
@@ -137,7 +137,7 @@ export class GrowthReconciler extends Reconciler<Task> {
     const shares = new Map(
       newPartitions.map((newPartition) => [newPartition.number, [] as DedupWindow[]]),
     );
-    const send = (newPartition: PartitionInfo, isLast: boolean) => {
+    const send = (newPartition: PartitionInfo, isLast: boolean, isHashed: boolean) => {
       term.throwIfAborted();
       return this.host.client.submit(newPartition.shard, {
         kind: "inheritTexts",
@@ -145,23 +145,26 @@ export class GrowthReconciler extends Reconciler<Task> {
         from: number,
         atMs: Math.floor(this.shard.nowMs),
         isLast,
+        ...isHashed && { isHashed },
         texts: columnsOf(shares.get(newPartition.number)!.splice(0)),
       });
     };
     let seen = 0;
-    for (const one of texts) {
-      if (++seen % KEYS_PER_SLICE === 0) await sleep(this.host.clock, 0, term);
-      // This key moved in an earlier growth, so another partition hands it over.
-      if (partitionOfHash(one.placeHash, growingFrom) !== number) continue;
-      const share = shares.get(partitionOfHash(one.placeHash, partitions.length));
-      if (share?.push(one) === KEYS_PER_COMMAND) {
-        await send(
-          newPartitions.find((newPartition) => shares.get(newPartition.number) === share)!,
-          false,
-        );
+    const sendAll = async (windows: Iterable<DedupWindow>, isLast: boolean, isHashed: boolean) => {
+      for (const one of windows) {
+        if (++seen % KEYS_PER_SLICE === 0) await sleep(this.host.clock, 0, term);
+        // This key moved in an earlier growth, so another partition hands it over.
+        if (partitionOfHash(one.placeHash, growingFrom) !== number) continue;
+        const target = partitionOfHash(one.placeHash, partitions.length);
+        if (shares.get(target)?.push(one) === KEYS_PER_COMMAND) {
+          await send(newPartitions.find((other) => other.number === target)!, false, isHashed);
+        }
       }
-    }
-    await Promise.all(newPartitions.map((newPartition) => send(newPartition, true)));
+      const pending = newPartitions.filter((one) => isLast || shares.get(one.number)!.length > 0);
+      await Promise.all(pending.map((newPartition) => send(newPartition, isLast, isHashed)));
+    };
+    await sendAll(texts, hashed === undefined, false);
+    if (hashed !== undefined) await sendAll(hashed, true, true);
     this.#handedOver.set(partitionId, growingFrom);
   }
 }

@@ -112,6 +112,7 @@ export function requestsOf(
     purgePartition: { kind: "purgePartition", partitionId },
     emptyPartition: { kind: "emptyPartition", partitionId },
     removeMessage: { kind: "removeMessage", partitionId, offset: 0 },
+    shortenWindows: { kind: "shortenWindows", partitionId, keys: ["a"], forMs: 1 },
     promoteMessage: { kind: "promoteMessage", partitionId, offset: 0 },
     findCustomJob: { kind: "findCustomJob", partitionId, customId: "a" },
     findJob: { kind: "findJob", partitionId, offset: 0 },

@@ -5,7 +5,13 @@
  */
 
 import { type CommandOf, queueNameProblem } from "../../queue/mod.ts";
-import { decodeMessage, parseRequestHeaders, type RequestOf } from "../../wire/mod.ts";
+import {
+  decodeMessage,
+  parseRequestHeaders,
+  type RequestOf,
+  shortenedKeysMax,
+  uniqueBytesMax,
+} from "../../wire/mod.ts";
 import type { queueRequests } from "../../wire/messages/queue_messages.ts";
 import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { MessageReader } from "../common/message_reader.ts";
@@ -62,6 +68,13 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
     isAudited: true,
     belowLevel: "unknown",
     serve: (call, request) => call.propose(request),
+  },
+  // A publisher gains nothing by this: it could also store a duplicate under another key.
+  shortenWindows: {
+    permission: ["partition", "publish"],
+    isAudited: false,
+    belowLevel: "unknown",
+    serve: shortenWindows,
   },
   cancelJob: {
     permission: ["partition", "cancel", "manage"],
@@ -137,4 +150,16 @@ function replyQueueOf(shard: Shard, partitionId: number, offset: number): string
     shard.failOnCorruption(error);
     return undefined;
   }
+}
+
+function shortenWindows(call: ShardCall, request: RequestOf<"shortenWindows">): void {
+  const { keys } = request;
+  if (keys.length <= shortenedKeysMax && keys.every(({ length }) => length <= uniqueBytesMax)) {
+    return call.propose(request);
+  }
+  call.reject(
+    "invalidArgument",
+    `Cannot shorten the windows of ${keys.length} deduplication keys: send at most ` +
+      `${shortenedKeysMax} per request, each of up to ${uniqueBytesMax} bytes`,
+  );
 }

@@ -20,6 +20,8 @@ interface ModelDedupWindow {
   readonly offset: number;
   readonly index: number;
   readonly term: number;
+  /** Whether it began at feature level 4. */
+  readonly isHashed?: boolean;
 }
 
 export class DedupWindowsModel {
@@ -60,7 +62,7 @@ export class DedupWindowsModel {
     const first = this.#find(text, scope) ?? this.#find(text);
     if (first === undefined) {
       const partition = this.#partition;
-      this.#texts.push({ text, scope, digest, endsMs: nowMs + uniqueForMs, partition, ...place });
+      this.#add({ text, scope, digest, endsMs: nowMs + uniqueForMs, partition, ...place });
       return undefined;
     }
     if (digest !== undefined && first.digest !== undefined && digest !== first.digest) {
@@ -75,7 +77,7 @@ export class DedupWindowsModel {
   acked(offset: number): void {
     const own = this.#texts.find((one) => one.scope !== undefined && one.offset === offset);
     if (own === undefined || own.endsMs <= this.#shard.nowMs || this.#find(own.text)) return;
-    this.#texts.push({ ...own, scope: undefined });
+    this.#add({ ...own, scope: undefined });
   }
 
   /** Adds entries from an old partition, up to its last batch. */
@@ -93,13 +95,27 @@ export class DedupWindowsModel {
       }
       const [index, term] = [texts.index[at]!, texts.term[at]!];
       const digest = texts.digests[at] || undefined;
-      this.#texts.push({ text, digest, endsMs, partition, offset, index, term });
+      this.#add({ text, digest, endsMs, partition, offset, index, term });
     }
     if (isLast) this.inheritedFrom.push(from);
   }
 
+  /** Only a window that began at feature level 4 can end early. */
+  shorten(text: string, forMs: number): void {
+    const [one, endsMs] = [this.#find(text), this.#shard.nowMs + forMs];
+    if (one?.isHashed && one.endsMs > endsMs) this.#add({ ...one, endsMs });
+  }
+
   clear(): void {
     this.#texts = [];
+  }
+
+  /** From feature level 4, a key has one entry, whether or not its window has ended. */
+  #add(added: ModelDedupWindow): void {
+    this.#texts = this.#texts.filter((one) =>
+      !(one.isHashed && one.text === added.text && one.scope === added.scope)
+    );
+    this.#texts.push({ ...added, isHashed: this.#shard.level >= 4 });
   }
 
   #find(text: string, scope?: string): ModelDedupWindow | undefined {

@@ -317,6 +317,12 @@ export class Model implements ModelShard {
         partition.inherit(command);
         return { kind: "ok" };
       }
+      case "shortenWindows": {
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        partition.shortenWindows(command);
+        return { kind: "ok" };
+      }
       case "purgePartition": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");

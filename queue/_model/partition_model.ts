@@ -512,6 +512,10 @@ export class PartitionModel {
     if (this.isHolding) this.#texts.inherit(command);
   }
 
+  shortenWindows({ keys, forMs }: CommandOf<"shortenWindows">): void {
+    for (const key of keys) this.#texts.shorten(key, forMs);
+  }
+
   settle(consumer: ModelConsumer | undefined, command: SettleCommand): number[] {
     const { operation, offsets, deliveryCounts, reason, delayMs, leaseMs } = command;
     const statuses = offsets.map((offset, at) => {

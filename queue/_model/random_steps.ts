@@ -524,6 +524,16 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 2,
     arbitrary: command(
+      fc.record({
+        partitionId: knownPartition,
+        keys: fc.subarray(["u", "v", "w"]),
+        forMs: fc.constantFrom(0, 50, 20_000),
+      }).map((fields) => ({ kind: "shortenWindows", ...fields })),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: command(
       fc.record({ partitionId: knownPartition, leased: mostly(false) })
         .map((fields) => ({ kind: "purgePartition", ...fields })),
     ),

@@ -9,10 +9,10 @@ import type { PartOf } from "../format/machine_snapshot.ts";
 import { Deduplicator, type DedupState } from "../messages/deduplicator.ts";
 import type { PartitionFeature } from "./feature.ts";
 
-type Part = PartOf<"uniques" | "remembered">;
+type Part = PartOf<"uniques" | "remembered" | "fingerprints">;
 
 export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
-  create: ({ ranges, messages, shard }) => new Deduplicator(ranges, messages, shard.dedupBudget),
+  create: ({ ranges, messages, shard }) => new Deduplicator(ranges, messages, shard),
   isEnabled: null,
   needsSetting: false,
   applySettings: null,
@@ -33,7 +33,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
   ending(dedup, { identity, shard }, offset, { counter }) {
     if (counter !== "acked" || !dedup.hasWindows || !hasFeature(shard.level, "memberKeys")) return;
     // A batch member has now run, so its window can apply to all messages.
-    dedup.windows.share(identity.number, offset, shard.nowMs);
+    dedup.shareWindow(identity.number, offset, shard.nowMs);
   },
   purging(dedup, { identity }) {
     if (identity.settings.purgeDeduplication) dedup.clearWindows();
@@ -70,11 +70,23 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
       retains: null,
       needs: null,
     },
+    fingerprints: {
+      restore: (dedup, part) => dedup.hashed.restore(part),
+      // The first base is that of `endsMs`.
+      moved: (part, { shiftMs }) => ({
+        ...part,
+        bases: part.bases.with(0, part.bases[0]! + shiftMs),
+      }),
+      restored: null,
+      retains: null,
+      needs: { feature: "windowFingerprints", subject: "compact deduplication windows" },
+    },
   },
   header: null,
 };
 
-function* partsOfKeys({ alive, remembered }: DedupState): Generator<Part> {
+function* partsOfKeys({ alive, remembered, hashed }: DedupState): Generator<Part> {
   for (const part of alive?.parts() ?? []) yield { kind: "uniques", ...part };
   for (const part of remembered?.parts() ?? []) yield { kind: "remembered", ...part };
+  for (const part of hashed?.parts() ?? []) yield { kind: "fingerprints", ...part };
 }

@@ -517,7 +517,16 @@ export const COMMANDS = {
       /** Whether these are the last ones. */
       isLast: "boolean",
       texts: "rememberedTexts",
+      /** Whether the keys are fingerprints (`Deduplicator.hashedWindows`). From feature level 4. */
+      isHashed: "boolean?",
     },
+  },
+  /** End the deduplication windows of some keys within `forMs`. Unknown keys are ignored. */
+  shortenWindows: {
+    code: 178,
+    from: ["client"],
+    level: FEATURES.shortenedWindows,
+    fields: { partitionId: "uint", keys: "texts", forMs: "uint" },
   },
   /** Delete a partition with everything in it. Idempotent. */
   deletePartition: { code: 12, from: ["node"], fields: { partitionId: "uint" } },

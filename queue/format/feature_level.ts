@@ -150,6 +150,10 @@ export const FEATURES = {
   cancelPermission: 4,
   /** The deduplication keys of batch members are scoped to their batch (`member_keys.ts`). */
   memberKeys: 4,
+  /** Deduplication windows store fingerprints, and have no fixed budget (`hashed_windows.ts`). */
+  windowFingerprints: 4,
+  /** A publisher can end its deduplication windows early (`shortenWindows`). */
+  shortenedWindows: 4,
   /** A message that a full queue rejects and dead-letters joins no batch (`job_batch_commands.ts`). */
   rejectedMembers: 4,
   /** The members of a batch can be listed (`member_lists.ts`, `member_places.ts`). */

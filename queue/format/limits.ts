@@ -78,8 +78,8 @@ export interface MachineLimits {
   /** Messages of a partition that are being replayed at one time. @default {1_000_000} */
   readonly replaying: number;
   /**
-   * The approximate memory limit for a shard's deduplication windows: enough for a million keys of
-   * 50 characters. @default {268_435_456}
+   * The approximate memory limit for a shard's deduplication windows below feature level 4: enough
+   * for a million keys of 50 characters. @default {268_435_456}
    */
   readonly rememberedBytes: number;
   /**

@@ -99,6 +99,8 @@ export type PartitionContent =
   | DedupKeySnapshot & { readonly kind: "uniques" }
   /** In the order of the list in `dedup_windows.ts`. */
   | DedupWindowSnapshot & { readonly kind: "remembered" }
+  /** In the order of the lists in `hashed_windows.ts`. From feature level 4. */
+  | FingerprintSnapshot & { readonly kind: "fingerprints" }
   /**
    * Keyed messages, if the queue delivers or once delivered round-robin by key. Sorted by offset.
    */
@@ -520,6 +522,19 @@ export interface DedupWindowSnapshot {
   readonly offset: readonly number[];
   readonly index: readonly number[];
   readonly term: readonly number[];
+}
+
+/** Deduplication windows as rows without links: see `window_rows.ts`. Some may have expired. */
+export interface FingerprintSnapshot {
+  /** The `endsMs`, `partition`, `offset`, `index` and `term` of the first row. */
+  readonly bases: Float64Array;
+  /** The bytes that each of those five fields takes in a row. */
+  readonly widths: Uint8Array;
+  readonly rows: Uint8Array;
+  /** The `uniqueDigest` of each first message, or empty; absent if none has one. */
+  readonly digests?: readonly string[];
+  /** For each job batch member, the fingerprint of its plain key; absent if there is no member. */
+  readonly unscoped?: readonly string[];
 }
 
 /** Expiry times. Each applies from its offset up to the next. */

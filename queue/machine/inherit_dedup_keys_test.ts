@@ -118,3 +118,28 @@ Deno.test("below feature level 3 the first deduplication window applies, as on r
   shard.pass(1_000);
   assertEquals(shard.publish("a", 10), "stored");
 });
+
+Deno.test("windows from before and after feature level 4 apply side by side", () => {
+  const shard = new Newcomer();
+  shard.apply({ kind: "raiseLevel", level: 3 });
+  shard.endGrowth();
+  const kinds = () =>
+    [...shard.machine.capture().parts()].map(({ kind }) => kind)
+      .filter((kind) => kind === "remembered" || kind === "fingerprints");
+  assertEquals(shard.publish("old", 5_000), "stored");
+  const old = shard.publish("old", 5_000);
+  assertEquals(kinds(), ["remembered"]);
+  shard.apply({ kind: "raiseLevel", level: 4 });
+  assertEquals(shard.publish("new", 60_000), "stored");
+  const added = shard.publish("new", 60_000);
+  shard.restart();
+  assertEquals(kinds(), ["remembered", "fingerprints"]);
+  assertEquals([shard.publish("old", 1), shard.publish("new", 1)], [old, added]);
+  shard.pass(20_000);
+  assertEquals([kinds(), shard.publish("new", 1)], [["fingerprints"], added]);
+  shard.apply({ kind: "shortenWindows", partitionId: 3, keys: ["new", "unknown"], forMs: 100 });
+  shard.restart();
+  assertEquals(shard.publish("new", 1), added);
+  shard.pass(100);
+  assertEquals(shard.publish("new", 1), "stored");
+});

@@ -58,6 +58,7 @@ import {
   replay,
   retirePartition,
   settle,
+  shortenWindows,
   updatePartition,
 } from "./partition_commands.ts";
 import type { PartitionView } from "../partition/partition_view.ts";
@@ -649,6 +650,8 @@ export class ShardMachine {
         return arriveState(tables, meta, command);
       case "inheritTexts":
         return inheritTexts(tables, command);
+      case "shortenWindows":
+        return shortenWindows(tables, command);
       case "purgePartition":
         return purgePartition(tables, command);
       case "deletePartition":

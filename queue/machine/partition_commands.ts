@@ -21,6 +21,7 @@ import {
 } from "../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
 import { entriesOf } from "../messages/dedup_windows.ts";
 import { extrasOf } from "../catalog/extras.ts";
 import type { RecordedResponse } from "../sessions/producer_window.ts";
@@ -338,14 +339,24 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
 
 /** Adds deduplication window entries from an old partition to a new one. */
 export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTexts">): Reply {
-  const { partitionId, from, atMs, isLast } = command;
+  const { partitionId, from, atMs, isLast, isHashed = false } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   // Converting between the two log times may lengthen a window by the transit time, but never
   // shorten it.
   const laterMs = tables.nowMs - atMs;
   const texts = entriesOf(command.texts).map((one) => ({ ...one, endsMs: one.endsMs + laterMs }));
-  partition.growth?.inherit(from, texts, isLast);
+  partition.growth?.inherit(from, texts, isLast, isHashed);
+  tables.touch(partition);
+  return OK;
+}
+
+/** Ends the deduplication windows of some keys early. */
+export function shortenWindows(tables: ShardTables, command: CommandOf<"shortenWindows">): Reply {
+  const { partitionId, keys, forMs } = command;
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  partition.lifecycle.features.get(DEDUPLICATION)?.shortenWindows(keys, tables.nowMs + forMs);
   tables.touch(partition);
   return OK;
 }

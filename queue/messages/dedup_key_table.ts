@@ -18,10 +18,14 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
+import { stringBytes } from "../structures/string_bytes.ts";
 import type { DedupKeySnapshot } from "../format/machine_snapshot.ts";
 
 const CHUNK = 256;
 const SWEPT_AT_ONCE = 2;
+
+/** The measured memory of an entry without its key, with the map at its emptiest. */
+const ENTRY_BYTES = 130;
 
 /** A message with a deduplication key. */
 export interface DedupKeyOwner {
@@ -38,6 +42,7 @@ export interface DedupKeyOwner {
 interface Chunk {
   readonly texts: string[];
   readonly messages: DedupKeyOwner[];
+  bytes: number;
 }
 
 /** A point-in-time capture of the list. */
@@ -53,6 +58,12 @@ export class DedupKeyTable {
   #base = 0;
   #start = 0;
   #end = 0;
+  #bytes = 0;
+
+  /** Includes the swept entries of the first chunk. */
+  get memoryBytes(): number {
+    return this.#bytes;
+  }
 
   /** The length of the list. */
   get size(): number {
@@ -116,10 +127,13 @@ export class DedupKeyTable {
 
   #append(text: string, message: DedupKeyOwner): void {
     const at = this.#end - this.#base;
-    if (at % CHUNK === 0) this.#chunks.push({ texts: [], messages: [] });
+    if (at % CHUNK === 0) this.#chunks.push({ texts: [], messages: [], bytes: 0 });
     const chunk = this.#chunks[this.#chunks.length - 1]!;
     chunk.texts.push(text);
     chunk.messages.push(message);
+    const bytes = ENTRY_BYTES + stringBytes(text);
+    chunk.bytes += bytes;
+    this.#bytes += bytes;
     this.#places.set(text, this.#end++);
   }
 
@@ -135,7 +149,7 @@ export class DedupKeyTable {
     if (isCurrent && isActive(message)) this.#append(text, message);
     else if (isCurrent) this.#places.delete(text);
     if (at === CHUNK - 1) {
-      this.#chunks.shift();
+      this.#bytes -= this.#chunks.shift()!.bytes;
       this.#base += CHUNK;
     }
   }

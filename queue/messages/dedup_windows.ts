@@ -1,33 +1,20 @@
 /**
- * The deduplication windows of a partition: each deduplication key (`text`) with the first message
- * that had it.
+ * The deduplication windows that a partition opened below feature level 4: each key (`text`) with
+ * the first message that had it. Later ones are in `hashed_windows.ts`.
  *
- * A window starts at that message and outlives it. Duplicates do not extend it. Entries are
- * therefore immutable, and those that expire within the same ten seconds form one append-only list
- * that is dropped as a whole. Snapshots share the lists.
- *
- * ```text
- *   ends by …:10  …:20  …:30        …:10 of next week
- *          ┌────┐┌────┐┌────┐      ┌────┐
- *          │    ││    ││    │  …   │    │
- *          └────┘└────┘└────┘      └────┘
- * ```
- *
- * The order of the lists and their entries is determined by the log, and is part of the state.
- * Lookups check the expiry time, so a window ends at its exact millisecond; only its memory is
- * freed later.
+ * Entries are immutable, and their lists (`expiry_lists.ts`) are append-only, so snapshots share
+ * them.
  *
  * @module
  */
 
+import { appendTo, type ExpiryList } from "../dedup/expiry_lists.ts";
+import type { FirstMessage } from "../dedup/window_rows.ts";
 import { invariant } from "../structures/invariant.ts";
 import { hashKey } from "../structures/key_hash.ts";
 import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
 import { jobOrigin } from "../format/job_record.ts";
 import { unscopedKey } from "./member_keys.ts";
-
-/** Lists expire at multiples of this. */
-const STEP_MS = 10_000;
 
 /** The approximate memory use of an entry, excluding the characters of its key and digest. */
 const ENTRY_BYTES = 180;
@@ -38,24 +25,11 @@ const ENTRY_BYTES = 180;
 const TABLES = 16;
 
 /** A deduplication key, and the first message that had it. */
-export interface DedupWindow {
+export interface DedupWindow extends FirstMessage {
   readonly text: string;
-  /**
-   * The message's `uniqueDigest`, which detects reuse of the key for other content; empty for none.
-   */
-  readonly digest: string;
-  /** When the window ends. */
-  readonly endsMs: number;
-  /** Maps the key to a partition, for any partition count. */
-  readonly placeHash: number;
-  /** The partition that stored the message. */
-  readonly partition: number;
-  readonly offset: number;
-  readonly index: number;
-  readonly term: number;
 }
 
-/** The memory budget for a shard's deduplication windows. */
+/** The memory budget for a shard's deduplication windows below feature level 4. */
 export class DedupBudget {
   readonly #bytesMax: number;
   bytes = 0;
@@ -71,12 +45,9 @@ export class DedupBudget {
 }
 
 /** Entries that expire at about the same time. */
-interface Span {
-  /** When the entries can be dropped. */
-  readonly dueMs: number;
-  readonly entries: DedupWindow[];
-  /** The number of leading entries that were already dropped. */
-  start: number;
+interface Span extends ExpiryList<DedupWindow> {
+  /** The number of leading entries that were already dropped. @default {0} */
+  start?: number;
 }
 
 /** A point-in-time capture of the entries. */
@@ -122,26 +93,16 @@ export class DedupWindows {
 
   /** Starts a deduplication window. It supersedes any earlier window of the same key. */
   add(one: DedupWindow): void {
-    const dueMs = Math.ceil(one.endsMs / STEP_MS) * STEP_MS;
-    const at = this.#placeOf(dueMs);
-    if (this.#spans[at]?.dueMs !== dueMs) {
-      this.#spans.splice(at, 0, { dueMs, entries: [], start: 0 });
-    }
-    this.#spans[at]!.entries.push(one);
+    appendTo(this.#spans, one.endsMs, one);
     this.#tableOf(one.text).set(one.text, one);
     if (unscopedKey(one.text) !== undefined) this.#scoped.set(originOf(one), one);
     this.#charge(bytesOf(one));
   }
 
-  /**
-   * Extends the window of a job batch member to all messages, unless they have one. An ack cannot be
-   * rejected for this, so the copies can take as much memory again as the budget.
-   */
-  share(partition: number, offset: number, nowMs: number): void {
+  /** The entry of a job batch member, unless its window has ended. */
+  findMember(partition: number, offset: number, nowMs: number): DedupWindow | undefined {
     const one = this.#scoped.get(jobOrigin(partition, offset));
-    if (one === undefined || this.find(one.text, nowMs) !== one) return;
-    const text = unscopedKey(one.text)!;
-    if (this.find(text, nowMs) === undefined) this.add({ ...one, text });
+    return one !== undefined && this.find(one.text, nowMs) === one ? one : undefined;
   }
 
   /** Drops up to `countMax` expired entries, and returns their number. */
@@ -149,13 +110,14 @@ export class DedupWindows {
     let count = 0;
     for (; count < countMax && this.firstDeadlineMs <= nowMs; count++) {
       const span = this.#spans[0]!;
-      const one = span.entries[span.start++]!;
+      span.start ??= 0;
+      const one = span.items[span.start++]!;
       const table = this.#tableOf(one.text);
       // A newer message may have the key by now.
       if (table.get(one.text) === one) table.delete(one.text);
       if (this.#scoped.get(originOf(one)) === one) this.#scoped.delete(originOf(one));
       this.#charge(-bytesOf(one));
-      if (span.start === span.entries.length) this.#spans.shift();
+      if (span.start === span.items.length) this.#spans.shift();
     }
     return count;
   }
@@ -166,7 +128,7 @@ export class DedupWindows {
   }
 
   capture(): DedupWindowCapture {
-    const lists = this.#spans.map(({ entries, start }) => ({
+    const lists = this.#spans.map(({ items: entries, start = 0 }) => ({
       entries,
       start,
       end: entries.length,
@@ -191,9 +153,9 @@ export class DedupWindows {
     const texts = new Set<string>();
     for (const span of this.#spans) {
       invariant(span.dueMs > dueMs, "Window lists are sorted by expiry");
-      invariant(span.start < span.entries.length, "A window list is not empty");
+      invariant((span.start ?? 0) < span.items.length, "A window list is not empty");
       dueMs = span.dueMs;
-      for (const one of span.entries.slice(span.start)) {
+      for (const one of span.items.slice(span.start)) {
         invariant(one.endsMs <= dueMs, "A window ends before its list is dropped");
         bytes += bytesOf(one);
         texts.add(one.text);
@@ -206,18 +168,6 @@ export class DedupWindows {
 
   #tableOf(text: string): Map<string, DedupWindow> {
     return this.#tables[hashKey(text) % TABLES] ??= new Map();
-  }
-
-  /** The index of the first list that does not expire before this time. */
-  #placeOf(dueMs: number): number {
-    let low = 0;
-    let high = this.#spans.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#spans[middle]!.dueMs < dueMs) low = middle + 1;
-      else high = middle;
-    }
-    return low;
   }
 
   #charge(bytes: number): void {

@@ -3,8 +3,10 @@
  * in effect for another message.
  *
  * A key applies while its message is live, or until its first delivery (both in `dedup_key_table.ts`),
- * or for a window that the message specifies (`dedup_windows.ts`). The two tables are
- * independent.
+ * or for a window that the message specifies (`hashed_windows.ts`). The two are independent.
+ *
+ * Windows from below feature level 4 stay in `dedup_windows.ts` until they end, so raising the level
+ * converts nothing.
  *
  * @module
  */
@@ -21,7 +23,22 @@ import {
 } from "./dedup_windows.ts";
 import { type DedupKeyCapture, type DedupKeyOwner, DedupKeyTable } from "./dedup_key_table.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import type { ScopedDetails } from "./member_keys.ts";
+import { type ScopedDetails, unscopedKey } from "./member_keys.ts";
+import {
+  type Fingerprint,
+  FINGERPRINT_CHARACTERS,
+  fingerprintOf,
+  formatFingerprint,
+  parseFingerprint,
+} from "../dedup/fingerprint.ts";
+import { type HashedWindowCapture, HashedWindows } from "../dedup/hashed_windows.ts";
+import type { FirstMessage } from "../dedup/window_rows.ts";
+
+/** What deduplication needs from its shard. */
+interface DedupShard {
+  readonly level: number;
+  readonly dedupBudget: DedupBudget;
+}
 
 /** The batch that is being published. */
 export interface NewestBatch {
@@ -40,24 +57,26 @@ export type DedupScope = Pick<MessageDetails, "uniqueForMs" | "uniqueUntil" | "u
 
 /** The captured deduplication state. */
 export interface DedupState {
-  /** The keys of live messages (`alive`) and the windows (`remembered`); `undefined` if unused. */
+  /** The keys of live messages (`alive`) and the windows; `undefined` if unused. */
   readonly alive: DedupKeyCapture | undefined;
   readonly remembered: DedupWindowCapture | undefined;
+  readonly hashed: HashedWindowCapture | undefined;
 }
 
 /** The deduplication state of one partition. */
 export class Deduplicator {
   readonly #ranges: MessageRanges;
   readonly #messages: Messages;
-  readonly #budget: DedupBudget;
+  readonly #shard: DedupShard;
   /** Created on first use. */
   #liveKeys: DedupKeyTable | undefined;
   #windows: DedupWindows | undefined;
+  #hashed: HashedWindows | undefined;
 
-  constructor(ranges: MessageRanges, messages: Messages, budget: DedupBudget) {
+  constructor(ranges: MessageRanges, messages: Messages, shard: DedupShard) {
     this.#ranges = ranges;
     this.#messages = messages;
-    this.#budget = budget;
+    this.#shard = shard;
   }
 
   /** The deduplication keys of live messages. */
@@ -65,27 +84,68 @@ export class Deduplicator {
     return this.#liveKeys ??= new DedupKeyTable();
   }
 
-  /** The deduplication windows. */
+  /** The deduplication windows from below feature level 4. */
   get windows(): DedupWindows {
-    return this.#windows ??= new DedupWindows(this.#budget);
+    return this.#windows ??= new DedupWindows(this.#shard.dedupBudget);
+  }
+
+  get hashed(): HashedWindows {
+    return this.#hashed ??= new HashedWindows();
   }
 
   get memoryBytes(): number {
-    return (this.#liveKeys?.size ?? 0) * 200 + (this.#windows?.memoryBytes ?? 0);
+    return (this.#liveKeys?.memoryBytes ?? 0) + (this.#windows?.memoryBytes ?? 0) +
+      (this.#hashed?.memoryBytes ?? 0);
   }
 
   get isEmpty(): boolean {
-    return this.#liveKeys === undefined && this.#windows === undefined;
+    return this.#liveKeys === undefined && !this.hasWindows;
   }
 
   /** Whether any deduplication window is open, or ended but is not yet freed. */
   get hasWindows(): boolean {
-    return this.#windows !== undefined;
+    return this.#windows !== undefined || this.#hashed !== undefined;
   }
 
   /** When the next windows can be freed; `Infinity` for never. */
   get firstDeadlineMs(): number {
-    return this.#windows?.firstDeadlineMs ?? Infinity;
+    return Math.min(
+      this.#windows?.firstDeadlineMs ?? Infinity,
+      this.#hashed?.firstDeadlineMs ?? Infinity,
+    );
+  }
+
+  /**
+   * Whether new windows are stored by fingerprint. A partition that has moved can have such windows
+   * just before its shard reaches the level.
+   */
+  get isHashing(): boolean {
+    return this.#hashed !== undefined || hasFeature(this.#shard.level, "windowFingerprints");
+  }
+
+  /** The first message of a key's window, unless that has ended. */
+  findWindow(text: string, nowMs: number, fingerprint?: Fingerprint): FirstMessage | undefined {
+    return this.#hashed?.find(fingerprint ?? fingerprintOf(text), nowMs) ??
+      this.#windows?.find(text, nowMs);
+  }
+
+  /** Extends the window of a job batch member to all messages, unless they have one. */
+  shareWindow(partition: number, offset: number, nowMs: number): void {
+    const own = this.#hashed?.findMember(partition, offset, nowMs);
+    if (own !== undefined) {
+      const fingerprint = parseFingerprint(own.unscoped);
+      if (this.hashed.find(fingerprint, nowMs) !== undefined) return;
+      return this.hashed.add({ ...own, fingerprint, unscoped: "" });
+    }
+    const old = this.#windows?.findMember(partition, offset, nowMs);
+    if (old === undefined) return;
+    const text = unscopedKey(old.text)!;
+    if (this.findWindow(text, nowMs) === undefined) this.#addWindow({ ...old, text });
+  }
+
+  /** Ends the windows of some keys by `endsMs`. Those from below feature level 4 keep their end. */
+  shortenWindows(texts: readonly string[], endsMs: number): void {
+    for (const text of texts) this.#hashed?.shorten(fingerprintOf(text), endsMs);
   }
 
   /**
@@ -118,7 +178,7 @@ export class Deduplicator {
 
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */
   scopeOf(offset: number, text: string, partition: number, nowMs: number): DedupScope | undefined {
-    const first = this.#windows?.find(text, nowMs);
+    const first = this.findWindow(text, nowMs);
     if (first?.offset === offset && first.partition === partition) {
       const { digest, endsMs } = first;
       return { uniqueForMs: endsMs - nowMs, ...(digest === "" ? {} : { uniqueDigest: digest }) };
@@ -147,13 +207,19 @@ export class Deduplicator {
   /** Ends all deduplication windows. */
   clearWindows(): void {
     this.releaseBudget();
-    this.#windows = undefined;
+    this.#windows = this.#hashed = undefined;
   }
 
   /** Frees up to `countMax` ended windows, and returns their number. */
   dropExpired(nowMs: number, countMax: number): number {
-    const count = this.#windows?.dropExpired(nowMs, countMax) ?? 0;
+    let count = 0;
+    while (count < countMax && this.firstDeadlineMs <= nowMs) {
+      const dueMs = this.firstDeadlineMs;
+      count += this.#windows?.dropExpired(dueMs, countMax - count) ?? 0;
+      count += this.#hashed?.dropExpired(dueMs, countMax - count) ?? 0;
+    }
     if (this.#windows?.isEmpty) this.#windows = undefined;
+    if (this.#hashed?.isEmpty) this.#hashed = undefined;
     return count;
   }
 
@@ -161,16 +227,34 @@ export class Deduplicator {
    * Merges the deduplication windows of another partition. Two partitions can have the same
    * deduplication key under different message keys: from feature level 3 on, the window that ends
    * last applies, and before that the one that arrived first.
+   *
+   * @param isHashed Whether the keys are as {@linkcode Deduplicator.hashedWindows} returns them.
    */
-  inherit(texts: Iterable<DedupWindow>, nowMs: number, level: number): void {
+  inherit(texts: Iterable<DedupWindow>, isHashed: boolean, nowMs: number): void {
+    const keepsLongest = hasFeature(this.#shard.level, "longestDeduplicationWindow");
     for (const one of texts) {
       if (one.endsMs <= nowMs) continue;
-      const known = this.#windows?.find(one.text, nowMs);
-      if (
-        known === undefined ||
-        (hasFeature(level, "longestDeduplicationWindow") && outlasts(one, known))
-      ) this.windows.add(one);
+      const fingerprint = isHashed ? parseFingerprint(one.text) : undefined;
+      const known = fingerprint === undefined
+        ? this.findWindow(one.text, nowMs)
+        : this.#hashed?.find(fingerprint, nowMs);
+      if (known !== undefined && !(keepsLongest && outlasts(one, known))) continue;
+      if (fingerprint === undefined) this.#addWindow(one);
+      else {
+        this.hashed.add({ ...one, fingerprint, unscoped: one.text.slice(FINGERPRINT_CHARACTERS) });
+      }
     }
+  }
+
+  /**
+   * A capture of the windows that are stored by fingerprint, for another partition. `text` is the
+   * formatted fingerprint, followed for a job batch member by that of its key without the scope.
+   */
+  hashedWindows(): Iterable<DedupWindow> | undefined {
+    return this.#hashed?.capture().entries().map((one) => ({
+      ...one,
+      text: formatFingerprint(one.fingerprint) + one.unscoped,
+    }));
   }
 
   /** Releases its memory budget when the partition leaves the shard. */
@@ -179,12 +263,17 @@ export class Deduplicator {
   }
 
   capture(): DedupState {
-    return { alive: this.#liveKeys?.capture(), remembered: this.#windows?.capture() };
+    return {
+      alive: this.#liveKeys?.capture(),
+      remembered: this.#windows?.capture(),
+      hashed: this.#hashed?.capture(),
+    };
   }
 
   checkInvariants(): void {
     this.#liveKeys?.checkInvariants();
     this.#windows?.checkInvariants();
+    this.#hashed?.checkInvariants();
   }
 
   #checkLiveKey(
@@ -228,13 +317,18 @@ export class Deduplicator {
     { partition, firstOffset, index, term, nowMs }: NewestBatch,
   ): Duplicate | undefined {
     const position = offset - firstOffset;
+    const fingerprint = this.isHashing ? fingerprintOf(text) : undefined;
     // No batch can cancel the message of an unscoped window, so that applies to members too.
-    const first = this.#windows?.find(text, nowMs) ??
-      (unscopedUnique === undefined ? undefined : this.#windows?.find(unscopedUnique, nowMs));
+    const first = this.findWindow(text, nowMs, fingerprint) ??
+      (unscopedUnique === undefined ? undefined : this.findWindow(unscopedUnique, nowMs));
     if (first === undefined) {
-      if (!this.#budget.fits({ text, digest })) return rejectedAt(position, "limitReached");
+      // With fingerprints, the leader's memory backpressure takes the place of the budget.
+      if (fingerprint === undefined && !this.#shard.dedupBudget.fits({ text, digest })) {
+        return rejectedAt(position, "limitReached");
+      }
       const endsMs = nowMs + uniqueForMs;
-      this.windows.add({ text, digest, endsMs, placeHash, partition, offset, index, term });
+      const one = { text, digest, endsMs, placeHash, partition, offset, index, term };
+      this.#addWindow(one, fingerprint);
       return undefined;
     }
     if (digest !== "" && first.digest !== "" && digest !== first.digest) {
@@ -243,13 +337,33 @@ export class Deduplicator {
     const where = first.partition === partition ? {} : { partition: first.partition };
     return { position, offset: first.offset, index: first.index, term: first.term, ...where };
   }
+
+  #addWindow(one: DedupWindow, fingerprint?: Fingerprint): void {
+    if (!this.isHashing) return this.windows.add(one);
+    const { text, digest, endsMs, placeHash, partition, offset, index, term } = one;
+    const plain = unscopedKey(text);
+    const unscoped = plain === undefined ? "" : formatFingerprint(fingerprintOf(plain));
+    fingerprint ??= fingerprintOf(text);
+    // The fields are listed, because a spread would cost as much as the hash.
+    this.hashed.add({
+      fingerprint,
+      unscoped,
+      digest,
+      endsMs,
+      placeHash,
+      partition,
+      offset,
+      index,
+      term,
+    });
+  }
 }
 
 /**
  * Whether `one` should replace `known`. A resent copy of the same entry seems to end later by its
  * time in transit, so only the entry of another message can extend a window.
  */
-function outlasts(one: DedupWindow, known: DedupWindow): boolean {
+function outlasts(one: FirstMessage, known: FirstMessage): boolean {
   const isResent = one.partition === known.partition && one.offset === known.offset;
   return !isResent && one.endsMs > known.endsMs;
 }

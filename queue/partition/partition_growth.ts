@@ -82,10 +82,10 @@ export class PartitionGrowth {
    * Adds deduplication windows from an old partition. Batches that arrive after that partition's
    * last one are late duplicates, whose windows may have ended, so they are ignored.
    */
-  inherit(from: number, texts: Iterable<DedupWindow>, isLast: boolean): void {
+  inherit(from: number, texts: Iterable<DedupWindow>, isLast: boolean, isHashed: boolean): void {
     if (!this.isNew || this.#inheritedFrom.has(from)) return;
     const { features, shard } = this.#partition;
-    features.ensure(DEDUPLICATION).inherit(texts, shard.nowMs, shard.level);
+    features.ensure(DEDUPLICATION).inherit(texts, isHashed, shard.nowMs);
     if (isLast) this.#inheritedFrom.add(from);
   }
 

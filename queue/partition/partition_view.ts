@@ -160,8 +160,7 @@ export class PartitionView {
 
   /** Whether a deduplication key has an open window. */
   hasDedupWindow(text: string): boolean {
-    const dedup = this.features.get(DEDUPLICATION);
-    return dedup?.hasWindows === true && dedup.windows.find(text, this.#nowMs) !== undefined;
+    return this.features.get(DEDUPLICATION)?.findWindow(text, this.#nowMs) !== undefined;
   }
 
   /** When a message expires, in log time; `Infinity` for never. */
@@ -176,8 +175,9 @@ export class PartitionView {
   }
 
   /** A capture of the deduplication window entries, unaffected by later commands. */
-  dedupWindows(): Iterable<DedupWindow> {
-    return this.features.get(DEDUPLICATION)?.capture().remembered?.entries() ?? [];
+  dedupWindows(): { texts: Iterable<DedupWindow>; hashed: Iterable<DedupWindow> | undefined } {
+    const dedup = this.features.get(DEDUPLICATION);
+    return { texts: dedup?.capture().remembered?.entries() ?? [], hashed: dedup?.hashedWindows() };
   }
 
   flow(): PartitionFlow {

@@ -114,7 +114,7 @@ Deno.test("a purge ends deduplication windows only with purgeDeduplication", () 
     const asked = { unique: "u", uniqueForMs: 5_000 };
     rig.publish(0, asked);
     rig.partition.lifecycle.purge();
-    assertEquals(rig.dedupBudget.bytes === 0, purgeDeduplication);
+    assertEquals(rig.partition.lifecycle.features.memoryBytes === 0, purgeDeduplication);
     rig.publish(1, asked);
     assertEquals(rig.readyAt(1), purgeDeduplication ? 1 : 0);
   }

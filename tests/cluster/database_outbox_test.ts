@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { ClientClosedError, connect, type RelayOptions } from "../../mod.ts";
+import { coreOf, hasDedupWindow } from "../../client/internal.ts";
 import { countRows, insertNumbers, openSqlite } from "../outbox/databases.ts";
 import {
   numbers,
@@ -161,10 +162,14 @@ Deno.test("the outbox relay with SQLite", async (t) => {
   });
 });
 
-Deno.test("more shards hold more tokens, and a relay that fills them names the fix", async () => {
+Deno.test("below feature level 4, more shards hold more tokens, and a relay that fills them names the fix", async () => {
   // Each shard holds 100 tokens.
   const machine = { rememberedBytes: 100 * (180 + 32) };
-  await using cluster = await TestCluster.start(1, { limits: { machine } });
+  await using cluster = await TestCluster.start(
+    1,
+    { limits: { machine } },
+    () => Promise.resolve({ holdsUpgrade: true, heldLevel: 3 }),
+  );
   await using client = await cluster.connect();
   using db = openSqlite();
   await client.createQueue("mails");
@@ -177,4 +182,31 @@ Deno.test("more shards hold more tokens, and a relay that fills them names the f
   await insertNumbers(db, "mails", [241, 800]);
   assertEquals((await client.relay(options)).published, 160);
   assertMatch(errors[0]!, /900000 ms.*lower the relay's uniqueForMs.*more shards/);
+});
+
+Deno.test("a busy relay shortens the windows of deleted rows, but not after a takeover", async () => {
+  await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  using db = openSqlite();
+  await insertNumbers(db, "mails", [1, 10_750]);
+  const tokenOf = async (body: number) =>
+    String((await db.run(`SELECT token FROM flowmq_outbox WHERE body = '${body}'`))[0]!.token);
+  const tokens = [
+    await tokenOf(1),
+    await tokenOf(10_001),
+    await tokenOf(10_251),
+    await tokenOf(10_501),
+  ];
+  // A relay has claimed this row, and is paused.
+  await db.run("UPDATE flowmq_outbox SET retry_at = 1 WHERE body = '10251'");
+  await client.relay(relayOf(db, { drain: true, batchSize: 250, leaseMs: 50_000 }));
+  const areOpen = () =>
+    Promise.all(
+      tokens.map((token) => hasDedupWindow(coreOf(client), "mails", token, undefined, {})),
+    );
+  assertEquals(await areOpen(), [true, true, true, true]);
+  await cluster.advance(121_000);
+  await client.queue("mails").publish("a command advances the log time");
+  assertEquals(await areOpen(), [true, false, true, true]);
 });

@@ -34,8 +34,8 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     breaks: "a message is stored once per deduplication window, even if its queue grows",
     edits: [{
       file: "broker/reconcilers/growth_reconciler.ts",
-      find: "const texts = partition.dedupWindows();",
-      replace: "const texts: readonly DedupWindow[] = [];",
+      find: "const { texts, hashed } = partition.dedupWindows();",
+      replace: "const texts: readonly DedupWindow[] = [];\n    const hashed = texts;",
     }],
     foundBy: {
       file: "tests/simulation/scenarios/growing_test.ts",

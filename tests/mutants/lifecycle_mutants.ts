@@ -115,8 +115,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "queue/messages/deduplicator.ts",
       find: "    this.#liveKeys = undefined;\n",
-      replace:
-        "    this.#liveKeys = undefined;\n    this.#windows?.releaseBudget();\n    this.#windows = undefined;\n",
+      replace: "    this.#liveKeys = undefined;\n    this.clearWindows();\n",
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",

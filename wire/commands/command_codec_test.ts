@@ -171,6 +171,7 @@ const commands: EncodableCommand[] = [
   { kind: "planSchedule", partitionId: 6, number: 12, fromMs: 5, aheadMs: -5, nextMs: 10 },
   { kind: "removeMessage", partitionId: 6, offset: 7 },
   { kind: "promoteMessage", partitionId: 6, offset: 7 },
+  { kind: "shortenWindows", partitionId: 6, keys: ["a"], forMs: 7 },
   {
     kind: "reportProgress",
     partitionId: 6,

@@ -100,3 +100,6 @@ export const defaultLimits: WireLimits = {
   messageBytesMax: 1024 * 1024,
   batchCountMax,
 };
+
+/** The most deduplication keys in one `shortenWindows` request. */
+export const shortenedKeysMax = 1_000;

@@ -290,6 +290,7 @@ const requests: ClientRequest[] = [
   },
   { kind: "findMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "removeMessage", partitionId: 3, offset: 2 ** 40 },
+  { kind: "shortenWindows", partitionId: 3, keys: ["order-17"], forMs: 120_000 },
   { kind: "promoteMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "findCustomJob", partitionId: 3, customId: "order-17", waitMs: 500 },
   { kind: "findJob", partitionId: 3, offset: 2 ** 40, home: 1, waitMs: 500 },

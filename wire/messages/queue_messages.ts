@@ -249,6 +249,13 @@ export const queueRequests = {
   emptyPartition: [43, { partitionId: u32 }, "purged", { needs: "leasedPurges" }],
   removeMessage: [53, { partitionId: u32, offset: uint }, "done"],
   promoteMessage: [57, { partitionId: u32, offset: uint }, "done", { needs: "promotions" }],
+  /** Ends the deduplication windows of up to 1,000 keys within `forMs`. Ignores unknown keys. */
+  shortenWindows: [
+    78,
+    { partitionId: u32, keys: [text], forMs: u32 },
+    "done",
+    { needs: "shortenedWindows" },
+  ],
   /** Ends a message in any live state, and notifies its lease holder. */
   cancelJob: [
     105,

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { fingerprintOf, formatFingerprint } from "../../../queue/dedup/fingerprint.ts";
 import { isAlive, type ModelMessage, type NewMessage } from "./message_model.ts";
 
 /**
@@ -32,7 +33,7 @@ export class DedupModel {
   readonly #newest = new Map<string, ModelMessage>();
   /** When the burst of each debounced message began. */
   readonly bursts = new Map<ModelMessage, number>();
-  /** Keys with a window, which apply regardless of their message's state. */
+  /** By fingerprint: keys with a window, which apply regardless of their message's state. */
   readonly #remembered = new Map<string, DedupWindowEntry>();
 
   /** Creates an empty model for the partition with this number. */
@@ -72,7 +73,13 @@ export class DedupModel {
     if (unique === undefined) return undefined;
     if (uniqueForMs !== undefined) {
       const endsMs = nowMs + uniqueForMs;
-      this.#remembered.set(unique, { endsMs, partition: this.#partition, offset, index, term });
+      this.#remembered.set(hashed(unique), {
+        endsMs,
+        partition: this.#partition,
+        offset,
+        index,
+        term,
+      });
       return undefined;
     }
     const earlier = this.#newest.get(unique);
@@ -85,17 +92,23 @@ export class DedupModel {
     if (unscopedUnique === undefined || this.#remembers(unscopedUnique, nowMs)) return;
     const own = this.#remembers(unique!, nowMs);
     if (own?.offset !== offset || own.partition !== this.#partition) return;
-    this.#remembered.set(unscopedUnique, own);
+    this.#remembered.set(hashed(unscopedUnique), own);
   }
 
-  /** Records a key handed over by another partition of the queue. */
-  inherit(text: string, first: DedupWindowEntry, nowMs: number, level: number): void {
-    const known = this.#remembers(text, nowMs);
-    if (known !== undefined) {
+  /** Records a key handed over by another partition of the queue, by its fingerprint. */
+  inherit(fingerprint: string, first: DedupWindowEntry, nowMs: number, level: number): void {
+    const known = this.#remembered.get(fingerprint);
+    if (known !== undefined && known.endsMs > nowMs) {
       const isResent = known.partition === first.partition && known.offset === first.offset;
       if (level < 3 || isResent || known.endsMs >= first.endsMs) return;
     }
-    this.#remembered.set(text, first);
+    this.#remembered.set(fingerprint, first);
+  }
+
+  /** Ends a key's window by `endsMs`. */
+  shorten(text: string, endsMs: number): void {
+    const first = this.#remembers(text, endsMs);
+    if (first !== undefined) this.#remembered.set(hashed(text), { ...first, endsMs });
   }
 
   /** Adjusts for a move to a shard whose log time is `laterMs` ahead. */
@@ -112,7 +125,7 @@ export class DedupModel {
   }
 
   #remembers(text: string, nowMs: number): DedupWindowEntry | undefined {
-    const first = this.#remembered.get(text);
+    const first = this.#remembered.get(hashed(text));
     return first !== undefined && first.endsMs > nowMs ? first : undefined;
   }
 }
@@ -128,4 +141,9 @@ function counts(message: ModelMessage, nowMs: number): boolean {
 
 function awaitsDelivery(message: ModelMessage, nowMs: number): boolean {
   return isAlive(message) && message.deliveryCount === 0 && message.expiresAtMs > nowMs;
+}
+
+/** Partitions hand over keys in this form. */
+export function hashed(text: string): string {
+  return formatFingerprint(fingerprintOf(text));
 }

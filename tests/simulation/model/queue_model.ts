@@ -26,6 +26,8 @@
  * @module
  */
 
+import { FINGERPRINT_CHARACTERS } from "../../../queue/dedup/fingerprint.ts";
+import { hashed } from "./dedup_model.ts";
 import { failsWhenFull } from "../../../wire/commands/publish_batch.ts";
 import { BACKUP_HOME } from "../../../queue/tables/foreign_ids.ts";
 import { deadLetterTargetOf } from "../../../queue/routing/dead_letter_route.ts";
@@ -465,8 +467,14 @@ export class ShardModel implements PartitionHost, ShardHost {
           const [number, offset] = [texts.partition[at]!, texts.offset[at]!];
           const [index, term] = [texts.index[at]!, texts.term[at]!];
           const first = { endsMs, partition: number, offset, index, term };
-          known.inherit(text, first, this.nowMs, this.level);
+          const key = command.isHashed ? text.slice(0, FINGERPRINT_CHARACTERS) : hashed(text);
+          known.inherit(key, first, this.nowMs, this.level);
         }
+        return;
+      }
+      case "shortenWindows": {
+        const { texts } = this.partition(entry, command.partitionId);
+        for (const key of command.keys) texts.shorten(key, this.nowMs + command.forMs);
         return;
       }
       case "purgePartition": {

@@ -1,0 +1,256 @@
+/**
+ * The deduplication windows of a partition from feature level 4 on: the fingerprint of each key,
+ * with the first message that had it, in about 28 bytes.
+ *
+ * A window starts at that message and outlives it. Duplicates do not extend it. Rows are therefore
+ * only appended to a chunk and marked as removed, and a chunk is freed with its last row. The
+ * boundaries of the chunks differ between replicas, and are not part of the state.
+ *
+ * @module
+ */
+
+import { jobOrigin } from "../format/job_record.ts";
+import type { FingerprintSnapshot } from "../format/machine_snapshot.ts";
+import { invariant } from "../structures/invariant.ts";
+import { appendTo, type ExpiryList, listFor, listIndexOf } from "./expiry_lists.ts";
+import type { Fingerprint } from "./fingerprint.ts";
+import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "./window_index.ts";
+import { type HashedWindow, ROWS_MAX, WindowRows } from "./window_rows.ts";
+
+/** The measured memory of the table's objects. */
+const BYTES = { table: 600, list: 110, removed: 330, memberPage: 220, member: 42 } as const;
+
+/** Members are indexed in one map per range of offsets, so that no map takes long to resize. */
+const MEMBER_PAGE = 4_096;
+
+class Chunk extends WindowRows {
+  readonly id: number;
+  /** The rows before this one have expired. */
+  start = 0;
+  /** The number of rows that have not expired or been removed. */
+  live = 0;
+  /** A bit for each row that was removed before it expired. */
+  removed: Uint8Array | undefined;
+  /** Whether a capture refers to `removed`. */
+  isShared = false;
+
+  constructor(id: number) {
+    super(true);
+    this.id = id;
+  }
+
+  override get memoryBytes(): number {
+    return super.memoryBytes + (this.removed === undefined ? 0 : BYTES.removed);
+  }
+}
+
+/** A point-in-time capture of the windows. */
+export interface HashedWindowCapture {
+  parts(): Iterable<FingerprintSnapshot>;
+  entries(): Generator<HashedWindow>;
+}
+
+export class HashedWindows {
+  /** By id. */
+  readonly #chunks: (Chunk | undefined)[] = [undefined];
+  readonly #freeIds: number[] = [];
+  readonly #index = new WindowIndex(this.#chunks);
+  readonly #lists: ExpiryList<Chunk>[] = [];
+  /** The rows of job batch members, by the `jobOrigin` of their message. */
+  readonly #members = new Map<number, Map<number, number>>();
+  #bytes = 0;
+
+  get memoryBytes(): number {
+    return BYTES.table + this.#bytes + this.#index.memoryBytes + this.#lists.length * BYTES.list +
+      8 * (this.#chunks.length + this.#freeIds.length) + this.#members.size * BYTES.memberPage;
+  }
+
+  get isEmpty(): boolean {
+    return this.#lists.length === 0;
+  }
+
+  /** When the next rows can be dropped; `Infinity` if there are none. */
+  get firstDeadlineMs(): number {
+    return this.#lists[0]?.dueMs ?? Infinity;
+  }
+
+  /** The window of a key, unless it has ended. */
+  find(fingerprint: Fingerprint, nowMs: number): HashedWindow | undefined {
+    return this.#open(this.#index.find(fingerprint), nowMs);
+  }
+
+  /** The window of a job batch member, unless it has ended. */
+  findMember(partition: number, offset: number, nowMs: number): HashedWindow | undefined {
+    if (this.#members.size === 0) return undefined;
+    const origin = jobOrigin(partition, offset);
+    return this.#open(this.#members.get(pageOf(origin))?.get(origin) ?? NO_ROW, nowMs);
+  }
+
+  /** Starts a window, in place of any earlier one of the same key. */
+  add(one: HashedWindow): void {
+    const earlier = this.#index.find(one.fingerprint);
+    if (earlier !== NO_ROW) this.#removeEarly(earlier);
+    let chunk = listFor(this.#lists, one.endsMs)?.items.at(-1);
+    if (chunk === undefined || chunk.count === ROWS_MAX) {
+      appendTo(this.#lists, one.endsMs, chunk = this.#newChunk());
+    }
+    this.#append(chunk, one);
+  }
+
+  /** Ends the open window of a key at `endsMs`, unless it ends earlier. */
+  shorten(fingerprint: Fingerprint, endsMs: number): void {
+    const one = this.find(fingerprint, endsMs);
+    if (one !== undefined) this.add({ ...one, endsMs });
+  }
+
+  /** Drops up to `countMax` expired rows, and returns their number. */
+  dropExpired(nowMs: number, countMax: number): number {
+    let count = 0;
+    for (; count < countMax && this.firstDeadlineMs <= nowMs; count++) {
+      const chunk = this.#lists[0]!.items[0]!;
+      while (isRemoved(chunk.removed, chunk.start)) chunk.start++;
+      const row = chunk.start++;
+      this.#remove(chunk, row, chunk.at(row));
+    }
+    return count;
+  }
+
+  capture(): HashedWindowCapture {
+    const ranges = this.#lists.flatMap(({ items }) => items).map((chunk) => {
+      chunk.isShared = true;
+      return { chunk, start: chunk.start, end: chunk.count, removed: chunk.removed };
+    });
+    const entries = function* (): Generator<HashedWindow> {
+      for (const { chunk, start, end, removed } of ranges) {
+        for (let row = start; row < end; row++) if (!isRemoved(removed, row)) yield chunk.at(row);
+      }
+    };
+    return { entries, parts: () => partsOf(entries()) };
+  }
+
+  /** Appends the rows of a snapshot part. */
+  restore(part: FingerprintSnapshot): void {
+    const rows = WindowRows.of(part);
+    for (let row = 0; row < rows.count; row++) this.add(rows.at(row));
+  }
+
+  checkInvariants(): void {
+    let [bytes, indexed, lastDueMs] = [0, 0, -Infinity];
+    for (const { dueMs, items } of this.#lists) {
+      invariant(dueMs > lastDueMs && items.length > 0, "Window lists are sorted and not empty");
+      lastDueMs = dueMs;
+      for (const chunk of items) {
+        let live = 0;
+        for (let row = chunk.start; row < chunk.count; row++) {
+          if (isRemoved(chunk.removed, row)) continue;
+          const { endsMs, fingerprint } = chunk.at(row);
+          invariant(endsMs <= dueMs, "A window ends before its list is dropped");
+          invariant(this.#index.find(fingerprint) === handleOf(chunk.id, row), "A row is indexed");
+          live++;
+        }
+        invariant(live > 0 && live === chunk.live, "A chunk counts its rows");
+        bytes += chunk.memoryBytes;
+        indexed += live;
+      }
+    }
+    for (const page of this.#members.values()) bytes += page.size * BYTES.member;
+    invariant(indexed === this.#index.size, "The index has only rows that exist");
+    invariant(bytes === this.#bytes, "The memory usage matches the windows");
+  }
+
+  #open(handle: number, nowMs: number): HashedWindow | undefined {
+    const one = this.#chunks[chunkIdOf(handle)]?.at(rowOf(handle));
+    return one !== undefined && one.endsMs > nowMs ? one : undefined;
+  }
+
+  #newChunk(): Chunk {
+    const chunk = new Chunk(this.#freeIds.pop() ?? this.#chunks.length);
+    this.#bytes += chunk.memoryBytes;
+    return this.#chunks[chunk.id] = chunk;
+  }
+
+  #append(chunk: Chunk, one: HashedWindow): void {
+    const handle = handleOf(chunk.id, chunk.count);
+    this.#bytes -= chunk.memoryBytes;
+    chunk.append(one);
+    chunk.live++;
+    this.#bytes += chunk.memoryBytes;
+    this.#index.add(handle);
+    if (one.unscoped !== "") this.#addMember(one, handle);
+  }
+
+  #removeEarly(handle: number): void {
+    const [chunk, row] = [this.#chunks[chunkIdOf(handle)]!, rowOf(handle)];
+    if (chunk.removed === undefined) {
+      chunk.removed = new Uint8Array(ROWS_MAX / 8);
+      this.#bytes += BYTES.removed;
+    } else if (chunk.isShared) chunk.removed = chunk.removed.slice();
+    chunk.isShared = false;
+    chunk.removed[row >> 3]! |= 1 << (row & 7);
+    this.#remove(chunk, row, chunk.at(row));
+    if (chunk.live > 0 && chunk.live < chunk.count / 4) this.#compact(chunk);
+  }
+
+  /** Replaces a chunk, so that a few rows do not keep the memory of many removed ones. */
+  #compact(old: Chunk): void {
+    const chunk = this.#newChunk();
+    const { items } = listFor(this.#lists, old.at(0).endsMs)!;
+    items.splice(items.indexOf(old), 0, chunk);
+    for (let row = old.start; old.live > 0; row++) {
+      if (isRemoved(old.removed, row)) continue;
+      const one = old.at(row);
+      this.#remove(old, row, one);
+      this.#append(chunk, one);
+    }
+  }
+
+  #remove(chunk: Chunk, row: number, one: HashedWindow): void {
+    const handle = handleOf(chunk.id, row);
+    this.#index.remove(handle);
+    if (one.unscoped !== "") this.#removeMember(one, handle);
+    if (--chunk.live > 0) return;
+    this.#bytes -= chunk.memoryBytes;
+    this.#chunks[chunk.id] = undefined;
+    this.#freeIds.push(chunk.id);
+    const at = listIndexOf(this.#lists, one.endsMs);
+    const { items } = this.#lists[at]!;
+    items.splice(items.indexOf(chunk), 1);
+    if (items.length === 0) this.#lists.splice(at, 1);
+  }
+
+  #addMember({ partition, offset }: HashedWindow, handle: number): void {
+    const origin = jobOrigin(partition, offset);
+    const page = this.#members.get(pageOf(origin)) ?? new Map<number, number>();
+    if (!page.has(origin)) this.#bytes += BYTES.member;
+    this.#members.set(pageOf(origin), page.set(origin, handle));
+  }
+
+  #removeMember({ partition, offset }: HashedWindow, handle: number): void {
+    const origin = jobOrigin(partition, offset);
+    const page = this.#members.get(pageOf(origin));
+    if (page?.get(origin) !== handle) return;
+    page.delete(origin);
+    this.#bytes -= BYTES.member;
+    if (page.size === 0) this.#members.delete(pageOf(origin));
+  }
+}
+
+function pageOf(origin: number): number {
+  return Math.floor(origin / MEMBER_PAGE);
+}
+
+function isRemoved(removed: Uint8Array | undefined, row: number): boolean {
+  return removed !== undefined && (removed[row >> 3]! >> (row & 7) & 1) === 1;
+}
+
+/** Packs the rows anew, so that the parts match on every replica. */
+function* partsOf(entries: Iterable<HashedWindow>): Generator<FingerprintSnapshot> {
+  let rows: WindowRows | undefined;
+  for (const one of entries) {
+    (rows ??= new WindowRows(false)).append(one);
+    if (rows.count < ROWS_MAX) continue;
+    yield rows.part;
+    rows = undefined;
+  }
+  if (rows !== undefined) yield rows.part;
+}
