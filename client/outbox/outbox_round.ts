@@ -36,6 +36,12 @@ export interface RoundHost {
   publisher(queue: string): Publisher;
 }
 
+/** Rows that one partition has confirmed. */
+export interface StoredRows {
+  readonly partition: { readonly id: number; readonly shard: number };
+  readonly tokens: readonly string[];
+}
+
 interface ValidRow {
   readonly row: OutboxRow;
   readonly message: OutgoingMessage;
@@ -45,6 +51,8 @@ interface ValidRow {
 export class OutboxRound {
   /** The rows that the cluster has confirmed. */
   readonly published: OutboxRow[] = [];
+  /** The same by partition, without the partitions that are blocked. */
+  readonly stored: StoredRows[] = [];
   /** The rows that can never be published as they are. */
   readonly invalid: RowError[] = [];
   /** The oldest row that must be retried. It is the queue's next head. */
@@ -67,8 +75,13 @@ export class OutboxRound {
     const valid = rows.flatMap((row) => this.#validate(row));
     if (valid.length === 0) return;
     try {
-      const partitions = await this.#byPartition(valid);
-      await Promise.all(partitions.map((part) => this.#send(part)));
+      const parts = await this.#byPartition(valid);
+      await Promise.all(parts.map(async ({ partition, rows }) => {
+        if (!await this.#send(rows)) return;
+        const invalid = new Set(this.invalid.map(({ token }) => token));
+        const tokens = rows.map(({ row }) => row.token).filter((token) => !invalid.has(token));
+        this.stored.push({ partition, tokens });
+      }));
     } catch (error) {
       if (!hasCode(error, ErrorCode.queueNameInvalid)) this.#errors.set(valid[0]!.row, error);
       else for (const { row } of valid) this.invalid.push({ token: row.token, error });
@@ -96,16 +109,18 @@ export class OutboxRound {
     }
   }
 
-  async #byPartition(rows: readonly ValidRow[]): Promise<ValidRow[][]> {
+  async #byPartition(
+    rows: readonly ValidRow[],
+  ): Promise<{ partition: StoredRows["partition"]; rows: ValidRow[] }[]> {
     const { core, options: { create, timeoutMs }, abandoned: signal } = this.#host;
     const { message } = rows.find((one) => isForTopic(this.#queue, one.message)) ?? rows[0]!;
     const wait = { timeoutMs, signal };
     const { partitions } = await findDestination(core, this.#queue, message, create, wait);
-    const parts = partitions.map((): ValidRow[] => []);
+    const parts = partitions.map((partition) => ({ partition, rows: [] as ValidRow[] }));
     for (const one of rows) {
-      parts[partitionOfKey(one.message.key ?? one.row.token, parts.length)]!.push(one);
+      parts[partitionOfKey(one.message.key ?? one.row.token, parts.length)]!.rows.push(one);
     }
-    return parts.filter((part) => part.length > 0);
+    return parts.filter((part) => part.rows.length > 0);
   }
 
   /** Publishes rows of one partition, and returns whether later rows may follow. */
@@ -134,16 +149,25 @@ export class OutboxRound {
 
   /**
    * Whether the process was frozen since the read. Another relay may have published the rows so long
-   * ago that their windows have ended. The monotonic clock can stop while a machine is suspended.
+   * ago that their windows have ended.
    */
   get #isStale(): boolean {
-    const { core, options: { leaseMs, timeoutMs } } = this.#host;
+    const { leaseMs, timeoutMs } = this.#host.options;
+    return this.ageMs > leaseMs + timeoutMs;
+  }
+
+  /** The time since the read began. The monotonic clock can stop while a machine is suspended. */
+  get ageMs(): number {
+    const { core } = this.#host;
     const { wall, monotonic } = this.#startMs;
-    return Math.max(core.runtime.clock.now() - wall, core.nowMs - monotonic) > leaseMs + timeoutMs;
+    return Math.max(core.runtime.clock.now() - wall, core.nowMs - monotonic);
   }
 }
 
-/** The cluster's advice for a full table of keys is to wait, which does not help at a steady rate. */
+/**
+ * Below feature level 4, a shard has a fixed budget for keys. Its advice is to wait, which does not
+ * help at a steady rate.
+ */
 function withRateAdvice(error: unknown, uniqueForMs: number): unknown {
   if (!hasCode(error, ErrorCode.limitReached) || !error.message.includes("deduplication key")) {
     return error;

@@ -24,6 +24,8 @@ export interface OutboxHead {
   readonly storedQueue: ColumnText;
   /** The number of failed attempts to publish it. */
   readonly attempts: number;
+  /** Whether an earlier round has claimed it, and has not finished. */
+  readonly wasClaimed: boolean;
 }
 
 /** A pending row. Its content is `null` if `bytes` exceeds {@linkcode rowBytesMax}. */
@@ -142,7 +144,7 @@ export class OutboxTable {
    */
   heads(countMax: number): Promise<OutboxHead[]> {
     const columns: Columns<OutboxHead> = {
-      fields: ["token", "queue", "attempts"].map(this.#dialect.encoded),
+      fields: ["token", "queue", "attempts", "retry_at"].map(this.#dialect.encoded),
       read(row) {
         const [token, storedQueue] = [row.token(), row.required("queue")];
         return {
@@ -150,6 +152,7 @@ export class OutboxTable {
           storedQueue,
           queue: decodeColumn(storedQueue),
           attempts: row.number() ?? 0,
+          wasClaimed: row.bytes() !== null,
         };
       },
     };
@@ -161,7 +164,8 @@ export class OutboxTable {
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
         FROM flowmq_queues AS q WHERE q.name IS NOT NULL
       ), flowmq_heads AS (
-        SELECT token, queue, attempts, count(*) OVER (PARTITION BY attempts = 0) AS total,
+        SELECT token, queue, attempts, retry_at,
+          count(*) OVER (PARTITION BY attempts = 0) AS total,
           row_number() OVER (PARTITION BY attempts = 0 ORDER BY
             CASE WHEN attempts < ${ATTEMPTS_RANKED_MAX} THEN attempts END NULLS LAST,
             CASE WHEN attempts <> 0 THEN retry_at END NULLS FIRST, id

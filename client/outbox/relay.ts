@@ -40,6 +40,7 @@ import {
 import { LISTED_MAX, RoundScheduler, type Slot, STALL_MS } from "./round_scheduler.ts";
 import { DatabaseBusyError } from "./sqlite_guard.ts";
 import type { RelayWatchingRuntime, WatchedRelay } from "./watched_relay.ts";
+import { WindowShortener } from "./window_shortener.ts";
 
 /** The most heads whose failed claims are remembered. */
 const UNCLAIMED_MAX = 1_024;
@@ -73,6 +74,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   statementCount = 0;
   #pendingStatements = 0;
   readonly #table: OutboxTable;
+  readonly #shortener: WindowShortener;
   readonly #counts = { published: 0, failed: 0 };
   /** The running rounds, by queue. */
   readonly #rounds = new Map<string, Promise<void>>();
@@ -103,6 +105,12 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     readonly options: CheckedRelayOptions,
   ) {
     this.#table = new OutboxTable(options.query, options.dialect, options.table);
+    this.#shortener = new WindowShortener(({ id: partitionId, shard }, keys) => {
+      const { graceMs: forMs, timeoutMs } = options;
+      const request = { kind: "shortenWindows", partitionId, keys, forMs } as const;
+      const wait = { timeoutMs, signal: this.abandoned };
+      return core.shards.request("shorten deduplication windows", request, wait, shard);
+    });
   }
 
   get abandoned(): AbortSignal {
@@ -141,6 +149,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     } finally {
       void this.shutDown(Infinity);
       await Promise.all(this.#rounds.values());
+      await this.#shortener.settled();
       this.abandon();
       removeAbortCallback(signal, onAbort);
       this.core.parts.delete(this);
@@ -283,6 +292,7 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   async #runRound(head: OutboxHead, slot: Slot): Promise<boolean> {
     const { queue } = head;
     const table = this.#table;
+    if (head.wasClaimed || head.attempts > 0) this.#shortener.contested(queue);
     const size = this.#scheduler.sizeOf(slot);
     const countMax = Math.min(size.rows, this.options.batchSize);
     const { round, rows } = await this.#retry(async () => {
@@ -294,7 +304,12 @@ class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
     await round.publish(rows);
     const { published, invalid, blocked } = round;
     this.#counts.published += published.length;
-    for (const { token } of published.length === 0 ? [] : await this.#delete(published)) {
+    const kept = published.length === 0 ? [] : await this.#delete(published);
+    const { leaseMs, uniqueForMs, graceMs } = this.options;
+    if (kept.length > 0 || blocked !== undefined || round.ageMs >= leaseMs) {
+      this.#shortener.contested(queue);
+    } else if (graceMs < uniqueForMs) this.#shortener.deleted(queue, round.stored);
+    for (const { token } of kept) {
       // A row that stays pending would be published again after each deduplication window.
       const error = new Error(
         `The row was published and must not be retried, but ${noEffect("DELETE")}`,

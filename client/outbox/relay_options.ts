@@ -48,8 +48,8 @@ export interface RelayOptions {
   readonly batchSize?: number | undefined;
   /**
    * The deduplication window, up to one week. A row that is still in the table this long after it
-   * was published is published again. The window also limits the sustained rate, to 1,300 rows per
-   * second and shard at the default.
+   * was published is published again. In a busy queue, it ends two minutes after the row's
+   * deletion, or `2 * (leaseMs + timeoutMs)` if that is longer.
    * @default {900_000}
    */
   readonly uniqueForMs?: number | undefined;
@@ -105,6 +105,9 @@ const relayOptionNames: OptionNames<RelayOptions> = [
   "onError",
 ];
 
+/** The most rows that a relay of any version reads in one round. */
+export const BATCH_SIZE_MAX = 10_000;
+
 const DAY_MS = 86_400_000;
 
 /** PostgreSQL truncates identifiers after 63 bytes. */
@@ -143,8 +146,10 @@ export function checkRelayOptions(options: RelayOptions) {
     table,
     signal: signalOf(options.signal),
     pollMs: integer("pollMs", options.pollMs ?? 500, 1, DAY_MS),
-    batchSize: integer("batchSize", options.batchSize ?? 1_000, 1, 10_000),
+    batchSize: integer("batchSize", options.batchSize ?? 1_000, 1, BATCH_SIZE_MAX),
     uniqueForMs: integer("uniqueForMs", uniqueForMs, windowMsMin, uniqueForMsMax),
+    /** How long the window of a deleted row remains. */
+    graceMs: Math.max(120_000, windowMsMin),
     leaseMs,
     timeoutMs,
     create,

@@ -5,7 +5,7 @@ import { RoundScheduler, type Slot, STALL_MS } from "./round_scheduler.ts";
 function headsOf(prefix: string, count: number, attempts = 0): OutboxHead[] {
   return Array.from({ length: count }, (_, n) => {
     const queue = `${prefix}${n}`;
-    return { token: queue, queue, storedQueue: queue, attempts };
+    return { token: queue, queue, storedQueue: queue, attempts, wasClaimed: attempts > 0 };
   });
 }
 

@@ -2,12 +2,16 @@
  * Measures the outbox relay against one FlowMQ node and each database, all on this machine:
  * `deno task bench:outbox`. Bodies have 100 bytes.
  *
+ * With `--sustain SECONDS`, it instead keeps the table of PostgreSQL filled for that long while a
+ * consumer empties the queue, on a node with `--memory-limit` (1GiB).
+ *
  * @module
  */
 
+import { parseArgs } from "@std/cli/parse-args";
 import { type Client, connect } from "../../mod.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
-import { repositoryRoot } from "../paths.ts";
+import { nodeMemory, program } from "../dedup/node_memory.ts";
 import { insert, insertNumbers, openSqlite, type TestDatabase } from "./databases.ts";
 import { openPostgres } from "./postgres.ts";
 
@@ -59,19 +63,59 @@ async function latency(client: Client, db: TestDatabase): Promise<string> {
   return `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms`;
 }
 
-const program = { path: Deno.execPath(), args: ["run", "-A", `${repositoryRoot}main.ts`] };
-await using cluster = await LocalCluster.start({ nodes: 1, program });
-await using postgres = await openPostgres();
-using sqlite = openSqlite(`${cluster.directory}/outbox.sqlite`);
-await using client = await connect(cluster.servers[0]!);
-for (const db of [postgres, sqlite]) {
-  console.log(`${db.dialect}, latency: ${await latency(client, db)}`);
-  console.log(`${db.dialect}, 1 queue: ${await throughput(client, db, 1)}`);
-  console.log(`${db.dialect}, 100 queues: ${await throughput(client, db, 100)}`);
-  await insertNumbers(db, "blocked", [1, 5 * ROWS]);
-  const never = db.dialect === "sqlite" ? Number.MAX_SAFE_INTEGER : "'infinity'";
-  await db.run(
-    `UPDATE flowmq_outbox SET retry_at = ${never} WHERE id = (SELECT min(id) FROM flowmq_outbox)`,
-  );
-  console.log(`${db.dialect}, 1 queue behind a blocked one: ${await throughput(client, db, 1)}`);
+/** Prints the rate of each tenth of the run. The inserts share the machine with the relay. */
+async function sustain(cluster: LocalCluster, db: TestDatabase, seconds: number): Promise<void> {
+  await using client = await connect(cluster.servers[0]!);
+  const stop = new AbortController();
+  const { signal } = stop;
+  let [inserted, consumed, reported] = [0, 0, 0];
+  const fill = async () => {
+    await insertNumbers(db, "sustained", [1, ROWS / 10], { body: `'${body}'` });
+    inserted += ROWS / 10;
+  };
+  while (inserted < ROWS) await fill();
+  await client.createQueue("sustained");
+  const worker = client.queue("sustained").work(() => void consumed++, {
+    signal,
+    concurrency: 2_000,
+  });
+  const relay = client.relay({ dialect: db.dialect, query: db.query, signal });
+  for (let tenth = 1; tenth <= 10; tenth++) {
+    const startMs = performance.now();
+    while (performance.now() - startMs < 100 * seconds) {
+      if (inserted - consumed < ROWS) await fill();
+      else await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+    const rate = Math.round((consumed - reported) / (performance.now() - startMs) * 1_000);
+    reported = consumed;
+    console.log(`${tenth * seconds / 10} s: ${rate} rows/s, ${await nodeMemory(cluster)}`);
+  }
+  stop.abort();
+  await Promise.all([worker, relay]);
 }
+
+async function burst(cluster: LocalCluster, postgres: TestDatabase): Promise<void> {
+  using sqlite = openSqlite(`${cluster.directory}/outbox.sqlite`);
+  await using client = await connect(cluster.servers[0]!);
+  for (const db of [postgres, sqlite]) {
+    console.log(`${db.dialect}, latency: ${await latency(client, db)}`);
+    console.log(`${db.dialect}, 1 queue: ${await throughput(client, db, 1)}`);
+    console.log(`${db.dialect}, 100 queues: ${await throughput(client, db, 100)}`);
+    await insertNumbers(db, "blocked", [1, 5 * ROWS]);
+    const never = db.dialect === "sqlite" ? Number.MAX_SAFE_INTEGER : "'infinity'";
+    await db.run(
+      `UPDATE flowmq_outbox SET retry_at = ${never} WHERE id = (SELECT min(id) FROM flowmq_outbox)`,
+    );
+    console.log(`${db.dialect}, 1 queue behind a blocked one: ${await throughput(client, db, 1)}`);
+  }
+}
+
+const flags = parseArgs(Deno.args, {
+  string: ["sustain", "memory-limit"],
+  default: { "memory-limit": "1GiB" },
+});
+const serveArguments = [`--memory-limit=${flags["memory-limit"]}`];
+await using cluster = await LocalCluster.start({ nodes: 1, program, serveArguments });
+await using postgres = await openPostgres();
+if (flags.sustain === undefined) await burst(cluster, postgres);
+else await sustain(cluster, postgres, Number(flags.sustain));
