@@ -161,6 +161,7 @@ Deno.test("dead letters that wait for capacity are listed, counted and explained
     if ((await client.queue("mail.dead").info()).published === 3) {
       assertMatch(purge.stderr, /7 dead letters in transit/);
     }
+    await client.editQueue("mail.dead", { maxMessages: 0 });
     await until(
       "all ten have come",
       async () => (await client.queue("mail.dead").info()).published === 10,

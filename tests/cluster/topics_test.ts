@@ -170,7 +170,7 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         const bodies = Array.from({ length: 2_500 }, (_, at) => `${at}`);
         const receive = async (queue: string) => {
           const seen: string[] = [];
-          for await (const message of client.queue(queue).consume({ prefetch: 2_000 })) {
+          for await (const message of client.queue(queue).consume({ prefetch: bodies.length })) {
             assertEquals([message.topic, message.routingKey], ["news", undefined]);
             if (seen.push(message.text()) === bodies.length) break;
           }
