@@ -25,6 +25,7 @@ export interface Finding {
     | "diskLow"
     | "memoryFull"
     | "memoryNearlyFull"
+    | "corruptSegment"
     | "jobRecordsFull"
     | "jobRecordsNearlyFull"
     | "clock"
@@ -190,6 +191,16 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
       "diskLow",
       `The disk of node ${id} is nearly full. Free space on it: publishes are rejected while a majority of the ` +
         "disks is below the reserve.",
+    ));
+  }
+  for (const { id: shard, damagedFiles } of status?.shards ?? []) {
+    if (damagedFiles === undefined) continue;
+    found.push(critical(
+      "corruptSegment",
+      `Node ${id} has corrupt log files in shard ${shard}: ${
+        damagedFiles.join(", ")
+      }. It repairs ` +
+        "them once another node has an intact copy, or their messages are purged. Check its disk.",
     ));
   }
   if (Math.abs(clockAheadMs) > CLOCK_TOLERANCE_MS) {

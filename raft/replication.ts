@@ -107,6 +107,7 @@ function trySend(core: Core, to: NodeId, progress: Progress, evenIfEmpty: boolea
   }
   wake(core);
   const entries = mayCarry ? log.slice(nextIndex, log.lastIndex + 1, bytesMax) : [];
+  if (mayCarry && entries.length === 0) return sendSnapshot(core, to, progress);
   let bytes = 0;
   for (let i = 0; i < entries.length; i++) bytes += entries[i]!.data.byteLength;
   core.send({

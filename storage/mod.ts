@@ -12,6 +12,7 @@
  *   shard-0/
  *     hard-state-a, hard-state-b  term and vote, two copies
  *     00000000000000000001.seg …  the log, in segments named after their first index
+ *     00000000000000000001.idx …  record offsets of a segment, so that startup need not read it
  *     00000000000000000042.snap   the state after entry 42, which replaces the log up to there
  *     configuration               replica id, initial members and log location
  *     log-1/                      segments and snapshots received from another node, if any
@@ -42,7 +43,8 @@
  *   created again.
  *
  * Any other deviation is corruption. The data may have been acknowledged, so it is never truncated.
- * The error names the file and offset, and the node gets a new replica.
+ * The error names the file and offset, and the node gets a new replica. Startup does not read the
+ * segments that the snapshot covers: the caller verifies and repairs those while it runs.
  *
  * @module
  */
@@ -81,7 +83,7 @@ export {
 } from "./check/inspect.ts";
 export { IndexSet } from "./segments/index_set.ts";
 export { Journal } from "./log/journal.ts";
-export type { RewriteSummary } from "./log/log_compactor.ts";
+export type { RepairWork, RewriteSummary } from "./log/log_compactor.ts";
 export type { DiskFullHandler, SegmentedLogOptions } from "./segments/log_options.ts";
 export { PagedEntry } from "./segments/page_checksums.ts";
 export { ReadOnlyView } from "./check/read_only_view.ts";

@@ -49,6 +49,7 @@ export {
   hasResults,
   isReturn,
 } from "./commands/settle_codec.ts";
+export * from "./peers/repair_messages.ts";
 export * from "./peers/snapshot_messages.ts";
 export * from "./format/token_hash.ts";
 export * from "./commands/transfer_codec.ts";

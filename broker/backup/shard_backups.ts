@@ -155,7 +155,13 @@ export class ShardBackups {
         return piece;
       }
     } catch (error) {
-      if (!capture.isInvalid) this.#host.fail(asError(error), this.#shard);
+      if (capture.isInvalid) return lost;
+      if (this.#shard.reportDamage(error)) {
+        // The capture pins the log, which would block the repair.
+        this.#forget(mark);
+        return `${lost}: its log has a corrupt segment. Retry once it is repaired`;
+      }
+      this.#host.fail(asError(error), this.#shard);
     }
     return lost;
   }

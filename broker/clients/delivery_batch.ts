@@ -24,6 +24,8 @@ export class DeliveryBatch {
   drained = false;
   /** Some deliveries may be resends, so only those that are still leased are sent. */
   repeats = false;
+  /** If the next message is in a corrupt segment, the log time of the next attempt. Otherwise 0. */
+  stalledUntilMs = 0;
   /** How many deliveries there are; the array may be longer. */
   count = 0;
   /** The first delivery that has not been sent. */
@@ -103,10 +105,12 @@ export class SessionBatches {
     this.all.push(batch);
   }
 
-  /** Removes the oldest `count` batches. */
+  /** Removes the oldest `count` batches, except those that are stalled. */
   drop(count: number): void {
     if (count === 0) return;
     this.#byPartition.clear();
-    for (const batch of this.all.splice(0).slice(count)) this.add(batch);
+    for (const [i, batch] of this.all.splice(0).entries()) {
+      if (i >= count || batch.stalledUntilMs > 0) this.add(batch);
+    }
   }
 }

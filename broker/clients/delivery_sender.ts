@@ -34,6 +34,9 @@ const POOLED_COUNT_MIN = 16;
 const EMPTY_MAX = 64;
 const EMPTY_COUNT_MAX = 2_000;
 
+/** How often a delivery from a corrupt segment is retried. */
+const STALL_MS = 100;
+
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */
 export class DeliverySender {
   readonly #shard: RunningShard;
@@ -125,11 +128,8 @@ export class DeliverySender {
       // delivery.
       const hasWaited = link !== undefined && this.#hasWaited(link);
       for (const batch of batches.all) if (hasWaited || batch.repeats) this.#dropStale(batch);
-      if (link === undefined || link.closed || this.#sendAll(link, batches)) {
-        this.#batches.delete(sessionId);
-      } else {
-        this.#resumeWhenFlushed(link);
-      }
+      if (link === undefined || link.closed) this.#batches.delete(sessionId);
+      else if (!this.#sendAll(link, sessionId, batches)) this.#resumeWhenFlushed(link);
     }
     this.#caughtUp.clear();
     if (this.#heldResponses.length === 0) return;
@@ -144,17 +144,21 @@ export class DeliverySender {
       (this.#slow.has(link) && link.waitingBytes <= WAITING_BYTES_MAX.deliveries);
   }
 
-  /** Returns whether everything was sent; if not, the client is slow. */
-  #sendAll(link: ClientLink, batches: SessionBatches): boolean {
+  /** Returns `false` if the client is slow. Stalled batches stay, and do not delay the others. */
+  #sendAll(link: ClientLink, sessionId: number, batches: SessionBatches): boolean {
     let sent = 0;
+    let isStalled = false;
     for (const batch of batches.all) {
       if (!this.#send(link, batch)) {
         batches.drop(sent);
         return false;
       }
-      this.#recycle(batch);
+      if (batch.stalledUntilMs > 0) isStalled = true;
+      else this.#recycle(batch);
       sent++;
     }
+    if (isStalled) batches.drop(sent);
+    else this.#batches.delete(sessionId);
     return true;
   }
 
@@ -195,18 +199,25 @@ export class DeliverySender {
     return batch;
   }
 
-  /** Returns whether all of the batch was sent. */
+  /** Returns `false` if the client is slow. */
   #send(link: ClientLink, batch: DeliveryBatch): boolean {
     const { consumerId, partitionId } = batch;
     const { id: shard, term } = this.#shard;
+    if (batch.stalledUntilMs > 0) {
+      if (this.#shard.nowMs < batch.stalledUntilMs) return true;
+      batch.stalledUntilMs = 0;
+      this.#dropStale(batch);
+    }
     while (batch.next < batch.count) {
       if (link.waitingBytes > WAITING_BYTES_MAX.deliveries) return false;
       const count = batch.count - batch.next;
       const memory = link.keepsNoFrames && count >= POOLED_COUNT_MIN ? FRAMES.acquire() : undefined;
       const builder = new DeliverBuilder({ shard, term, consumerId, partitionId }, count, memory);
+      const first = batch.next;
       this.#fill(builder, batch);
-      link.send(builder.finish());
+      if (batch.next > first) link.send(builder.finish());
       if (memory !== undefined) void link.flushed().then(() => FRAMES.release(memory));
+      if (batch.stalledUntilMs > 0) return true;
     }
     if (batch.drained) {
       link.send(encodePush({ kind: "drained", term, consumerId, partitionId }, shard));
@@ -214,18 +225,24 @@ export class DeliverySender {
     return true;
   }
 
-  /** Copies the next messages of a batch into a frame. */
+  /** Copies the next messages of a batch into a frame. Stalls the batch at a corrupt one. */
   #fill(builder: DeliverBuilder, batch: DeliveryBatch): void {
     const copier = new MessageCopier(this.#shard);
-    while (batch.next < batch.count && builder.byteLength < FRAME_BYTES_SOFT) {
-      const i = batch.next++;
-      copier.add(
-        builder,
-        batch.offset(i),
-        batch.deliveryCount(i),
-        batch.entryIndex(i),
-        batch.position(i),
-      );
+    try {
+      while (batch.next < batch.count && builder.byteLength < FRAME_BYTES_SOFT) {
+        const i = batch.next++;
+        copier.add(
+          builder,
+          batch.offset(i),
+          batch.deliveryCount(i),
+          batch.entryIndex(i),
+          batch.position(i),
+        );
+      }
+    } catch (error) {
+      if (!this.#shard.reportDamage(error)) throw error;
+      batch.next--;
+      batch.stalledUntilMs = this.#shard.nowMs + STALL_MS;
     }
   }
 }

@@ -62,6 +62,8 @@ export interface ShardLimits {
   readonly snapshotBytes: number;
   /** Bytes of a snapshot sent to a follower in one message. @default {256 KiB} */
   readonly snapshotChunkBytes: number;
+  /** The pause between two background verifications of the log. @default {7 days} */
+  readonly scrubIntervalMs: number;
   /** For tests only: replicas diverge unless all nodes always have the same values. */
   readonly machine?: Partial<MachineLimits>;
 }
@@ -169,6 +171,7 @@ export const DEFAULT_LIMITS: ShardLimits = {
   uncommittedBytesMax: 32 << 20,
   snapshotBytes: 64 << 20,
   snapshotChunkBytes: 256 << 10,
+  scrubIntervalMs: 7 * 86_400_000,
 };
 
 /** The default of {@linkcode NodeConfig.diskReserveBytes}. */

@@ -104,9 +104,11 @@ export interface RunningShard extends ReplicaName, LogDates {
   propose(command: Uint8Array, done?: OutcomeCallback): void;
   /** Proposes a command on the leader's own behalf, without resetting the shard's idle timer. */
   proposeOwn(command: CommandFrom<"leader">, done?: OutcomeCallback): void;
-  /** Reads an entry of the log, for work outside the loop. If that fails, the node stops. */
+  /** Reads an entry of the log, for work outside the loop. Errors go to `failOnCorruption` too. */
   entry(index: number): Entry;
-  /** Stops the node after a read outside the loop found corrupt data. */
+  /** Schedules a repair if an error is corruption that the shard can outlive. Returns whether it is. */
+  reportDamage(error: unknown): boolean;
+  /** Stops the node after a read outside the loop failed, unless `reportDamage` accepts the error. */
   failOnCorruption(error: unknown): void;
   /** Schedules a turn of the loop. */
   wake(): void;

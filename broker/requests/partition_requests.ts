@@ -148,7 +148,7 @@ function replyQueueOf(shard: Shard, partitionId: number, offset: number): string
     return replyTo !== undefined && queueNameProblem(replyTo) === undefined ? replyTo : undefined;
   } catch (error) {
     shard.failOnCorruption(error);
-    return undefined;
+    throw error;
   }
 }
 

@@ -124,7 +124,8 @@ function timesOf(
   const { identity } = partition;
   let oldest = oldestCache.get(identity);
   if (oldest?.offset !== place.offset) {
-    const { data } = shard.entry(place.entryIndex);
+    const data = shard.intactEntry(place.entryIndex)?.data;
+    if (data === undefined) return {};
     oldestCache.set(
       identity,
       oldest = { ...place, atMs: publishedAtMs(shard, data, place.position) },

@@ -206,14 +206,31 @@ export class ShardCall {
       // in the log.
       shard.access.whenOpen(() => {
         const denial = this.denial();
-        if (denial === undefined) serve();
-        else this.reject(denial.name, denial.message);
+        if (denial !== undefined) return this.reject(denial.name, denial.message);
+        try {
+          serve();
+        } catch (error) {
+          if (!this.#rejectIfDamaged(error)) throw error;
+        }
       });
     });
   }
 
   /** Like `read`, for an asynchronous handler. A failure of `find` is treated as log corruption. */
   readAsync(find: () => Promise<void>): void {
-    this.read(() => void find().catch((error) => this.shard.failOnCorruption(error)));
+    this.read(() => {
+      find().catch((error) => {
+        if (!this.#rejectIfDamaged(error)) this.shard.failOnCorruption(error);
+      });
+    });
+  }
+
+  /** Rejects the request if it failed on a segment that awaits repair. Returns whether it did. */
+  #rejectIfDamaged(error: unknown): boolean {
+    if (!this.shard.reportDamage(error)) return false;
+    const problem =
+      `Cannot read a message: the log of shard ${this.shard.id} has a corrupt segment`;
+    this.reject("overloaded", `${problem}. Retry once it is repaired: see flowmq cluster status`);
+    return true;
   }
 }

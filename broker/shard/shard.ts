@@ -26,6 +26,7 @@
  * - `leader_search.ts`: fast failover;
  * - `snapshot_manager.ts`: snapshots and log compaction; `snapshot_installer.ts`: installs another
  *   node's snapshot;
+ * - `scrubber.ts` and `segment_repair.ts`: find and repair corruption in old segments;
  * - `shard_reconcilers.ts`: background loops that act on the state.
  *
  * @module
@@ -80,6 +81,8 @@ import { ShardCounters } from "./shard_counters.ts";
 import { ShardReconcilers } from "./shard_reconcilers.ts";
 import { ShardPeers } from "./shard_peers.ts";
 import { SnapshotInstaller } from "./snapshot_installer.ts";
+import { Scrubber } from "../snapshots/scrubber.ts";
+import { SegmentRepair } from "../snapshots/segment_repair.ts";
 import { SnapshotManager } from "../snapshots/snapshot_manager.ts";
 import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
@@ -122,6 +125,8 @@ export class Shard implements RunningShard {
   readonly reconcilers: ShardReconcilers;
   /** Records cluster-wide facts in the log. */
   readonly clusterFacts: ClusterFacts;
+  readonly repair: SegmentRepair;
+  readonly scrubber: Scrubber;
   readonly #host: ShardHost;
   #machine: ShardMachine;
   readonly #raft: Raft;
@@ -165,12 +170,15 @@ export class Shard implements RunningShard {
     this.raftClock = new RaftClock(this.#raft, timings, host);
     this.leaderSearch = new LeaderSearch(this, this.#raft, host);
     this.installer = new SnapshotInstaller(this, this.#raft, fail);
+    this.repair = new SegmentRepair(this, host);
+    this.scrubber = new Scrubber(this, host, this.repair, limits.scrubIntervalMs);
+    store.onDamage = (error) => this.reportDamage(error);
     this.#snapshots = new SnapshotManager(store, this.#raft, clock, limits.snapshotBytes, {
       taken: (index) => observer?.snapshotTaken?.(this, index),
       compacted: (firstIndex) => observer?.compacted?.(this, firstIndex),
       rewritten: (done) => observer?.rewritten?.(this, done),
       failed: fail,
-    });
+    }, this.repair);
     this.backpressure = new Backpressure(this, host);
     this.hashes = new StateHashes(clock);
     this.backups = new ShardBackups(this, host, () => this.#reclaim());
@@ -417,6 +425,8 @@ export class Shard implements RunningShard {
     this.#closed = true;
     this.leaderSearch.stop();
     this.installer.close();
+    this.scrubber.close();
+    this.repair.exchange.close();
     this.hashes.close();
     this.backups.close();
     this.#failPending();
@@ -444,9 +454,22 @@ export class Shard implements RunningShard {
     }
   }
 
-  /** Stops the node after a read outside the loop found corrupt data. */
+  /** Like `entry()`, but returns `undefined` while the entry awaits repair. */
+  intactEntry(index: number): Entry | undefined {
+    try {
+      return this.entry(index);
+    } catch (error) {
+      if (this.reportDamage(error)) return undefined;
+      throw error;
+    }
+  }
+
+  reportDamage(error: unknown): boolean {
+    return !this.#closed && this.repair.report(error);
+  }
+
   failOnCorruption(error: unknown): void {
-    if (!this.#closed) this.#fail(error);
+    if (!this.#closed && !this.reportDamage(error)) this.#fail(error);
   }
 
   enter(work: () => void): void {
@@ -532,6 +555,7 @@ export class Shard implements RunningShard {
     try {
       if (this.id === 0) this.#host.members.follow(this.#machine.members);
       this.#snapshots.check(this.#machine, this.#host.disk.isLow);
+      this.scrubber.check();
       for (const reconciler of this.reconcilers.all) reconciler.check();
     } catch (error) {
       this.#fail(error);

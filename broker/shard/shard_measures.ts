@@ -29,10 +29,20 @@ export interface ShardMeasures extends ShardCounts {
   readonly writes: WriteCounts;
   /** The rows and the capacity of each table of fixed size. */
   readonly tables: Readonly<Record<string, readonly [rows: number, capacity: number]>>;
+  readonly scrub: ScrubMeasures;
   readonly alive?: Omit<LiveCounts, "longestWait"> & Age;
   readonly partitions: readonly PartitionMeasures[];
   /** Set only for shard 0, on followers too. */
   readonly cluster?: ClusterMeasures;
+}
+
+/** The background verification and repair of the log. */
+export interface ScrubMeasures {
+  readonly bytes: number;
+  /** When the last complete pass ended, if one has. */
+  readonly endedAtMs: number | undefined;
+  readonly damaged: number;
+  readonly repaired: number;
 }
 
 /** Facts about the whole cluster, as far as this node has applied the log of shard 0. */
@@ -75,6 +85,12 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
       longPolls: shard.clients.longPolls.use,
       jobWaiters: shard.clients.jobWaiters.use,
     },
+    scrub: {
+      bytes: shard.scrubber.bytes,
+      endedAtMs: shard.scrubber.endedAtMs,
+      damaged: shard.repair.damagedFiles.length,
+      repaired: shard.repair.repaired,
+    },
     partitions: partitionIds.flatMap((id) => measurePartition(shard, id) ?? []),
   };
   if (!isAliveWanted) return measures;
@@ -115,8 +131,7 @@ function measurePartition(shard: Shard, partitionId: number): PartitionMeasures 
 }
 
 function waitedMs(shard: Shard, { published, requeuedAtMs }: LongestWait): number {
-  const publishMs = published === undefined
-    ? Infinity
-    : publishedAtMs(shard, shard.entry(published.entryIndex).data, published.position);
+  const entry = published && shard.intactEntry(published.entryIndex);
+  const publishMs = entry ? publishedAtMs(shard, entry.data, published.position) : Infinity;
   return Math.max(0, shard.nowMs - Math.min(publishMs, requeuedAtMs));
 }

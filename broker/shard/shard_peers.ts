@@ -13,6 +13,8 @@ import {
   RecordEntry,
 } from "../../storage/mod.ts";
 import {
+  decodeEntriesRequest,
+  decodeEntriesResponse,
   decodeRaftMessage,
   decodeReplicaFrame,
   decodeSnapshotAbort,
@@ -108,6 +110,10 @@ export class ShardPeers {
         return this.#sender.acknowledged(from, decodeSnapshotAck(payload));
       case PeerFrameType.snapshotAbort:
         return this.#sender.aborted(from, decodeSnapshotAbort(payload));
+      case PeerFrameType.entriesRequest:
+        return this.#shard.repair.exchange.requested(from, decodeEntriesRequest(payload));
+      case PeerFrameType.entriesResponse:
+        return this.#shard.repair.exchange.responded(from, decodeEntriesResponse(payload));
       default:
         throw new MalformedFrameError(`A peer sent a frame of unknown type ${type}`);
     }
@@ -116,6 +122,7 @@ export class ShardPeers {
   /** Call when the outgoing stream to a peer breaks. The latest frames may have been lost. */
   sendingLost(to: NodeId): void {
     this.#sender.lost(to);
+    this.#shard.repair.exchange.lost(to);
     this.#reportUnreachable(to);
   }
 
@@ -131,6 +138,7 @@ export class ShardPeers {
   receivingLost(from: NodeId): void {
     this.#sender.lost(from);
     this.#receiver.lost(from);
+    this.#shard.repair.exchange.lost(from);
     this.#shard.leaderSearch.disconnected(from);
   }
 

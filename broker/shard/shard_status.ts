@@ -33,6 +33,7 @@ export function statusOf(
   const status = shard.status();
   const { largestQueues } = shard.backpressure;
   const { role, term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
+  const { damagedFiles } = shard.repair;
   return {
     id: shard.id,
     role: isSole(configuration, shard.replica) ? role : "learner",
@@ -50,6 +51,7 @@ export function statusOf(
     ...(role === "leader" && { followers: followersOf(status) }),
     ...(jobMemory && { jobMemory }),
     ...(largestQueues.length > 0 && { largestQueues }),
+    ...(damagedFiles.length > 0 && { damagedFiles }),
   };
 }
 

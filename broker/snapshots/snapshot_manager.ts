@@ -16,7 +16,8 @@
  * request it. A follower that is slightly behind gets entries, which is far cheaper than a
  * snapshot. Segments at the start of the log are deleted whole. Others with few live (still
  * referenced) entries are rewritten at a limited rate. The live entries are computed while the
- * snapshot is written.
+ * snapshot is written. Corrupt segments are repaired, and index files written, in the same loop, so
+ * only one task changes the files at a time.
  *
  * @module
  */
@@ -28,11 +29,13 @@ import {
   type RewriteSummary,
   type ShardStore,
   type SnapshotInProgress,
+  type StoredSnapshot,
 } from "../../storage/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { concatBytes } from "../../wire/mod.ts";
 import { LiveSetBuilder } from "./live_set.ts";
 import { encodeMachine } from "./machine_codec.ts";
+import type { SegmentRepair } from "./segment_repair.ts";
 import { Slices } from "../common/slices.ts";
 
 export interface SnapshotEvents {
@@ -97,6 +100,9 @@ export class SnapshotManager {
   readonly #clock: Clock;
   readonly #intervalBytes: number;
   readonly #events: SnapshotEvents;
+  readonly #repair: SegmentRepair | undefined;
+  /** The snapshot at the last update of the index files; `undefined` if segments changed since. */
+  #indexedAt: StoredSnapshot | undefined;
   #bytesApplied = 0;
   /** The number of parts in the last snapshot that this process wrote. */
   #parts = 0;
@@ -113,14 +119,19 @@ export class SnapshotManager {
   /** The earliest time for the next snapshot, because the disk is low or was full; 0 if there is none. */
   #pauseEndMs = 0;
 
-  /** @param intervalBytes The applied bytes between two snapshots, while the state is small. */
+  /**
+   * @param intervalBytes The applied bytes between two snapshots, while the state is small.
+   * @param repair Without it, segments get no index files, and corruption is fatal.
+   */
   constructor(
     store: ShardStore,
     raft: Raft,
     clock: Clock,
     intervalBytes: number,
     events: SnapshotEvents,
+    repair?: SegmentRepair,
   ) {
+    this.#repair = repair;
     this.#store = store;
     this.#raft = raft;
     this.#clock = clock;
@@ -151,6 +162,9 @@ export class SnapshotManager {
     // Drop the entries kept for followers now, because there may be no space for another snapshot.
     if (hasBecomeLow) this.reclaim().catch((error) => this.#events.failed(error));
     if (this.#busy) return;
+    if (!this.#reclaiming && (this.#repair?.isDue || this.#lacksIndexFiles)) {
+      this.reclaim().catch((error) => this.#events.failed(error));
+    }
     if (!this.#isDue(isDiskLow, isLowOnSpace) && !this.#raft.lacksSnapshot) return;
     if (this.#pauseEndMs > 0 && this.#clock.monotonic() < this.#pauseEndMs) return;
     const index = this.#raft.appliedIndex;
@@ -259,11 +273,46 @@ export class SnapshotManager {
       this.#reclaimAgain = false;
       const before = this.#store.firstIndex();
       await this.#store.compact(this.#lastUnneeded());
-      await this.#rewrite();
+      if (this.#repair?.isDue) await this.#repairSegments(this.#repair);
+      try {
+        await this.#rewrite();
+      } catch (error) {
+        if (!this.#repair?.report(error)) throw error;
+        this.#reclaimAgain = true;
+      }
+      if (this.#lacksIndexFiles) await this.#updateIndexFiles();
       const after = this.#store.firstIndex();
       if (after > before) this.#events.compacted(after);
     }
     this.#reclaiming = false;
+  }
+
+  /** Not rate limited, because deliveries may be waiting. */
+  async #repairSegments(repair: SegmentRepair): Promise<void> {
+    const slices = new Slices(this.#clock);
+    const lacksEntry = await repair.run({
+      pace: () => slices.pause(),
+      done: (rewritten) => this.#rewritten(rewritten),
+    });
+    // The entry's messages may have ended since the snapshot, and other nodes have dropped it.
+    if (lacksEntry) this.#bytesApplied = Infinity;
+  }
+
+  #rewritten(summary: RewriteSummary): void {
+    this.#indexedAt = undefined;
+    this.#events.rewritten(summary);
+  }
+
+  get #lacksIndexFiles(): boolean {
+    const { storedSnapshot } = this.#store;
+    return storedSnapshot !== this.#indexedAt && this.#repair?.isEnabled === true &&
+      this.#store.durableIndex >= (storedSnapshot?.index ?? Infinity);
+  }
+
+  async #updateIndexFiles(): Promise<void> {
+    this.#indexedAt = this.#store.storedSnapshot;
+    const slices = new Slices(this.#clock);
+    for (const _ of this.#store.updateIndexFiles()) await slices.step();
   }
 
   /**
@@ -271,14 +320,17 @@ export class SnapshotManager {
    */
   #rewrite(): Promise<void> {
     return this.#store.rewriteSegments(this.#lastUnneeded(), {
-      pace: (bytes) => {
-        return new Promise((resolve) => {
+      pace: async (bytes) => {
+        // A long rewrite must not leave many segments for a restart to scan.
+        if (bytes > 0 && this.#lacksIndexFiles) await this.#updateIndexFiles();
+        await new Promise<void>((resolve) => {
           this.#clock.setTimeout(resolve, bytes / REWRITE_BYTES_PER_MS);
         });
       },
       keptBytesMax: FOLLOWER_INTERVALS_MAX * this.#interval,
-      isOver: () => this.#reclaimAgain,
-      done: (rewritten) => this.#events.rewritten(rewritten),
+      isOver: () => this.#reclaimAgain || this.#repair?.isDue === true,
+      done: (rewritten) => this.#rewritten(rewritten),
+      isDamaged: (segment) => this.#repair?.isDamaged(segment) ?? false,
     });
   }
 

@@ -132,7 +132,9 @@ export class SnapshotSender {
     try {
       this.#fill(transfer);
     } catch (error) {
-      this.#fail(error);
+      // Raft offers the snapshot again, and the transfer resumes once the segment is repaired.
+      if (this.#shard.reportDamage(error)) this.#end(transfer, false);
+      else this.#fail(error);
     }
   }
 

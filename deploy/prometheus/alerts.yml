@@ -154,6 +154,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within a day"
           description: "At the current rate, its free space will be {{ $value | humanize1024 }}B."
 
+      - alert: FlowMQCorruptSegment
+        expr: flowmq_log_corrupt_segments > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair a corrupt log file"
+          description: "flowmq cluster status names the file."
+
       - alert: FlowMQDiskSlow
         expr: >-
           rate(flowmq_log_sync_seconds_sum[5m]) / rate(flowmq_log_sync_seconds_count[5m]) > 0.1

@@ -294,6 +294,8 @@ tests:
         values: "0+1x240"
       - series: 'flowmq_follower_lag_entries{job="flowmq", instance="a"}'
         values: "20000x240"
+      - series: 'flowmq_log_corrupt_segments{job="flowmq", instance="a"}'
+        values: "1x240"
       - series: 'flowmq_disk_low{job="flowmq", instance="a"}'
         values: "1x240"
       - series: 'flowmq_job_record_bytes{job="flowmq", instance="a", shard="0", pool="completed"}'
@@ -351,6 +353,7 @@ tests:
           - { labels: '{alertname="FlowMQQueueFillsMemory"}', value: 1 }
           - { labels: '{alertname="FlowMQTableNearlyFull"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskFillsUp"}', value: 1 }
+          - { labels: '{alertname="FlowMQCorruptSegment"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskSlow"}', value: 1 }
           - { labels: '{alertname="FlowMQJobRecordsFull"}', value: 1 }
           - { labels: '{alertname="FlowMQJobRecordsNearlyFull"}', value: 2 }

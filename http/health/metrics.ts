@@ -86,6 +86,7 @@ export function nodeMetrics(
     ...clusterMetrics(status, shards),
     ...shardMetrics(status, shards),
     ...jobMemoryMetrics(status),
+    ...scrubMetrics(shards),
     histogram(
       "log_sync_seconds",
       "Time until a write to the log is durable",
@@ -214,6 +215,23 @@ function tableMetrics(shards: readonly ShardMeasures[]): Metric[] {
   return [
     labeled("table_rows", "gauge", "Rows in a table of fixed size", samples(0)),
     labeled("table_rows_limit", "gauge", "Capacity of a table of fixed size", samples(1)),
+  ];
+}
+
+function scrubMetrics(shards: readonly ShardMeasures[]): Metric[] {
+  const total = (field: "bytes" | "damaged" | "repaired"): Sample[] => [
+    { value: sum(shards, ({ scrub }) => scrub[field]), labels: {} },
+  ];
+  const endedAtMs = Math.min(...shards.map(({ scrub }) => scrub.endedAtMs ?? 0));
+  return [
+    labeled("log_scrubbed_bytes_total", "counter", "Log bytes verified", total("bytes")),
+    gauge(
+      "log_last_scrub_timestamp_seconds",
+      "When the logs of all shards were last verified completely; 0 before the first pass",
+      Number.isFinite(endedAtMs) ? endedAtMs / 1_000 : undefined,
+    ),
+    labeled("log_corrupt_segments", "gauge", "Segments that await repair", total("damaged")),
+    labeled("log_repaired_segments_total", "counter", "Segments repaired", total("repaired")),
   ];
 }
 

@@ -178,6 +178,8 @@ export const FEATURES = {
   transitPurges: 4,
   /** A topic has a setting for the bytes that its waiting copies retain (`topic.ts`). */
   topicByteLimits: 4,
+  /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
+  segmentIndexes: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

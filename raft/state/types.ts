@@ -91,7 +91,8 @@ export interface LogStorage {
   term(index: number): number | undefined;
   /**
    * Entries `low <= index < high`, at least one, then as many as fit into `bytesMax` of data.
-   * The caller asks only for what the log holds.
+   * The caller asks only for what the log holds. The result may be empty if the snapshot covers
+   * `low` and the entries are unreadable.
    */
   entries(low: number, high: number, bytesMax: number): Entry[];
   /** The newest snapshot, or `undefined` if there is none. */

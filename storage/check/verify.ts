@@ -23,6 +23,7 @@ import { readHardState } from "../shard/hard_state.ts";
 import { isJournal, readJournal } from "../log/journal_recovery.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
+import { isIndexName } from "../segments/segment_index.ts";
 import { readShardFile, type ShardFile } from "../shard/shard_file.ts";
 import {
   checkSnapshotFile,
@@ -222,7 +223,8 @@ class ShardVerifier {
 }
 
 function isLogFile(name: string): boolean {
-  return segmentFirstIndex(name) !== undefined || snapshotIndex(name) !== undefined;
+  return segmentFirstIndex(name) !== undefined || snapshotIndex(name) !== undefined ||
+    isIndexName(name);
 }
 
 function strayFileFinding(path: string, name: string): Finding {

@@ -21,7 +21,13 @@ import { resolveLogOptions } from "../segments/log_options.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
 import type { RecordEntry } from "../files/record.ts";
 import { estimateLiveBytes, RewriteChooser } from "../segments/rewrite_choice.ts";
-import { type Pace, type PendingRewrite, rewriteSegments } from "../segments/segment_rewriter.ts";
+import {
+  type FetchEntries,
+  type Pace,
+  type PendingRewrite,
+  rewriteSegments,
+} from "../segments/segment_rewriter.ts";
+import { findPartContaining } from "../files/search.ts";
 import type { SegmentedLog } from "./segmented_log.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 
@@ -47,6 +53,12 @@ export interface RewriteWork {
    */
   readonly isOver: () => boolean;
   readonly done: (rewritten: RewriteSummary) => void;
+  /** Whether a segment is known to be corrupt. It is skipped, so that the others are compacted. */
+  readonly isDamaged?: (segment: ArchivedSegment) => boolean;
+}
+
+export interface RepairWork extends Pick<RewriteWork, "pace" | "done"> {
+  readonly fetch: FetchEntries;
 }
 
 /** A log together with the archived segments that precede it. */
@@ -97,6 +109,18 @@ export class LogCompactor {
   /** The segments of the archive and the log, oldest first. */
   get segments(): ArchivedSegment[] {
     return [...this.#archive.segments, ...this.#log.segments];
+  }
+
+  /** The archived segments, and the closed ones up to an index. */
+  closedSegments(lastIndex: number): ArchivedSegment[] {
+    return [...this.#archive.segments, ...this.#log.closedSegments(lastIndex)];
+  }
+
+  /** Whether a segment is still in use, and has not been rewritten. */
+  has({ firstIndex, places }: ArchivedSegment): boolean {
+    const current = this.#log.segmentAt(firstIndex) ??
+      findPartContaining(this.#archive.segments, firstIndex);
+    return current?.places === places;
   }
 
   /** An entry of the log, or a live entry of the archive. */
@@ -152,7 +176,7 @@ export class LogCompactor {
     if (this.#rewriting) return;
     this.#rewriting = true;
     try {
-      const segments = [...this.#archive.segments, ...this.#log.closedSegments(lastIndex)];
+      const segments = this.closedSegments(lastIndex);
       const liveBytes: number[] = [];
       let liveTotal = 0;
       for (const segment of segments) {
@@ -164,11 +188,30 @@ export class LogCompactor {
       const chooser = new RewriteChooser(this.#options.segmentBytesMax);
       for (const [i, segment] of segments.entries()) {
         if (segment.lastIndex > last) break;
-        const chosen = chooser.next(segment, liveBytes[i]!);
+        const chosen = chooser.next(segment, work.isDamaged?.(segment) ? Infinity : liveBytes[i]!);
         if (chosen.length > 0 && !await this.#rewriteGroup(chosen, live, work)) return;
       }
       const chosen = chooser.finish();
       if (chosen.length > 0) await this.#rewriteGroup(chosen, live, work);
+    } finally {
+      this.#rewriting = false;
+    }
+  }
+
+  /**
+   * Replaces a corrupt closed segment with a sparse one, unless a rewrite is running or the disk is
+   * full.
+   *
+   * @throws {CorruptRecordError} when a live record can be neither read nor fetched.
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async repair(segment: ArchivedSegment, live: IndexSet, work: RepairWork): Promise<void> {
+    if (this.#rewriting) return;
+    const current = this.closedSegments(segment.lastIndex).at(-1);
+    if (current?.places !== segment.places) return;
+    this.#rewriting = true;
+    try {
+      await this.#rewriteGroup([current], live, { ...work, isOver: () => true }, work.fetch);
     } finally {
       this.#rewriting = false;
     }
@@ -188,7 +231,8 @@ export class LogCompactor {
   async #rewriteGroup(
     chosen: readonly ArchivedSegment[],
     live: IndexSet,
-    { pace, isOver, done }: RewriteWork,
+    { pace, isOver, done }: Pick<RewriteWork, "pace" | "isOver" | "done">,
+    fetch?: FetchEntries,
   ): Promise<boolean> {
     if (this.#isStopped) return false;
     const { shard, segmentBytesMax } = this.#options;
@@ -201,6 +245,7 @@ export class LogCompactor {
       segmentBytesMax,
       pace,
       { isStopped: () => this.#isStopped, isRetired: () => this.#isRetired },
+      fetch,
     );
     if (rewriting === undefined || this.#isRetired) return false;
     if (!this.#hasSources(rewriting) || !publish(rewriting)) {

@@ -16,6 +16,7 @@ import type { RecordEntry } from "../files/record.ts";
 import { RecentBlocks, RecordBlock } from "../segments/record_block.ts";
 import { findPartContaining } from "../files/search.ts";
 import type { Segment } from "../segments/segment.ts";
+import type { TermRun } from "../segments/segment_index.ts";
 import { readChunkWith } from "../segments/segment_reader.ts";
 import { type ArchivedSegment, archivedSegment } from "../segments/sparse_segment.ts";
 import type { TermRuns } from "./term_runs.ts";
@@ -101,6 +102,18 @@ export class LogContents {
     if (index < this.firstIndex - 1 || index > this.lastIndex) return undefined;
     if (index < this.firstIndex) return this.#segments[0]?.header.previousTerm ?? 0;
     return this.#terms.termAt(index);
+  }
+
+  /** The terms of the entries `low <= index <= high`. */
+  termRuns(low: number, high: number): TermRun[] {
+    const later = [...this.#terms].filter(({ firstIndex }) =>
+      firstIndex > low && firstIndex <= high
+    );
+    return [{ firstIndex: low, term: this.#terms.termAt(low) }, ...later];
+  }
+
+  segmentAt(index: number): Segment | undefined {
+    return findPartContaining(this.#segments, index);
   }
 
   /** See {@linkcode SegmentedLog.entry}. */
@@ -229,7 +242,7 @@ export class LogContents {
   }
 
   #segmentWith(index: number): Segment {
-    const segment = findPartContaining(this.#segments, index);
+    const segment = this.segmentAt(index);
     invariant(segment !== undefined, () => `the log must contain index ${index}`);
     return segment;
   }

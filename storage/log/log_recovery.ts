@@ -1,5 +1,5 @@
 /**
- * Reads every segment when a log is opened, and repairs the effects of a crash (see `mod.ts`).
+ * Reads the segments when a log is opened, and repairs the effects of a crash (see `mod.ts`).
  *
  * @module
  */
@@ -9,7 +9,9 @@ import { type FileHandle, type FileSystem, readFull, writeAll } from "../../runt
 import { storageError } from "../files/failures.ts";
 import { readU32, readU64, recordBytes } from "../files/record.ts";
 import { IndexSet } from "../segments/index_set.ts";
+import type { RecordIndex } from "../segments/record_index.ts";
 import { Segment, segmentHeaderBytes } from "../segments/segment.ts";
+import type { SegmentIndex } from "../segments/segment_index.ts";
 import type { SegmentChunk } from "../segments/segment_reader.ts";
 import { type ArchivedSegment, archivedSegment } from "../segments/sparse_segment.ts";
 import { type Damage, type TornTail, type WalkEvent, walkLog } from "./log_walk.ts";
@@ -24,8 +26,10 @@ export class RecoveredLog {
   readonly segments: Segment[] = [];
   /** The last sparse segment and all segments before it. They precede the log that Raft sees. */
   readonly archive: ArchivedSegment[] = [];
-  /** The indexes of the entries in `archive`. */
+  /** The indexes of the entries in `archive`, except those of `unscanned` segments. */
   readonly archived: IndexSet = new IndexSet();
+  /** The `places` of the segments that were opened from their index files. */
+  readonly unscanned: WeakSet<RecordIndex> = new WeakSet();
   /** Files superseded by a sparse segment, to be deleted. */
   readonly leftovers: string[] = [];
   terms: TermRuns = new TermRuns();
@@ -60,6 +64,9 @@ export class RecoveredLog {
         if (this.segments.length > 0) this.#addRecords(found.chunk);
         else this.#addSparseRecords(found.chunk);
         break;
+      case "indexed":
+        this.#addIndex(found.index);
+        break;
       case "end":
         this.#endSegment(found.position);
     }
@@ -69,6 +76,7 @@ export class RecoveredLog {
   #archiveSegments(): void {
     for (const segment of this.segments) {
       this.archive.push(archivedSegment(segment, this.terms.termAt(segment.lastIndex)));
+      if (this.unscanned.has(segment.places)) continue;
       for (let index = segment.firstIndex; index <= segment.lastIndex; index++) {
         this.archived.add(index);
       }
@@ -76,6 +84,19 @@ export class RecoveredLog {
     this.segments.length = 0;
     this.changeIndexes.length = 0;
     this.terms = new TermRuns();
+  }
+
+  #addIndex({ bytes, lastIndex, lastTerm, terms, positions }: SegmentIndex): void {
+    const segment = this.segments.at(-1);
+    const { places } = segment ?? this.archive.at(-1)!;
+    places.restore(positions);
+    this.unscanned.add(places);
+    if (segment === undefined) return;
+    segment.bytes = bytes;
+    segment.lastIndex = lastIndex;
+    for (const { firstIndex, term } of terms) this.terms.append(firstIndex, term);
+    this.terms.append(lastIndex, lastTerm);
+    this.endsUnmarked = false;
   }
 
   #addSparseRecords({ bytes, position, offsets }: SegmentChunk): void {
@@ -112,6 +133,7 @@ export class RecoveredLog {
 
 /**
  * Reads a log's segments without modifying them. Torn tails are reported for {@linkcode repairLog}.
+ * Closed segments up to `coveredIndex` are not read if they have an index file.
  *
  * @throws {CorruptRecordError} when a record is corrupt.
  * @throws {CorruptFileError} when a segment is missing, or its header is corrupt.
@@ -121,13 +143,17 @@ export function readLog(
   directory: string,
   shard: number | undefined,
   salt: number,
+  coveredIndex = 0,
 ): RecoveredLog {
   const log = new RecoveredLog();
-  for (const found of walkLog(files, directory, { shard, salt })) {
+  for (const found of walkLog(files, directory, { shard, salt, coveredIndex })) {
     if (found.kind === "damage") throw found.error;
     log.add(found);
   }
-  return log;
+  // The newest file is about to be deleted, so its predecessor is appended to and must be scanned.
+  const newest = log.segments.at(-1);
+  const isUnscanned = newest !== undefined && log.unscanned.has(newest.places);
+  return isUnscanned ? readLog(files, directory, shard, salt, newest.firstIndex - 1) : log;
 }
 
 /**

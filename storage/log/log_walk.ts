@@ -3,7 +3,7 @@
  *
  * The walk is read-only and yields what it finds, including corruption. The caller decides what to
  * do: startup rejects a corrupt log (`log_recovery.ts`), while `flowmq log verify` continues and
- * lists every problem.
+ * lists every problem. Only startup skips the segments that have an index file.
  *
  * Only the tail of the newest segment can be torn. A mark after an invalid record proves that the
  * record was synced, so it is corrupt. Without such a mark it is treated as torn. That can be wrong
@@ -42,6 +42,7 @@ import {
   segmentHeaderBytes,
   wasDurable,
 } from "../segments/segment.ts";
+import { readSegmentIndex, type SegmentIndex } from "../segments/segment_index.ts";
 import {
   readSegment,
   readToEnd,
@@ -91,6 +92,8 @@ export type WalkEvent =
   | { readonly kind: "sparse"; readonly segment: ArchivedSegment }
   /** Valid records. Their bytes are overwritten when the walk continues. */
   | { readonly kind: "records"; readonly path: string; readonly chunk: SegmentChunk }
+  /** Replaces the records and the end of a segment that is not read. */
+  | { readonly kind: "indexed"; readonly index: SegmentIndex }
   | { readonly kind: "torn"; readonly tail: TornTail }
   /** The valid part of a non-sparse segment ends here. */
   | { readonly kind: "end"; readonly position: number }
@@ -103,6 +106,8 @@ export interface WalkOptions {
   readonly salt: number;
   /** Whether to search for valid records after an invalid one. */
   readonly skipsCorruption?: boolean;
+  /** The snapshot's index. Closed segments up to it are not read if they have an index file. */
+  readonly coveredIndex?: number;
 }
 
 /** The segment being scanned. */
@@ -112,6 +117,8 @@ interface OpenSegment {
   /** Taken from the file name. */
   readonly firstIndex: number;
   readonly isNewest: boolean;
+  /** Set if its records need not be read. */
+  readonly index: SegmentIndex | undefined;
 }
 
 /** The end of the log scanned so far. */
@@ -141,13 +148,21 @@ export function* walkLog(
   for (const name of leftovers) yield { kind: "leftover", path: joinPath(directory, name) };
   // `undefined` before the first segment, and after corruption that makes the end unknown.
   let end: LogEnd | undefined;
+  const lastSparse = [...sparse.keys()].at(-1) ?? "";
+  const { coveredIndex = 0 } = options;
   for (const name of names) {
     const path = joinPath(directory, name);
     const file = files.open(path, { read: true });
     const isNewest = name === names.at(-1);
-    const segment = { path, file, firstIndex: segmentFirstIndex(name)!, isNewest };
+    const firstIndex = segmentFirstIndex(name)!;
     const header = sparse.get(name);
     try {
+      const isCovered = !isNewest && firstIndex <= coveredIndex;
+      const index = isCovered ? readSegmentIndex(files, path, file) : undefined;
+      // Raft needs the terms of a segment that is not archived.
+      const isUsable = index !== undefined && index.lastIndex <= coveredIndex &&
+        (index.terms.length > 0 || name <= lastSparse);
+      const segment = { path, file, firstIndex, isNewest, index: isUsable ? index : undefined };
       end = header === undefined
         ? yield* walkSegment(segment, end, options)
         : yield* walkSparse(segment, header, end, options);
@@ -244,7 +259,10 @@ function* walkSegment(
     );
   if (error !== undefined) yield { kind: "damage", error, isReadable, isNewest };
   yield { kind: "segment", path, header };
-  return yield* walkRecords(segment, header, options);
+  const { index } = segment;
+  if (index === undefined) return yield* walkRecords(segment, header, options);
+  yield { kind: "indexed", index };
+  return { lastIndex: index.lastIndex, lastTerm: index.lastTerm };
 }
 
 /** Reads a segment's records, distinguishing preallocated space, a torn tail and corruption. */
@@ -287,7 +305,7 @@ function* walkRecords(
 
 /** A sparse segment is never torn, so any fault in it is corruption. */
 function* walkSparse(
-  { path, file, isNewest }: OpenSegment,
+  { path, file, isNewest, index }: OpenSegment,
   header: SparseHeader,
   before: LogEnd | undefined,
   options: WalkOptions,
@@ -310,6 +328,10 @@ function* walkSparse(
     places: new RecordIndex(),
   };
   yield { kind: "sparse", segment };
+  if (index !== undefined) {
+    yield { kind: "indexed", index };
+    return { lastIndex, lastTerm, sparsePath: path };
+  }
   const chunks = readSegment(file, {
     position: segmentHeaderBytes,
     nextIndex: firstIndex,

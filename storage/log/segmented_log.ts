@@ -26,6 +26,9 @@ import { readLog, RecoveredLog, repairLog } from "./log_recovery.ts";
 import type { TornTail } from "./log_walk.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
 import type { RecordEntry } from "../files/record.ts";
+import type { RecordIndex } from "../segments/record_index.ts";
+import type { Segment } from "../segments/segment.ts";
+import type { TermRun } from "../segments/segment_index.ts";
 import { type Plan, SegmentWriter } from "./segment_writer.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import { SpareSegments } from "../segments/spare_segments.ts";
@@ -44,6 +47,8 @@ export class SegmentedLog {
    * field.
    */
   archived: IndexSet | undefined;
+  /** The `places` of the segments that were opened from their index files, without being read. */
+  readonly unscanned: WeakSet<RecordIndex>;
   readonly trash: Trash;
   readonly spares: SpareSegments;
   readonly #planner: LogPlanner;
@@ -61,6 +66,7 @@ export class SegmentedLog {
     this.changeIndexes = recovered.changeIndexes;
     this.archive = recovered.archive;
     this.archived = recovered.archived;
+    this.unscanned = recovered.unscanned;
     this.trash = new Trash(files, directory, options.segmentBytesMax);
     this.spares = new SpareSegments(files, directory, options);
     this.#writer = new SegmentWriter(files, directory, options, this.spares);
@@ -70,6 +76,8 @@ export class SegmentedLog {
 
   /**
    * Opens the log in a directory and truncates a torn tail. Without segments, the log is empty.
+   * Closed segments up to `coveredIndex`, the snapshot's index, are not read if they have an index
+   * file.
    *
    * @throws {CorruptRecordError} when a record is corrupt.
    * @throws {CorruptFileError} when a segment is missing or its header is corrupt.
@@ -79,9 +87,10 @@ export class SegmentedLog {
     files: FileSystem,
     directory: string,
     options: SegmentedLogOptions,
+    coveredIndex = 0,
   ): Promise<SegmentedLog> {
     const complete = resolveLogOptions(options);
-    const recovered = readLog(files, directory, options.shard, complete.salt);
+    const recovered = readLog(files, directory, options.shard, complete.salt, coveredIndex);
     await repairLog(files, directory, recovered);
     const log = new SegmentedLog(files, directory, complete, recovered);
     try {
@@ -141,6 +150,15 @@ export class SegmentedLog {
   /** The term of an entry of the log, or of the one right before the first. */
   term(index: number): number | undefined {
     return this.#contents.term(index);
+  }
+
+  /** The terms in a segment, or none if it is archived. */
+  termRuns({ firstIndex, lastIndex }: ArchivedSegment): TermRun[] {
+    return firstIndex < this.firstIndex ? [] : this.#contents.termRuns(firstIndex, lastIndex);
+  }
+
+  segmentAt(index: number): Segment | undefined {
+    return this.#contents.segmentAt(index);
   }
 
   /**

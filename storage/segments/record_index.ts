@@ -43,6 +43,14 @@ export class RecordIndex {
     this.#positions.push(position);
   }
 
+  /** Indexes the records that an index file lists. */
+  restore(positions: readonly RecordPosition[]): void {
+    for (const { nextIndex, position } of positions) {
+      this.#indexes.push(nextIndex);
+      this.#positions.push(position);
+    }
+  }
+
   /** The nearest indexed record at or before an index. */
   before(index: number): RecordPosition {
     const at = Math.max(0, lastAtMost(this.#indexes, index));

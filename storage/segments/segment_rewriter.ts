@@ -2,6 +2,7 @@
  * Copies the live records of several segments into one sparse segment.
  *
  * It works in small steps paced by the caller, and reads only the ranges that contain live records.
+ * It also repairs a corrupt segment: live records that cannot be read come from another replica.
  *
  * @module
  */
@@ -10,9 +11,10 @@ import { CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { attempt } from "../files/failures.ts";
 import type { FileHandle, FileSystem } from "../../runtime/file_system.ts";
 import type { IndexSet } from "./index_set.ts";
-import { readU32, readU64, recordBytes } from "../files/record.ts";
+import { encodeRecords, readU32, readU64, recordBytes, type RecordEntry } from "../files/record.ts";
 import type { RecordRange } from "./record_index.ts";
-import { readSegment } from "./segment_reader.ts";
+import { isUnreadable } from "./segment_check.ts";
+import { readSegment, type SegmentChunk } from "./segment_reader.ts";
 import { type ArchivedSegment, SparseSegmentWriter } from "./sparse_segment.ts";
 
 /** How much is read at once. */
@@ -20,6 +22,12 @@ const chunkBytes = 256 * 1024;
 
 /** Yields to other work after `bytes` of progress. */
 export type Pace = (bytes: number) => Promise<void>;
+
+/**
+ * Gets verified, committed entries from another replica: those of a prefix of `indexes`, which is
+ * empty if the first is unavailable.
+ */
+export type FetchEntries = (indexes: readonly number[]) => Promise<readonly RecordEntry[]>;
 
 /** The conditions that abort a rewrite. */
 export interface RewriteCancellation {
@@ -40,7 +48,7 @@ export interface PendingRewrite {
  * Copies the live records into a new, unpublished segment. Skips the remaining `sources` once it
  * exceeds half of `bytesMax`. Returns `undefined` if the rewrite was stopped or the disk is full.
  *
- * @throws {CorruptRecordError} when a live record is corrupt or missing.
+ * @throws {CorruptRecordError} when a live record is corrupt or missing, and cannot be fetched.
  * @throws {StorageFailedError} when the file system fails.
  */
 export async function rewriteSegments(
@@ -52,6 +60,7 @@ export async function rewriteSegments(
   bytesMax: number,
   pace: Pace,
   cancellation: RewriteCancellation,
+  fetch?: FetchEntries,
 ): Promise<PendingRewrite | undefined> {
   const done: ArchivedSegment[] = [];
   let writer: SparseSegmentWriter | undefined;
@@ -60,7 +69,7 @@ export async function rewriteSegments(
     writer = new SparseSegmentWriter(files, directory, shard, sources[0]!.firstIndex);
     for (const source of sources) {
       if (done.length > 0 && writer.bytes > bytesMax / 2) break;
-      if (!await copy(files, source, live, writer, pace, cancellation)) return undefined;
+      if (!await copy(files, source, live, writer, pace, cancellation, fetch)) return undefined;
       done.push(source);
     }
     const { lastIndex, lastTerm } = done.at(-1)!;
@@ -87,6 +96,7 @@ async function copy(
   writer: SparseSegmentWriter,
   pace: Pace,
   { isStopped }: RewriteCancellation,
+  fetch: FetchEntries | undefined,
 ): Promise<boolean> {
   const { path, lastIndex, bytes } = source;
   const file = attempt("open", path, () => files.open(path, { read: true }));
@@ -95,7 +105,7 @@ async function copy(
       const expected = live.countIn(range.nextIndex, range.endIndex);
       if (expected === 0) continue;
       let found = 0;
-      for (const chunk of readRange(file, source, range)) {
+      for (const chunk of readRange(file, source, range, fetch !== undefined)) {
         const before = writer.records;
         writer.write(compact(chunk.bytes, chunk.offsets, live));
         found += writer.records - before;
@@ -105,6 +115,28 @@ async function copy(
         if (isStopped()) return false;
       }
       if (found === expected) continue;
+      if (fetch !== undefined) {
+        const first = Math.max(range.nextIndex, writer.lastIndex + 1);
+        let lost = live.from(first).take(live.countIn(first, range.endIndex)).toArray();
+        while (lost.length > 0) {
+          const entries = await fetch(lost);
+          if (isStopped()) return false;
+          if (entries.length === 0) {
+            throw new CorruptRecordError(
+              path,
+              range.position,
+              lost[0]!,
+              "no intact copy was found",
+            );
+          }
+          writer.write(encodeRecords(entries));
+          found += entries.length;
+          lost = lost.slice(entries.length);
+        }
+        await writer.syncSome();
+        if (isStopped()) return false;
+        if (found === expected) continue;
+      }
       const reason = `${
         expected - found
       } of ${expected} live records from this offset on are missing`;
@@ -116,7 +148,13 @@ async function copy(
   }
 }
 
-function* readRange(file: FileHandle, source: ArchivedSegment, range: RecordRange) {
+/** With `endsAtDamage`, corruption ends the range instead of throwing. */
+function* readRange(
+  file: FileHandle,
+  source: ArchivedSegment,
+  range: RecordRange,
+  endsAtDamage: boolean,
+): Generator<SegmentChunk, void> {
   const { path, salt, sparse } = source;
   const { nextIndex, position } = range;
   const chunks = readSegment(file, {
@@ -128,11 +166,15 @@ function* readRange(file: FileHandle, source: ArchivedSegment, range: RecordRang
     chunkBytes,
     sparse,
   });
-  let next = attempt("read", path, () => chunks.next());
-  for (; !next.done; next = attempt("read", path, () => chunks.next())) yield next.value;
-  const { fault } = next.value;
-  if (fault === undefined) return;
-  throw new CorruptRecordError(path, next.value.position, next.value.nextIndex, fault.reason);
+  try {
+    let next = attempt("read", path, () => chunks.next());
+    for (; !next.done; next = attempt("read", path, () => chunks.next())) yield next.value;
+    const { fault } = next.value;
+    if (fault === undefined || endsAtDamage) return;
+    throw new CorruptRecordError(path, next.value.position, next.value.nextIndex, fault.reason);
+  } catch (error) {
+    if (!endsAtDamage || !isUnreadable(error)) throw error;
+  }
 }
 
 /** Moves the live records to the front of the buffer. */

@@ -111,6 +111,7 @@ export class SparseSegmentWriter {
   readonly #places = new RecordIndex();
   #syncedBytes = 0;
   #records = 0;
+  #lastIndex = 0;
 
   constructor(files: FileSystem, directory: string, shard: number, firstIndex: number) {
     const path = joinPath(directory, segmentName(firstIndex));
@@ -127,6 +128,11 @@ export class SparseSegmentWriter {
     return this.#records;
   }
 
+  /** The index of the last record written, or 0. */
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
   /** Appends valid records with ascending indexes. Does nothing once the file is discarded. */
   write(bytes: Uint8Array): void {
     if (this.#file.isClosed || bytes.length === 0) return;
@@ -134,7 +140,8 @@ export class SparseSegmentWriter {
     this.#file.append(bytes);
     for (let at = 0; at < bytes.length;) {
       const size = recordBytes(readU32(bytes, at + 4));
-      this.#places.note(readU64(bytes, at + 16), position + at, size);
+      this.#lastIndex = readU64(bytes, at + 16);
+      this.#places.note(this.#lastIndex, position + at, size);
       this.#records++;
       at += size;
     }

@@ -15,6 +15,7 @@ import { CorruptFileError } from "../files/errors.ts";
 import { attempt, syncDirectory } from "../files/failures.ts";
 import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
+import { isIndexName } from "../segments/segment_index.ts";
 import { snapshotIndex } from "./snapshot_file.ts";
 
 /** The file version that is written, and the newest that can be read. */
@@ -134,7 +135,7 @@ function isLogDirectory(name: string): boolean {
 
 function isLogFile(name: string): boolean {
   return segmentFirstIndex(name) !== undefined || snapshotIndex(name) !== undefined ||
-    isLeftOver(name);
+    isIndexName(name) || isLeftOver(name);
 }
 
 /** A segment or snapshot that was being written or freed. */

@@ -9,8 +9,10 @@ import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { invariant } from "../files/invariant.ts";
-import { LogCompactor, type RewriteWork } from "../log/log_compactor.ts";
+import { IndexFiles } from "../log/index_files.ts";
+import { LogCompactor, type RepairWork, type RewriteWork } from "../log/log_compactor.ts";
 import type { SegmentedLogOptions } from "../segments/log_options.ts";
+import { checkSegment } from "../segments/segment_check.ts";
 import type { SegmentedLog } from "../log/segmented_log.ts";
 import {
   type ShardSnapshotMetadata,
@@ -86,6 +88,7 @@ export class ShardLog {
   readonly compactor: LogCompactor;
   readonly #files: FileSystem;
   readonly #shard: number;
+  readonly #indexFiles: IndexFiles;
   #snapshot: StoredSnapshot | undefined;
   /** The entries that the newest snapshot needs, once that is known. */
   #live: IndexSet | undefined;
@@ -106,6 +109,7 @@ export class ShardLog {
     this.#shard = options.shard;
     this.log = log;
     this.compactor = new LogCompactor(files, directory, options, log, archived);
+    this.#indexFiles = new IndexFiles(files, directory, log);
     this.#snapshot = snapshot;
     this.#live = live;
   }
@@ -204,11 +208,54 @@ export class ShardLog {
    * if those are not known yet, or an older state is pinned.
    */
   rewrite(lastIndex: number, work: RewriteWork): Promise<void> | undefined {
-    const [live, snapshot] = [this.#live, this.#snapshot];
-    if (live === undefined || snapshot === undefined) return undefined;
+    const live = this.#neededEntries;
+    return live && this.compactor.rewrite(Math.min(lastIndex, this.#snapshot!.index), live, work);
+  }
+
+  /** Like `rewrite()`, for one corrupt segment of {@linkcode coveredSegments}. */
+  repair(segment: ArchivedSegment, work: RepairWork): Promise<void> | undefined {
+    const live = this.#neededEntries;
+    return live && this.compactor.repair(segment, live, work);
+  }
+
+  /** All entries up to the newest snapshot that may be read again, if that is known. */
+  get #neededEntries(): IndexSet | undefined {
+    const snapshot = this.#snapshot;
+    if (snapshot === undefined) return undefined;
     // An older pinned state may need more entries.
     for (const { index } of this.#pins) if (index < snapshot.index) return undefined;
-    return this.compactor.rewrite(Math.min(lastIndex, snapshot.index), live, work);
+    return this.#live;
+  }
+
+  /** Whether the newest snapshot may need an entry. */
+  isLive(index: number): boolean {
+    return this.#live?.has(index) ?? true;
+  }
+
+  /** The closed segments that the newest snapshot covers. Their entries never change. */
+  get coveredSegments(): ArchivedSegment[] {
+    if (this.#isEnded || this.#snapshot === undefined) return [];
+    return this.compactor.closedSegments(this.#snapshot.index);
+  }
+
+  has(segment: ArchivedSegment): boolean {
+    return !this.#isEnded && this.compactor.has(segment);
+  }
+
+  /** Verifies a closed segment in steps (`segment_check.ts`), for as long as it is in use. */
+  *check(segment: ArchivedSegment): Generator<number, void> {
+    const steps = checkSegment(this.#files, segment);
+    while (this.has(segment)) {
+      const step = steps.next();
+      if (step.done) return;
+      yield step.value;
+    }
+  }
+
+  /** Updates the index files in steps. No compaction may run between them. */
+  *updateIndexFiles(): Generator<void, void> {
+    const steps = this.#indexFiles.update(this.coveredSegments);
+    while (!this.#isEnded && !steps.next().done) yield;
   }
 
   /**
@@ -218,15 +265,21 @@ export class ShardLog {
    * @throws {CorruptFileError} when one of them is missing.
    */
   setLive(live: IndexSet): void {
-    const { archived } = this.log;
+    const { archive, archived, unscanned } = this.log;
     this.log.archived = undefined;
-    for (const index of live.from(0)) {
-      if (index >= this.log.firstIndex) break;
-      if (archived?.has(index)) continue;
-      throw new CorruptFileError(
-        this.directory,
-        `entry ${index} is missing, and the snapshot needs it`,
-      );
+    const missing = (what: string) =>
+      new CorruptFileError(this.directory, `${what} is missing, and the snapshot needs it`);
+    const lowest = live.nth(0) ?? Infinity;
+    if (lowest < this.compactor.firstIndex) throw missing(`entry ${lowest}`);
+    for (const { firstIndex, lastIndex, records, places } of archive) {
+      const count = live.countIn(firstIndex, lastIndex + 1);
+      if (unscanned.has(places)) {
+        if (count > records) throw missing(`an entry from ${firstIndex} to ${lastIndex}`);
+        continue;
+      }
+      for (const index of live.from(firstIndex).take(count)) {
+        if (!archived?.has(index)) throw missing(`entry ${index}`);
+      }
     }
     this.#live = live;
   }

@@ -23,7 +23,7 @@ import { afterSends } from "../../runtime/soon.ts";
 import { HardStateFiles, readHardState } from "./hard_state.ts";
 import { invariant } from "../files/invariant.ts";
 import type { IndexSet } from "../segments/index_set.ts";
-import type { RewriteWork } from "../log/log_compactor.ts";
+import type { RepairWork, RewriteWork } from "../log/log_compactor.ts";
 import type { TornTail } from "../log/log_walk.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
 import type { RecordEntry } from "../files/record.ts";
@@ -108,6 +108,8 @@ export class ShardStore implements LogStorage {
   #reclaiming: Promise<void> = Promise.resolve();
   #failure: unknown;
   #closed = false;
+  /** Called when {@linkcode entries} fails. Returns whether the error is repairable corruption. */
+  onDamage: (error: unknown) => boolean = () => false;
 
   private constructor(
     files: FileSystem,
@@ -206,8 +208,8 @@ export class ShardStore implements LogStorage {
         log: undefined,
       };
       const logDirectory = joinPath(directory, shardFile.log ?? "");
-      log = await SegmentedLog.open(files, logDirectory, logOptions);
       const snapshots = findSnapshots(files, logDirectory, options.shard);
+      log = await SegmentedLog.open(files, logDirectory, logOptions, snapshots.newest?.index);
       const extent = extentOf(log, log.archive);
       checkSnapshot(extent, snapshots, logDirectory);
       checkLog(extent, hardStateFiles.current, directory);
@@ -329,9 +331,14 @@ export class ShardStore implements LogStorage {
     this.#current.log.evictThrough(index);
   }
 
-  /** See {@linkcode SegmentedLog.entries}. */
+  /** See {@linkcode SegmentedLog.entries}. Returns none if {@linkcode onDamage} accepts an error. */
   entries(low: number, high: number, bytesMax: number): Entry[] {
-    return this.#current.log.entries(low, high, bytesMax);
+    try {
+      return this.#current.log.entries(low, high, bytesMax);
+    } catch (error) {
+      if (this.onDamage(error)) return [];
+      throw error;
+    }
   }
 
   /** See {@linkcode SegmentedLog.records}. */
@@ -408,6 +415,57 @@ export class ShardStore implements LogStorage {
   async rewriteSegments(lastIndex: number, work: RewriteWork): Promise<void> {
     const { trash } = this.#current.log;
     await this.#reclaim(this.#current.rewrite(lastIndex, work), trash);
+  }
+
+  /**
+   * The closed segments that the snapshot covers, oldest first. Startup does not read those with an
+   * index file.
+   */
+  get coveredSegments(): ArchivedSegment[] {
+    return this.#current.coveredSegments;
+  }
+
+  /** Whether a segment has been neither deleted nor rewritten. */
+  hasSegment(segment: ArchivedSegment): boolean {
+    return this.#current.has(segment);
+  }
+
+  /** Whether the newest snapshot may need an entry. */
+  isLive(index: number): boolean {
+    return this.#current.isLive(index);
+  }
+
+  /**
+   * Writes the missing index files of the covered segments, and deletes obsolete ones. Yields after
+   * each file. No compaction may run meanwhile.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  updateIndexFiles(): Generator<void, void> {
+    return this.#current.updateIndexFiles();
+  }
+
+  /**
+   * Verifies a covered segment, and yields the bytes of each step. Ends early if the segment is
+   * deleted or rewritten.
+   *
+   * @throws {CorruptRecordError} when it is corrupt.
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  checkSegment(segment: ArchivedSegment): Generator<number, void> {
+    return this.#current.check(segment);
+  }
+
+  /**
+   * Rewrites a corrupt covered segment with its live entries, and fetches those that it cannot read.
+   * If that has to wait, for example for disk space, {@linkcode hasSegment} remains true.
+   *
+   * @throws {CorruptRecordError} when a live entry can be neither read nor fetched.
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async repairSegment(segment: ArchivedSegment, work: RepairWork): Promise<void> {
+    const { trash } = this.#current.log;
+    await this.#reclaim(this.#current.repair(segment, work), trash);
   }
 
   /**

@@ -237,6 +237,11 @@ export class TestCluster implements AsyncDisposable {
     return await operation;
   }
 
+  /** The in-memory disk of a node. */
+  disk(id: number): SimulatedDisk {
+    return this.#disks.get(id)!;
+  }
+
   #checkInMemory(): void {
     if (this.#directory !== undefined) throw new Error("Nodes on disk use the system clock");
   }

@@ -35,7 +35,7 @@ export interface Flip {
   readonly path: string;
   readonly offset: number;
   readonly bit: number;
-  /** What the node logged about it at startup. */
+  /** What the node logged about it. */
   readonly said: string;
   /**
    * Whether the node replaced its replica. Otherwise the file had a redundant copy, and the node
@@ -77,9 +77,17 @@ export class BitRot {
     });
     await this.#nemesis.untilLevel(node);
     const repairMs = performance.now() - startedAt;
-    const log = new TextDecoder().decode(
-      Deno.readFileSync(node.settings.logPath).subarray(logBefore),
-    );
+    const readLog = () =>
+      new TextDecoder().decode(Deno.readFileSync(node.settings.logPath).subarray(logBefore));
+    if (place.kind === "segment") {
+      // Startup does not read a segment that the snapshot covers. The scrubber does.
+      await until(`node ${node.id} has found and repaired ${place.path}`, () => {
+        const log = readLog();
+        return log.includes(place.path) &&
+          log.includes("Found a corrupt segment") === log.includes("Repaired a corrupt segment");
+      }, longSeconds);
+    }
+    const log = readLog();
     const reported = log.split("\n").find((line) => line.includes(place.path));
     if (reported === undefined) {
       throw new Error(

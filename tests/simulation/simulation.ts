@@ -379,6 +379,7 @@ function drawCluster(random: Random): ClusterSettings {
       ...drawLimits(random),
       snapshotBytes: Math.round(random.magnitude(1 << 9, shortLog ? 4 << 10 : 256 << 10)),
       snapshotChunkBytes: Math.round(random.magnitude(32, 16 << 10)),
+      scrubIntervalMs: 200 * tickMs,
     },
     isSecured: random.chance(0.3),
   };

@@ -117,6 +117,8 @@ export interface ShardStatus {
   readonly jobMemory?: JobMemory;
   /** Up to five queues that use much memory, largest first, if the user can see them. Since 0.5.0. */
   readonly largestQueues?: readonly QueueMemory[];
+  /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
+  readonly damagedFiles?: readonly string[];
 }
 
 /** The responding node's connection to another node. */
@@ -258,6 +260,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "followers?": [follower],
   "jobMemory?": jobMemory,
   "largestQueues?": [queueMemory],
+  "damagedFiles?": [text],
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

@@ -84,6 +84,9 @@ export const PeerFrameType = {
    * peers that sent their own id.
    */
   welcome: 21,
+  /** Requests log entries to repair a corrupt segment (`repair_messages.ts`). */
+  entriesRequest: 24,
+  entriesResponse: 25,
 } as const;
 
 const hello = {

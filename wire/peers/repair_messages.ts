@@ -1,0 +1,71 @@
+/**
+ * A replica with a corrupt segment requests log entries from a peer. Since feature level 4.
+ *
+ * ```text
+ * entriesRequest   u64 indexes, ascending
+ * entriesResponse  0 u64 the first requested index | 8 log records
+ * ```
+ *
+ * The response has the committed entries of a prefix of the indexes, which may be empty.
+ *
+ * @module
+ */
+
+import { concatBytes, readU64, writeU64 } from "../format/bytes.ts";
+import { MalformedFrameError } from "../format/errors.ts";
+import { encodeFrame } from "../format/frame.ts";
+import { PeerFrameType } from "./peer_messages.ts";
+
+/** The most indexes in one request. */
+export const requestedEntriesMax = 1_024;
+
+/** The response to a request for entries. */
+export interface EntriesResponse {
+  /** The first index of the request. */
+  readonly firstIndex: number;
+  readonly records: Uint8Array;
+}
+
+/** Encodes a request for entries. */
+export function encodeEntriesRequest(shard: number, indexes: readonly number[]): Uint8Array {
+  const payload = new Uint8Array(8 * indexes.length);
+  indexes.forEach((index, i) => writeU64(payload, 8 * i, index));
+  return encodeFrame(PeerFrameType.entriesRequest, shard, 0, payload);
+}
+
+/**
+ * Decodes the indexes of a request.
+ *
+ * @throws {MalformedFrameError} if the payload is malformed.
+ */
+export function decodeEntriesRequest(payload: Uint8Array): number[] {
+  const length = payload.length / 8;
+  if (!Number.isInteger(length) || length === 0 || length > requestedEntriesMax) {
+    throw new MalformedFrameError(`Cannot read a request for entries of ${payload.length} bytes`);
+  }
+  return Array.from({ length }, (_, i) => readU64(payload, 8 * i));
+}
+
+/** Encodes a response. */
+export function encodeEntriesResponse(shard: number, response: EntriesResponse): Uint8Array {
+  const head = new Uint8Array(8);
+  writeU64(head, 0, response.firstIndex);
+  return encodeFrame(
+    PeerFrameType.entriesResponse,
+    shard,
+    0,
+    concatBytes([head, response.records]),
+  );
+}
+
+/**
+ * Decodes a response. Its records are a view of the payload.
+ *
+ * @throws {MalformedFrameError} if the payload is too short.
+ */
+export function decodeEntriesResponse(payload: Uint8Array): EntriesResponse {
+  if (payload.length < 8) {
+    throw new MalformedFrameError(`Cannot read a response with entries of ${payload.length} bytes`);
+  }
+  return { firstIndex: readU64(payload, 0), records: payload.subarray(8) };
+}
