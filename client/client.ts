@@ -58,6 +58,7 @@ import type { MovedPartition } from "./manage/move_queue.ts";
 import { type WhoAmI, whoAmI } from "./manage/nodes.ts";
 import { type QueueReport, queueReports } from "./manage/queue_report.ts";
 import { trend } from "./manage/trend.ts";
+import { Policies } from "./policy_admin.ts";
 import { Users } from "./manage/users.ts";
 import { startRelay } from "./outbox/relay.ts";
 import type { Relay, RelayOptions } from "./outbox/relay_options.ts";
@@ -139,6 +140,8 @@ export class Client implements AsyncDisposable {
   readonly cluster: ClusterAdmin;
   /** User and token management. Requires the admin permission. */
   readonly users: Users;
+  /** Policies: default settings and limits for queues, by name pattern. */
+  readonly policies: Policies;
   readonly #core: ClientCore;
   readonly #queues: QueueHost;
   readonly #batches: JobBatchMethods;
@@ -175,6 +178,7 @@ export class Client implements AsyncDisposable {
     );
     this.cluster = new ClusterAdmin(core);
     this.users = new Users(core);
+    this.policies = new Policies(core);
   }
 
   /**

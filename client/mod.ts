@@ -107,6 +107,13 @@ export type { MessageBody } from "./typed/message_body.ts";
 export { MessageInvalidError } from "./typed/message_schema.ts";
 export type { SchemaIssue, SchemaResult, StandardSchema } from "./typed/standard_schema.ts";
 export { type TokenOptions, Users, type UserWithToken } from "./manage/users.ts";
+export {
+  type ListPoliciesOptions,
+  Policies,
+  type PolicyDefinition,
+  type SetPolicyResult,
+} from "./policy_admin.ts";
+export type { Policy, PolicyInfo, PolicyLimits } from "../queue/format/queue_info.ts";
 export type {
   Address,
   ByteStream,

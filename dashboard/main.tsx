@@ -14,6 +14,7 @@ import { loginReason } from "./api/request.ts";
 import { ClusterPage } from "./pages/cluster.tsx";
 import { Login } from "./pages/login.tsx";
 import { Overview } from "./pages/overview.tsx";
+import { Policies } from "./pages/policies.tsx";
 import { QueuePage } from "./pages/queue.tsx";
 import { TopicPage } from "./pages/topic.tsx";
 import { Topics } from "./pages/topic_list.tsx";
@@ -31,6 +32,7 @@ function Page() {
   if (section === "topics") {
     return name === undefined ? <Topics /> : <TopicPage name={name} key={name} />;
   }
+  if (section === "policies") return <Policies />;
   return section === "cluster" ? <ClusterPage /> : <Overview />;
 }
 

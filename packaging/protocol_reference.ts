@@ -39,6 +39,8 @@ type Row = readonly string[];
  */
 const NAMED_TYPES: Readonly<Record<string, string>> = {
   settings: "SETTINGS",
+  defaults: "SETTINGS",
+  limits: "SETTINGS",
   timing: "TIMING",
   block: "BLOCK",
   held: "HELD",

@@ -64,6 +64,8 @@ const constants = new Set([
   "SettleOperation",
   "SettleStatus",
   "QUEUE_SETTINGS",
+  "POLICY_DEFAULT_NAMES",
+  "POLICY_LIMIT_NAMES",
   "hasByteLimit",
   "hasSizeLimit",
   "SETTING_DESCRIPTIONS",

@@ -48,3 +48,22 @@ export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueS
     ...(overflow === "reject-publish" && { deadLetterOverflow: false }),
   };
 }
+
+/** The arguments behind each setting that a policy may supply if a declaration has none of them. */
+const ARGUMENTS: { readonly [Name in keyof QueueSettings]?: readonly DeclaredName[] } = {
+  removeUnusedMs: ["x-expires"],
+  maxDeliveries: ["x-delivery-limit"],
+  ttlMs: ["x-message-ttl"],
+  maxReady: ["x-max-length"],
+  maxReadyBytes: ["x-max-length-bytes"],
+  overflow: ["x-overflow", "x-max-length", "x-max-length-bytes"],
+  singleActiveConsumer: ["x-single-active-consumer"],
+  backoffFirstMs: [],
+};
+
+/** The settings that {@linkcode settingsOf} fills in although the declaration does not mention them. */
+export function impliedSettings(tags: Tags): string[] {
+  return Object.entries(ARGUMENTS)
+    .filter(([, names]) => names.every((name) => declaredArgument({ tags }, name) === undefined))
+    .map(([setting]) => setting);
+}

@@ -36,7 +36,7 @@ import {
   queueNotFound,
   withAccessText,
 } from "./queue_lookup.ts";
-import { settingsOf } from "./queue_settings.ts";
+import { impliedSettings, settingsOf } from "./queue_settings.ts";
 
 type Declare = MethodOf<"queue.declare">;
 
@@ -182,9 +182,10 @@ async function create(
   const { virtualHost, connection: { core } } = channel;
   const native = virtualHost.toNative(name);
   const settings = settingsOf(tags, virtualHost);
+  const options = { portTags: true, implied: impliedSettings(tags) };
   try {
-    if (isExclusive) await createTemporaryQueue(core, native, settings, { portTags: true });
-    else await core.queues.create(native, settings, false, { portTags: true });
+    if (isExclusive) await createTemporaryQueue(core, native, settings, options);
+    else await core.queues.create(native, settings, false, options);
     return EMPTY;
   } catch (error) {
     const { queueExists, queueLocked, queueNotFound } = ErrorCode;

@@ -173,6 +173,8 @@ function selectedPortion(
       return { ...part, redrives: part.redrives.filter(isInSelectedPartition) };
     case "transferMarks":
       return { ...part, marks: part.marks.filter(isInSelectedPartition) };
+    // A restore needs the policies to create missing dead-letter queues within their limits.
+    case "policies":
     case "sessions":
     case "outbox":
       return part;

@@ -65,6 +65,10 @@ export function targetOf(
     case "setUserWithKey":
     case "removeUser":
       return `user:${clipped(request.name)}`;
+    case "setPolicy":
+      return `policy:${clipped(request.policy.name)}`;
+    case "deletePolicy":
+      return `policy:${clipped(request.name)}`;
     case "captureState":
       return `shard:${shard}`;
     case "createTopic":
@@ -94,6 +98,15 @@ export function requestDetails(request: ClientRequest): LogFields {
     if (options.length > 0) details["settings"] = options;
     details["to"] = clipped(request.options.fallback);
   }
+  if (request.kind === "setPolicy") {
+    const { pattern, defaults, limits, maxQueues } = request.policy;
+    details["pattern"] = clipped(pattern);
+    details["settings"] = clipped(Object.keys(defaults));
+    const numbers = Object.entries({ ...limits, maxQueues }).filter(([, one]) =>
+      typeof one === "number"
+    );
+    details["limits"] = clipped(numbers.map(([name, limit]) => `${name}=${limit}`));
+  }
   if ("subscription" in request) details["to"] = clipped(request.subscription.target);
   if ("users" in request) details["users"] = clipped(request.users.map(({ name }) => name));
   if (request.kind === "setUser" || request.kind === "setUserWithKey") {
@@ -119,11 +132,11 @@ export function outcomeOf(reply: ServerReply): AuditOutcome {
 
 /**
  * Whether a request changed nothing and needs no audit line: it got a transient error that the
- * client retries, or it tried to create a queue, topic or subscription that exists.
+ * client retries, or it tried to create a queue, topic, subscription or policy that exists.
  */
 export function isNoAction(request: ClientRequest, reply: ServerReply): boolean {
   if (reply.kind === "queueReply") return request.kind === "createQueue" && !reply.created;
-  if (reply.kind === "subscriptionReply") return !reply.changed;
+  if (reply.kind === "subscriptionReply" || reply.kind === "policyReply") return !reply.changed;
   if (reply.kind === "topicReply") return !reply.created && !reply.changed;
   return reply.kind === "error" && !reply.maybeApplied && TRANSIENT.has(reply.name);
 }

@@ -144,6 +144,9 @@ function missingFor(
       .find((name) => name !== undefined && !access.sees(user, name));
     return hidden === undefined ? undefined : { verbs: VERBS, queue: hidden };
   }
+  if (request.kind === "listPolicies" && request.queue !== undefined) {
+    return access.sees(user, request.queue) ? undefined : { verbs: VERBS, queue: request.queue };
+  }
   if (request.kind === "joinCluster" && access.joinsLeft(user) !== undefined) return undefined;
   if (isReplyByName(request, machine) && access.allowsSome(user, "consume")) return undefined;
   const hasDefaultSettings = request.kind === "createQueue" &&

@@ -15,6 +15,7 @@ import { jobDeclarations } from "../requests/job_requests.ts";
 import { memberDeclarations } from "../requests/member_requests.ts";
 import { packedDeclarations } from "../requests/packed_requests.ts";
 import { partitionDeclarations } from "../requests/partition_requests.ts";
+import { policyDeclarations } from "../requests/policy_requests.ts";
 import { queueDeclarations } from "../requests/queue_requests.ts";
 import { receiveDeclarations } from "../requests/receive_requests.ts";
 import { redriveDeclarations } from "../requests/redrive_requests.ts";
@@ -45,6 +46,7 @@ export const REQUESTS: Readonly<Record<Kind, AnyDeclaration>> = {
   ...scheduleDeclarations,
   ...sessionDeclarations,
   ...topicDeclarations,
+  ...policyDeclarations,
 } satisfies Declarations<Kind>;
 
 const KINDS = Object.keys(REQUESTS) as Kind[];

@@ -150,6 +150,12 @@ export function requestsOf(
       priority: 0,
     },
     sealBatch: { kind: "sealBatch", partitionId, offset: 0, token: "", count: 1 },
+    setPolicy: {
+      kind: "setPolicy",
+      policy: { name: "all", pattern: "*", defaults: {}, limits: {}, maxQueues: 0 },
+    },
+    deletePolicy: { kind: "deletePolicy", name: "all" },
+    listPolicies: { kind: "listPolicies", queue: name },
     createTopic: { kind: "createTopic", topic: name, options: {}, ifExists: "reject" },
     findTopic: { kind: "findTopic", topic: name },
     deleteTopic: { kind: "deleteTopic", topic: name },

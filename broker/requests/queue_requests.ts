@@ -7,6 +7,7 @@
 import {
   type CommandOf,
   FEATURES,
+  hasFeature,
   levelOfSettings,
   type QueueSettings,
   queueSettings,
@@ -21,7 +22,7 @@ import { queuePage } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
-import { recordUse } from "./unchanged_queue.ts";
+import { chosenSettings, recordUse } from "./unchanged_queue.ts";
 
 export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests, PartitionKind>> = {
   createQueue: { permission: ["queue", "manage"], isAudited: true, serve: createQueue },
@@ -49,13 +50,15 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
   if (isFirstUse && !autoCreate) return readQueue(call, name);
   if (rejectInvalidSettings(call, request.settings)) return;
   warnOfReservedTags(call, { kind: "queue", name, portTags: request.portTags }, request.settings);
-  proposeCreation(call, { ...request, settings: queueSettings(request.settings) });
+  const { implied: _, ...command } = request;
+  proposeCreation(call, { ...command, settings: queueSettings(request.settings) }, request);
 }
 
 function createTemporaryQueue(
   call: ShardCall,
-  { name, settings: given, sessionId: owner, portTags }: RequestOf<"createTemporaryQueue">,
+  request: RequestOf<"createTemporaryQueue">,
 ): void {
+  const { name, settings: given, sessionId: owner, portTags } = request;
   if (rejectInvalidSettings(call, given)) return;
   warnOfReservedTags(call, { kind: "queue", name, portTags }, given);
   proposeCreation(call, {
@@ -65,15 +68,18 @@ function createTemporaryQueue(
     owner,
     acceptExisting: false,
     ...(portTags && { portTags }),
-  });
+  }, request);
 }
 
 function proposeCreation(
   call: ShardCall,
   command: Omit<CommandOf<"createQueue">, "shardCount">,
+  request: RequestOf<"createQueue" | "createTemporaryQueue">,
 ): void {
   const { name } = command;
-  call.propose({ ...command, shardCount: call.host.shardCount() }, ({ reply }) => {
+  const chosen = hasFeature(call.shard.machine.level, "policies") ? chosenSettings(request) : [];
+  const creation = { ...command, ...(chosen.length > 0 && { chosen }) };
+  call.propose({ ...creation, shardCount: call.host.shardCount() }, ({ reply }) => {
     const created = reply.kind === "queue" && reply.created;
     whenReady(call, name, () => respondWithQueue(call, name, created));
   });

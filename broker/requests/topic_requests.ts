@@ -280,7 +280,7 @@ function respondWithTopic(
 }
 
 /** Rejects a request that was sent to a shard without the catalog. Returns whether it did. */
-function rejectOutsideCatalog(call: ShardCall): boolean {
+export function rejectOutsideCatalog(call: ShardCall): boolean {
   const { id, machine } = call.shard;
   if (machine.catalog !== undefined) return false;
   call.reject("invalidArgument", `Wrong shard ${id}: the catalog is in shard 0`);

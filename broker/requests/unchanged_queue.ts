@@ -23,6 +23,16 @@ export function isForQueue(request: ClientRequest): request is QueueRequest {
     request.kind === "editQueue" && request.paused === undefined;
 }
 
+/** The names of the settings that the client chose for a new queue. Policies supply only others. */
+export function chosenSettings(
+  { settings, implied = [] }: RequestOf<"createQueue" | "createTemporaryQueue">,
+): string[] {
+  return Object.entries(settings)
+    .filter(([name, value]) => value !== undefined && !implied.includes(name)).map(([name]) =>
+      name
+    );
+}
+
 /**
  * Restarts the idle timer for a `findQueue` with `use`. Rejects the request and returns `false`
  * if the queue has just expired: the client must retry, and find it deleted.
@@ -63,7 +73,9 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
         return call.reject("queueNotFound", `Queue ${JSON.stringify(name)} not found`);
       }
       const given = requestedSettings(level, request, isCreation ? undefined : queue.settings);
-      const wanted = isCreation ? queueSettings(given) : { ...queue.settings, ...given };
+      const wanted = isCreation
+        ? catalog!.policies.tolerated(queue, queueSettings(given), chosenSettings(request))
+        : { ...queue.settings, ...given };
       const difference = isCreation && request.acceptExisting
         ? undefined
         : settingsConflict(queue, wanted);

@@ -9,7 +9,13 @@
  * @module
  */
 
-import type { PartitionInfo, QueueInfo, ShardMachine, StoredUser } from "../../queue/mod.ts";
+import type {
+  PartitionInfo,
+  Policy,
+  QueueInfo,
+  ShardMachine,
+  StoredUser,
+} from "../../queue/mod.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
 import { commandPartitionId } from "../../wire/mod.ts";
@@ -70,6 +76,7 @@ export class Restorer {
   skipped: ReadonlyMap<string, number> = new Map();
   /** The links between the backup's job batches and their members. */
   readonly batchLinks: readonly BatchLink[];
+  readonly policies: readonly Policy[];
   readonly #backup: SavedCluster;
   readonly #shards: readonly SavedShard[];
   readonly #transfers: SavedTransfers;
@@ -79,6 +86,7 @@ export class Restorer {
   /** Quiesces the backup's state. */
   constructor(backup: SavedCluster, choice: RestoreChoice) {
     this.#backup = backup;
+    this.policies = backup.machines[0]!.catalog!.policies.list();
     this.#usedIds = usedIdsOf(backup.machines);
     this.#shards = backup.machines.map((machine) => new SavedShard(machine));
     this.#transfers = new SavedTransfers(this.#shards, backup.transfers());

@@ -224,6 +224,11 @@ export class SavedTransfers {
     if (isReplyQueue(name) || this.#find(name) !== undefined) return;
     // A queue of this name may be in deletion.
     this.#completeTasks(name);
+    // In a cluster, dead letters would wait while a policy has its maximum number of queues. Here
+    // they would be lost.
+    for (const policy of this.#shards[0]!.machine.catalog!.policies.of(name)) {
+      this.#shards[0]!.apply({ kind: "setPolicy", policy: { ...policy, maxQueues: 0 } });
+    }
     const isOwn = deadLetterQueueOf(diedIn) === name;
     this.#shards[0]!.apply({
       kind: "createQueue",

@@ -4,7 +4,14 @@
  * @module
  */
 
-import type { LiveCounts, LongestWait, MemberList, ShardMachine, Tally } from "../../queue/mod.ts";
+import type {
+  LiveCounts,
+  LongestWait,
+  MemberList,
+  PolicyInfo,
+  ShardMachine,
+  Tally,
+} from "../../queue/mod.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardCounts } from "./shard_counters.ts";
@@ -53,6 +60,7 @@ export interface ClusterMeasures {
   /** Restores in progress. */
   readonly restores: number;
   readonly lastBackups: ShardMachine["lastBackups"];
+  readonly policies: readonly PolicyInfo[];
 }
 
 /** The metrics of one partition on this node, whether or not it leads. */
@@ -113,7 +121,8 @@ function countReceivers({ machine, flow, clients: { longPolls: waits } }: Shard)
 function measureCluster(machine: ShardMachine): ClusterMeasures {
   const { members, lastBackups, catalog } = machine;
   const pausedQueues = catalog!.list().reduce((count, { paused }) => count + Number(paused), 0);
-  return { members, lastBackups, pausedQueues, restores: catalog!.restorations.size };
+  const policies = catalog!.policies.list().map(({ name }) => catalog!.policies.info(name)!);
+  return { members, lastBackups, pausedQueues, policies, restores: catalog!.restorations.size };
 }
 
 function measurePartition(shard: Shard, partitionId: number): PartitionMeasures | undefined {

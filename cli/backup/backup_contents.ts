@@ -31,6 +31,8 @@ export interface BackupContents {
   /** Messages in transit, including the copies that wait in a queue or topic. */
   readonly onTheirWay: number;
   readonly users: number;
+  /** The names of the policies, sorted. Absent if there are none. */
+  readonly policies?: readonly string[];
 }
 
 /**
@@ -72,6 +74,7 @@ function contentsOf(backup: BackupReader): BackupContents {
   const [first] = machines;
   const entries = first!.catalog!.list();
   const topics = entries.filter(({ topic }) => topic).map(({ name }) => topicNameOf(name)!);
+  const policies = first!.catalog!.policies.list().map(({ name }) => name);
   return {
     program,
     takenAt: new Date(takenMs).toISOString(),
@@ -82,6 +85,7 @@ function contentsOf(backup: BackupReader): BackupContents {
     onTheirWay: machines.flatMap((machine) => machine.pendingCopies())
       .reduce((sum, { count }) => sum + count, [...backup.transfers()].length),
     users: first!.access.list().length,
+    ...(policies.length > 0 && { policies }),
   };
 }
 

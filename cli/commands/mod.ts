@@ -60,6 +60,7 @@ import { serve } from "./serve.ts";
 import { simulate } from "./simulate.ts";
 import { sub } from "./queue/sub.ts";
 import { top } from "./top.ts";
+import { policyCommands } from "./cluster/policy.ts";
 import { subscriptionCommands } from "./topic/subscription.ts";
 import { topicCommands } from "./topic/topic.ts";
 import { userCommands } from "./user.ts";
@@ -75,6 +76,7 @@ export const commandSections: readonly HelpSection[] = [
     title: "Manage queues",
     commands: [queueAdd, queueLs, queueInfo, queueEdit, ...pauseCommands, queuePurge, queueRm],
   },
+  { title: "Policies", commands: policyCommands },
   { title: "Topics (pub/sub)", commands: [...topicCommands, ...subscriptionCommands] },
   {
     title: "Inspect and manage messages",

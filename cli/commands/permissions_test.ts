@@ -81,6 +81,10 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "cluster upgrade finish": [],
   "verify": [],
   "backup -": [],
+  "policy set one --pattern other": [],
+  "policy ls --queue Q": ALL,
+  "policy info qall": ALL,
+  "policy rm one": [],
   "user add Q-new --allow monitor": [],
   "user edit Q --allow monitor": [],
   "user ls": [],
@@ -112,6 +116,7 @@ function withUsers(
     for (const verb of VERBS.filter((verb) => verb !== "admin")) {
       tokens.set(verb, (await admin.users.add(verb, [`${verb}=q*`, `${verb}=topic:q*`])).token);
     }
+    await admin.policies.set("qall", { pattern: "q*" });
     tokens.set("nobody", (await admin.users.add("nobody", ["publish=other"])).token);
     await test(admin, (user, command) => call(`${command} --token ${tokens.get(user) ?? user}`));
   });

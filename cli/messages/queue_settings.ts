@@ -27,6 +27,7 @@ import {
   type Flag,
   type Flags,
   integerFlag,
+  type ListFlag,
   rateFlag,
   sizeFlag,
   tagsFlag,
@@ -250,6 +251,38 @@ function flagOf(name: Name, defaultText: string): Flag {
   const flag = makeFlag({ help, defaultText, minimum: Math.max(0, minimum), maximum });
   if (minimum >= 0) return flag;
   return { ...flag, parse: (text: string) => text === "-1" ? -1 : flag.parse(text) };
+}
+
+/** A repeatable `SETTING=VALUE`. `SETTING` is a setting's flag without dashes, or its API name. */
+export function assignmentsFlag(
+  allowed: readonly (keyof QueueSettings)[],
+  help: string,
+): ListFlag<readonly [Name, unknown]> {
+  const names = NAMES.filter((name) => allowed.includes(name));
+  function parse(text: string): readonly [Name, unknown] {
+    const [key, value] = text.split(/=(.*)/s);
+    const name = names.find((one) => one === key || bareFlag(one) === key);
+    if (name === undefined || value === undefined) {
+      throw new SyntaxError(`expected SETTING=VALUE with one of ${names.map(bareFlag).join(", ")}`);
+    }
+    const flag = flagOf(name, "");
+    if ("parse" in flag) return [name, flag.parse(value)];
+    if (value !== "true" && value !== "false") {
+      throw new SyntaxError(`${key} must be true or false`);
+    }
+    return [name, value === "true"];
+  }
+  return { kind: "list", help, valueName: "SETTING=VALUE", default: [], defaultText: "", parse };
+}
+
+/** Formats settings as {@linkcode assignmentsFlag} parses them. */
+export function formatAssignments(settings: Partial<QueueSettings>): string {
+  return NAMES.filter((name) => settings[name] !== undefined)
+    .map((name) => `${bareFlag(name)}=${formatFlagValue(name, settings[name]!)}`).join(" ");
+}
+
+function bareFlag(name: Name): string {
+  return flagName(ROWS[name].flag).slice("--".length);
 }
 
 /** Formats a value in command-line form. */

@@ -75,6 +75,8 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.redriveRunning]: [ExitCode.refused, " (cancel it with: flowmq queue dlq cancel)"],
   [ErrorCode.queueNameInvalid]: [ExitCode.refused],
   [ErrorCode.settingsInvalid]: [ExitCode.refused],
+  [ErrorCode.policyViolation]: [ExitCode.refused, " (see it with: flowmq policy info)"],
+  [ErrorCode.policyNotFound]: [ExitCode.notFound],
   [ErrorCode.messageTooLarge]: [ExitCode.refused],
   [ErrorCode.invalidArgument]: [ExitCode.refused],
   [ErrorCode.limitReached]: [ExitCode.refused],

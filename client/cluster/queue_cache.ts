@@ -47,6 +47,8 @@ const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNa
 export interface SettingsOptions extends WaitOptions {
   /** Set by the SQS and AMQP ports: the reserved tags are their settings. */
   readonly portTags?: boolean;
+  /** The settings that such a port has filled in for a new queue. A policy may replace them. */
+  readonly implied?: readonly string[];
 }
 
 /** A request about one queue, whose response contains the queue's info. */
@@ -167,8 +169,8 @@ export class QueueCache {
   async request(verb: string, request: QueueRequest, options: SettingsOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
     try {
-      const { portTags, ...wait } = options;
-      const sent = portTags ? { ...request, portTags } : request;
+      const { portTags, implied, ...wait } = options;
+      const sent = portTags ? { ...request, portTags, ...(implied && { implied }) } : request;
       const { queue, created } = await this.#shards.request(what, sent, wait);
       if (!portTags && "settings" in request) {
         warnOfReservedTags("queue", request.settings, queue.settings.tags);

@@ -407,6 +407,7 @@ const PERMANENT_ERRORS: readonly number[] = [
   ErrorCode.queueNotFound,
   ErrorCode.queueNameInvalid,
   ErrorCode.settingsInvalid,
+  ErrorCode.policyViolation,
   ErrorCode.invalidArgument,
 ];
 

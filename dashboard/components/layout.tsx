@@ -48,6 +48,9 @@ export function Layout({ children }: { children: ComponentChildren }) {
           <a href={link("topics")} aria-current={section === "topics" ? "page" : undefined}>
             Topics
           </a>
+          <a href={link("policies")} aria-current={section === "policies" ? "page" : undefined}>
+            Policies
+          </a>
           <a href={link("cluster")} aria-current={section === "cluster" ? "page" : undefined}>
             Cluster
           </a>

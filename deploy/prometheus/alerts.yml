@@ -225,6 +225,14 @@ groups:
           summary: "A full queue dropped messages"
           description: "Add consumers, or raise the limit of the queue."
 
+      - alert: FlowMQPolicyNearlyFull
+        expr: max by (job, policy) (flowmq_policy_queues / (flowmq_policy_queues_max > 0)) >= 0.9
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Policy {{ $labels.policy }} is near its maximum number of queues"
+          description: "At the maximum, new dead-letter queues wait too. Delete queues, or raise maxQueues."
+
       - alert: FlowMQBackupStale
         expr: time() - max by (job) (flowmq_last_backup_timestamp_seconds{scope="full"}) > 2 * 86400
         for: 10m

@@ -373,6 +373,18 @@ tests:
               summary: A certificate of a expires in 10 days
               description: Renew it with flowmq secure renew.
 
+  - name: a policy is near its maximum number of queues
+    interval: 1m
+    input_series:
+      - { series: 'flowmq_policy_queues{job="flowmq", policy="shop"}', values: "95x20" }
+      - { series: 'flowmq_policy_queues_max{job="flowmq", policy="shop"}', values: "100x20" }
+      - { series: 'flowmq_policy_queues{job="flowmq", policy="all"}', values: "500x20" }
+      - { series: 'flowmq_policy_queues_max{job="flowmq", policy="all"}', values: "0x20" }
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (policy) (ALERTS{alertname="FlowMQPolicyNearlyFull", alertstate="firing"})
+        exp_samples: [{ labels: '{policy="shop"}', value: 1 }]
+
   - name: backups have stopped, and the cluster is split
     interval: 1m
     input_series:

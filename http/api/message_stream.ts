@@ -23,7 +23,7 @@ import type { Problem } from "../common/shapes.ts";
 import { ignoredFieldNote, publishedMessage, withProperties } from "../common/published_message.ts";
 import { isProxied } from "../common/public_url.ts";
 import { readLines } from "../common/body.ts";
-import { LineResults } from "./line_results.ts";
+import { LineResults } from "../common/line_results.ts";
 import { streamedResponse } from "./operation.ts";
 import type { Warn } from "./warnings.ts";
 

@@ -13,6 +13,7 @@ import { deadLetterOperations } from "./dead_letters.ts";
 import { messageOperations } from "./messages.ts";
 import { describeApi } from "./openapi.ts";
 import { json } from "./operation.ts";
+import { policyOperations } from "./policies.ts";
 import { publishMessage, publishToTopic } from "./publishing.ts";
 import { queueOperations } from "./queues.ts";
 import { receivingOperations } from "./receiving.ts";
@@ -41,6 +42,7 @@ const OPERATIONS = [
   ...clusterOperations,
   watch,
   ...userOperations,
+  ...policyOperations,
 ] as const;
 
 /** The route and the result type of each operation. */

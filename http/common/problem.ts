@@ -53,6 +53,8 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   userNotFound: 404,
   tokenNotFound: 404,
   topicNotFound: 404,
+  policyNotFound: 404,
+  policyViolation: 409,
   queueExists: 409,
   topicExists: 409,
   topicInUse: 409,

@@ -257,7 +257,7 @@ const feed = annotate(
   "A queue that receives copies of new messages.",
 );
 
-function settingShape(name: keyof QueueSettings): Shape {
+export function settingShape(name: keyof QueueSettings): Shape {
   const setting = QUEUE_SETTINGS[name];
   if ("choices" in setting) return word(...setting.choices);
   if ("min" in setting) {

@@ -21,6 +21,8 @@ export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasure
     Array.from({ length: 1 + (status.peers?.length ?? 0) }, () => "active");
   const { fullAtMs, partialAtMs } = cluster?.lastBackups ?? {};
   const levels = status.shards.flatMap(({ featureLevel }) => featureLevel ?? []);
+  const perPolicy = (field: "queues" | "maxQueues" | "exceeding") =>
+    (cluster?.policies ?? []).map((one) => ({ value: one[field], labels: { policy: one.name } }));
   return [
     gauge(
       "fault_tolerance",
@@ -53,6 +55,24 @@ export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasure
       "restores_in_progress",
       "Restores from a backup that have not finished",
       cluster?.restores,
+    ),
+    labeled(
+      "policy_queues",
+      "gauge",
+      "Queues and topics that a policy covers",
+      perPolicy("queues"),
+    ),
+    labeled(
+      "policy_queues_max",
+      "gauge",
+      "A policy's maxQueues; 0 for no limit",
+      perPolicy("maxQueues"),
+    ),
+    labeled(
+      "policy_queues_exceeding",
+      "gauge",
+      "Queues with a setting above a policy's limit",
+      perPolicy("exceeding"),
     ),
     labeled(
       "last_backup_timestamp_seconds",

@@ -6,6 +6,7 @@
 
 import type { CommandOf, PartitionAction } from "../format/commands.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
+import { PoliciesModel } from "./policies_model.ts";
 import type { PartitionTask } from "../catalog/partition_task.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 import { type GivenSettings, type QueueSettings, queueSettings } from "../format/settings.ts";
@@ -30,6 +31,7 @@ interface CatalogShard {
 
 export class CatalogModel {
   readonly queues: QueueModel[] = [];
+  readonly policies = new PoliciesModel(() => this.queues.map(({ info }) => info.name));
   #nextQueueId = 1;
   #nextPartitionId = 1;
   readonly #shard: CatalogShard;
@@ -43,7 +45,7 @@ export class CatalogModel {
   }
 
   create(command: CommandOf<"createQueue">): ModelReply {
-    const { name, shardCount, acceptExisting } = command;
+    const { name, shardCount, acceptExisting, chosen = [] } = command;
     let { settings } = command;
     const existing = this.#find(name)?.info;
     if (existing !== undefined) {
@@ -51,16 +53,21 @@ export class CatalogModel {
       if (acceptExisting) return { kind: "queue", queue: existing, created: false };
       if (existing.owner !== command.owner) return refused("queueLocked");
       const forDeadLetters = settings.forDeadLetters || existing.settings.forDeadLetters;
-      if (!sameSettings(existing.settings, { ...settings, forDeadLetters })) {
+      const supplied = this.policies.supplied(existing, chosen);
+      if (!sameSettings(existing.settings, { ...settings, ...supplied, forDeadLetters })) {
         return refused("queueExists");
       }
       this.#ensureDeadLetterQueue(existing.settings, shardCount);
       return { kind: "queue", queue: existing, created: false };
     }
+    settings = this.policies.completed(name, settings, chosen);
     if (this.#isDeadLetterTarget(name) && !this.#forwardsDeadLetters(settings)) {
       settings = { ...settings, forDeadLetters: true };
     }
     if (!this.#mayHave(name, settings)) return refused("settingsInvalid");
+    if (this.policies.isFull(name) || this.policies.forbids(name, settings)) {
+      return refused("policyViolation");
+    }
     const partitions = this.#place(0, settings.partitions, shardCount);
     const info: QueueInfo = {
       id: this.#nextQueueId++,
@@ -174,6 +181,10 @@ export class CatalogModel {
     const settings = { ...wanted, tags: Object.fromEntries(tags) };
     if (partitions < is || !this.#mayHave(command.name, { ...settings, partitions })) {
       return refused("settingsInvalid");
+    }
+    const before = { ...queue.info.settings, partitions: is };
+    if (this.policies.forbids(command.name, { ...settings, partitions }, before)) {
+      return refused("policyViolation");
     }
     if (partitions > is) {
       const isGrowing = queue.added.length + queue.draining.length > 0;

@@ -387,6 +387,10 @@ export class Model implements ModelShard {
       }
       case "editQueue":
         return this.catalog.edit(command);
+      case "setPolicy":
+        return this.level < 4 ? refused("overloaded") : this.catalog.policies.set(command.policy);
+      case "deletePolicy":
+        return this.catalog.policies.delete(command.name);
       case "deleteQueue":
         return this.catalog.delete(command);
       case "partitionDone":

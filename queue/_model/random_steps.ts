@@ -6,6 +6,8 @@
  */
 
 import fc from "fast-check";
+import type { PolicyLimits } from "../format/queue_info.ts";
+import type { QueueSettings } from "../format/settings.ts";
 import type { Command, CommandOf } from "../format/commands.ts";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { manyDetails, scheduledDetails } from "./random_details.ts";
@@ -213,6 +215,19 @@ const settleSessionless = fc.record({
   passMs,
 });
 
+const policyName = fc.constantFrom("p", "q");
+
+const policyCommand: fc.Arbitrary<Command> = fc.oneof(
+  fc.record({
+    name: policyName,
+    pattern: fc.constantFrom("*", "a", "b*", "*.dead"),
+    defaults: fc.constantFrom<Partial<QueueSettings>>({}, { leaseMs: 200 }, { maxMessages: 3 }),
+    limits: fc.constantFrom<PolicyLimits>({}, { partitions: 2 }, { leaseMs: 500, maxMessages: 5 }),
+    maxQueues: fc.constantFrom(0, 0, 1, 3),
+  }).map((policy): Command => ({ kind: "setPolicy", policy })),
+  policyName.map((name): Command => ({ kind: "deletePolicy", name })),
+);
+
 export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 24,
@@ -339,6 +354,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 16, arbitrary: attachConsumer },
   { weight: 6, arbitrary: controlConsumer },
   { weight: 7, arbitrary: openSession },
+  { weight: 2, arbitrary: command(policyCommand) },
   { weight: 8, arbitrary: setUser },
   { weight: 1, arbitrary: command(userName.map((name) => ({ kind: "removeUser", name }))) },
   {
@@ -462,7 +478,14 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 2,
     arbitrary: command(
-      fc.record({ name: queueName, settings, acceptExisting: fc.boolean(), deadLetterQueue, feeds })
+      fc.record({
+        name: queueName,
+        settings,
+        acceptExisting: fc.boolean(),
+        deadLetterQueue,
+        feeds,
+        chosen: fc.subarray(["partitions", "leaseMs", "maxMessages"]),
+      })
         .map(({ deadLetterQueue, feeds, settings, ...fields }) => ({
           kind: "createQueue",
           shardCount: 2,

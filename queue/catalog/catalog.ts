@@ -42,6 +42,7 @@ import { OwnedQueues, ownerRejection } from "./owned_queues.ts";
 import { PartitionCounts } from "./partition_counts.ts";
 import type { PartitionTask } from "./partition_task.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
+import { Policies } from "../policies/policies.ts";
 import { QueueLinks, replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./queue_links.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
 import { hasFeature } from "../format/feature_level.ts";
@@ -77,6 +78,7 @@ interface CatalogShard {
 export class Catalog {
   readonly topics: Topics;
   readonly floors = new OffsetFloors();
+  readonly policies = new Policies(() => this.#queues.values().map(({ info }) => info));
   /** By queue: the memory of its tags and port settings. */
   readonly charges = new Counts<string>();
   readonly #limits: MachineLimits;
@@ -175,7 +177,7 @@ export class Catalog {
 
   /** Creates a queue. Succeeds if it exists with the same settings. */
   create(command: CommandOf<"createQueue">): Reply {
-    const { name, shardCount } = command;
+    const { name, shardCount, chosen } = command;
     const settings = requestedSettings(this.#shard.level, command);
     const nameProblem = queueNameProblem(name);
     if (nameProblem !== undefined) return refused("queueNameInvalid", nameProblem);
@@ -190,7 +192,10 @@ export class Catalog {
     if (existing !== undefined) {
       const rejection = ownerRejection(existing, command.owner);
       if (rejection !== undefined) return rejection;
-      const problem = settingsConflict(existing, settings);
+      const problem = settingsConflict(
+        existing,
+        this.policies.tolerated(existing, settings, chosen),
+      );
       if (problem !== undefined) return refused("queueExists", problem);
       this.#ensureDeadLetterQueue(existing.settings.deadLetterQueue, shardCount);
       return found(existing);
@@ -198,7 +203,8 @@ export class Catalog {
     if (!isIntegerIn(shardCount, 1, COMMAND_BOUNDS.shardCountMax)) {
       return refused("invalidArgument", `Invalid shard count: ${shardCount}`);
     }
-    const wanted = sharedSettings(this.#links.asTarget(name, settings));
+    const completed = this.policies.completed(name, settings, chosen);
+    const wanted = sharedSettings(this.#links.asTarget(name, completed));
     const problem = partitionsProblem(wanted) ?? this.#links.problem(name, wanted);
     if (problem !== undefined) return refused("settingsInvalid", problem);
     const queue = this.#addQueue(name, wanted, shardCount);
@@ -256,6 +262,8 @@ export class Catalog {
     const problem = queueSettingsProblem(settings) ?? editProblem(current, wanted) ??
       this.#links.problem(name, wanted);
     if (problem !== undefined) return refused("settingsInvalid", problem);
+    const violation = this.policies.rejection({ name, settings: wanted }, current);
+    if (violation !== undefined) return violation;
     const addedCount = wanted.partitions - current.partitions;
     const rejection = addedCount === 0
       ? undefined
@@ -429,6 +437,7 @@ export class Catalog {
       this.#restorations.addShadow(replaced);
     }
     this.#queues.set(name, queue);
+    if (replaced === undefined) this.policies.countEntry(name, 1);
     this.#links.update(name, replaced?.info.settings, settings);
     this.#updateSorted(name);
     this.#updateFanOutSources(name);
@@ -601,6 +610,7 @@ export class Catalog {
       if (this.#restorations.isShadow(queue)) this.#restorations.removeShadow(queue);
       else {
         this.#queues.delete(queue.info.name);
+        this.policies.countEntry(queue.info.name, -1);
         this.#links.update(queue.info.name, queue.info.settings, undefined);
         this.#updateSorted(queue.info.name);
       }
@@ -683,6 +693,8 @@ export class Catalog {
       this.#recharge(info.name);
       this.#links.update(name, undefined, settings);
       this.topics.entryChanged(name, info);
+      this.policies.countEntry(name, 1);
+      this.policies.entryChanged(name, info);
     }
     if (growth !== undefined) this.#growing.restore(queue, growth);
     const partitions = [...info.partitions, ...growth?.added ?? NONE];
@@ -741,6 +753,7 @@ export class Catalog {
     invariant(tasks === this.#tasks.size, "The task index has no stale entries");
     this.#growing.checkInvariants(all);
     this.topics.checkInvariants();
+    this.policies.checkInvariants();
   }
 
   /** Returns a queue that may be changed, or the rejection. */
@@ -769,6 +782,11 @@ export class Catalog {
         `The cluster has reached its limit of ${this.#limits.queues} queues`,
       );
     }
+    const violation = this.policies.rejection(
+      { name, settings, ...restored },
+      this.find(name)?.settings,
+    );
+    if (violation !== undefined) return violation;
     const partitions = this.#allocatePartitions(0, settings.partitions, shardCount);
     if (!Array.isArray(partitions)) return partitions;
     const info: QueueInfo = {
@@ -787,6 +805,7 @@ export class Catalog {
       return queue;
     }
     this.#queues.set(name, queue);
+    this.policies.countEntry(name, 1);
     this.#links.update(name, undefined, settings);
     this.#updateSorted(name);
     this.#updateFanOutSources(name);
@@ -862,9 +881,10 @@ export class Catalog {
     this.#change(queue, { partitions: queue.info.partitions.with(now.number, now) });
   }
 
-  /** Updates the sorted list and the topics after a queue was created, changed or deleted. */
+  /** Updates the sorted list, topics and policies after a queue was created, changed or deleted. */
   #updateSorted(name: string): void {
     this.topics.entryChanged(name, this.find(name));
+    this.policies.entryChanged(name, this.find(name));
     this.#recharge(name);
     const sorted = this.#sorted;
     if (sorted === undefined) return;

@@ -17,6 +17,7 @@ import type { DedupWindowSnapshot } from "./machine_snapshot.ts";
 import type { ScheduledMessage, ScheduleTiming } from "./schedule.ts";
 import type { DeadLetterBatch, SkippedDeadLetters } from "./redrive.ts";
 import type { DeathReason } from "./transfer.ts";
+import type { Policy } from "./queue_info.ts";
 import type { QueueSettings } from "./settings.ts";
 import type { Subscription, TopicOptions } from "./topic.ts";
 import { FEATURES } from "./feature_level.ts";
@@ -50,6 +51,7 @@ export interface FieldTypes {
   readonly skipped: readonly SkippedDeadLetters[];
   readonly deathReason: DeathReason;
   readonly topicOptions: TopicOptions;
+  readonly policy: Policy;
   readonly ifExists: "reject" | "accept" | "update";
   readonly subscription: Subscription;
   readonly subscriptions: readonly Subscription[];
@@ -584,6 +586,8 @@ export const COMMANDS = {
       acceptExisting: "boolean",
       /** The session that owns a temporary queue. Requires feature level 3. */
       owner: "uint?",
+      /** The settings that the client chose. Policies supply only others. From feature level 4. */
+      chosen: "texts?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
     },
@@ -602,6 +606,15 @@ export const COMMANDS = {
       portTags: "boolean?",
     },
   },
+  /** Create a policy, or replace the one with its name. Idempotent. */
+  setPolicy: {
+    code: 186,
+    from: ["client"],
+    level: FEATURES.policies,
+    fields: { policy: "policy" },
+  },
+  /** Delete a policy. Idempotent. */
+  deletePolicy: { code: 187, from: ["client"], level: FEATURES.policies, fields: { name: "text" } },
   /** Delete a queue. The catalog reconciler then deletes its partitions. */
   deleteQueue: {
     code: 14,

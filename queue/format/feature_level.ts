@@ -168,6 +168,8 @@ export const FEATURES = {
   portSettings: 4,
   /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */
   drainedTopicDeletion: 4,
+  /** Default settings and limits by name pattern (`policies.ts`). */
+  policies: 4,
   /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */
   consumersWithoutIsolation: 4,
   /** Every target queue has an equal share of the outbox (`outbox.ts`). */

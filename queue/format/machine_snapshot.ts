@@ -2,8 +2,8 @@
  * The full state of a shard as plain data. Message bodies stay in the log.
  *
  * A snapshot is a sequence of size-limited parts, so that it never has to be in memory all at once.
- * The order is: the shard header; users, queues, subscriptions, sessions, producers, schedules,
- * redrives and the outbox; each partition, followed by its contents; moving partitions; and the end
+ * The order is: the shard header; users, policies, queues, subscriptions, sessions, producers,
+ * schedules, redrives and the outbox; each partition, followed by its contents; moving partitions; and the end
  * marker.
  *
  * Equal states produce identical parts on every replica, regardless of the history of its tables:
@@ -20,7 +20,7 @@ import type { RecordsPause } from "./job_record.ts";
 import type { StoredUser } from "../format/users.ts";
 import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
-import type { PartitionIdentity, PartitionInfo, QueueInfo } from "./queue_info.ts";
+import type { PartitionIdentity, PartitionInfo, Policy, QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 import type { Subscription } from "./topic.ts";
@@ -52,6 +52,8 @@ export type SnapshotPart =
   | ShardPart
   /** Sorted by name. */
   | { readonly kind: "users"; readonly users: readonly UserSnapshot[] }
+  /** Sorted by name. From feature level 4. */
+  | { readonly kind: "policies"; readonly policies: readonly Policy[] }
   | { readonly kind: "queues"; readonly queues: readonly QueueSnapshot[] }
   | SubscriptionsPart
   | { readonly kind: "sessions"; readonly sessions: readonly SessionSnapshot[] }

@@ -1,5 +1,5 @@
 /**
- * Queue and partition metadata, as stored in the catalog and in the shards that host partitions.
+ * Queues, partitions and policies, as stored in the catalog and in the shards that host partitions.
  *
  * @module
  */
@@ -90,4 +90,37 @@ export interface QueueMemory {
   readonly name: string;
   /** The estimated size of its state. */
   readonly bytes: number;
+}
+
+/** Upper bounds for numeric queue settings. A value that means "unlimited" is above any bound. */
+export type PolicyLimits = {
+  readonly [Name in keyof QueueSettings as QueueSettings[Name] extends number ? Name : never]?:
+    number;
+};
+
+/** Default settings and limits for the queues whose names match a pattern. */
+export interface Policy {
+  /** The policy's name. */
+  readonly name: string;
+  /** The queue names that it covers. `*` matches any characters. */
+  readonly pattern: string;
+  /** Settings for new queues that are created without them. */
+  readonly defaults: Partial<QueueSettings>;
+  /** Upper bounds for numeric settings. */
+  readonly limits: PolicyLimits;
+  /** The maximum number of queues and topics that it covers. 0 means no limit. */
+  readonly maxQueues: number;
+}
+
+/** A policy, and the queues that it covers. */
+export interface PolicyInfo extends Policy {
+  /** The number of queues and topics that it covers. */
+  readonly queues: number;
+  /** How many of them predate one of its limits, and are above it. */
+  readonly exceeding: number;
+  /**
+   * The names of up to 100 of those. Absent in the list of all policies. The list for one queue has
+   * only that name, if it is among them.
+   */
+  readonly exceedingQueues?: readonly string[];
 }

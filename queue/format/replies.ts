@@ -34,6 +34,8 @@ export type RejectionReason =
   | "queueNotEmpty"
   | "queueInUse"
   | "settingsInvalid"
+  /** A setting or the number of queues is above the limit of a policy. */
+  | "policyViolation"
   | "partitionNotFound"
   | "sessionNotFound"
   | "consumerNotFound"
@@ -209,6 +211,8 @@ export type Reply =
   /** The number of messages being replayed. */
   | { readonly kind: "replayed"; readonly count: number }
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }
+  /** Whether a policy was added, replaced or deleted. */
+  | { readonly kind: "policy"; readonly changed: boolean }
   /** Whether a subscription was added or removed. */
   | { readonly kind: "subscription"; readonly changed: boolean }
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }

@@ -48,6 +48,11 @@ export function isReplyQueue(name: string): boolean {
   return name.startsWith(PREFIX) && SECRET.test(name.slice(PREFIX.length));
 }
 
+/** The user and the secret in the name of a reply queue; `undefined` for any other name. */
+export function withoutReplyPrefix(name: string): string | undefined {
+  return isReplyQueue(name) ? name.slice(PREFIX.length) : undefined;
+}
+
 /** Whether a reply queue belongs to this user. */
 export function isReplyQueueOf(user: string, name: string): boolean {
   return isReplyQueue(name) && name === replyQueueOf(name.slice(1 - SECRET_BYTES), user);

@@ -373,7 +373,7 @@ export class ShardMachine {
   get catalog():
     | Pick<
       Catalog,
-      "find" | "list" | "isUpToDate" | "tasks" | "restorations" | "topics" | "numbers"
+      "find" | "list" | "isUpToDate" | "tasks" | "restorations" | "topics" | "policies" | "numbers"
     >
     | undefined {
     return this.#tables.catalog;
@@ -665,6 +665,11 @@ export class ShardMachine {
       case "editQueue":
         return tables.catalog?.edit(tables.shardNumbers!.withCurrentCount(command)) ??
           notCatalog(this.shard);
+      case "setPolicy":
+        if (!hasFeature(tables.level, "policies")) return refused("overloaded", NO_POLICIES_YET);
+        return tables.catalog?.policies.set(command.policy) ?? notCatalog(this.shard);
+      case "deletePolicy":
+        return tables.catalog?.policies.delete(command.name) ?? notCatalog(this.shard);
       case "restoreQueue":
       case "endRestoration":
       case "stageQueue":
@@ -741,6 +746,8 @@ export class ShardMachine {
 }
 
 const NOT_UPGRADED = "Moving queues requires all nodes to be up and running FlowMQ 0.2.0 or later";
+
+const NO_POLICIES_YET = "Policies require FlowMQ 0.5.0 or later on all nodes";
 
 const NONE_REPORTED: ReadonlyMap<number, number> = new Map();
 

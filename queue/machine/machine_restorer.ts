@@ -108,6 +108,10 @@ export class TablesRestorer {
       case "users":
         for (const saved of part.users) tables.access.restore(saved);
         return;
+      case "policies":
+        invariant(tables.catalog !== undefined, "Only shard 0 has policies");
+        for (const saved of part.policies) tables.catalog.policies.restore(saved);
+        return;
       case "queues":
         invariant(tables.catalog !== undefined, "Only shard 0 has queues");
         for (const saved of part.queues) tables.catalog.restore(saved);

@@ -41,6 +41,7 @@ import {
   partsOfMarks,
   partsOfOutbox,
   partsOfPartitions,
+  partsOfPolicies,
   partsOfProducers,
   partsOfQueues,
   partsOfRedrives,
@@ -335,6 +336,7 @@ export class ShardTables {
     return new MachineCapture([
       [head],
       partsOfUsers(this.access.capture()),
+      partsOfPolicies(catalog?.policies.list() ?? []),
       partsOfQueues(catalog?.capture() ?? []),
       partsOfSubscriptions(catalog?.topics.capture() ?? []),
       partsOfSessions(this.sessions.capture()),

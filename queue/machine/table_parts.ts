@@ -17,7 +17,7 @@ import {
 } from "../format/machine_snapshot.ts";
 import { type PartitionState, partsOfPartition } from "../partition/partition_capture.ts";
 import type { ProducerCapture } from "../sessions/publisher_table.ts";
-import type { QueueInfo } from "../format/queue_info.ts";
+import type { Policy, QueueInfo } from "../format/queue_info.ts";
 import type { Redrive } from "../format/redrive.ts";
 import type { Schedule, ScheduledMessage } from "../format/schedule.ts";
 import type { Transfer } from "../format/transfer.ts";
@@ -43,6 +43,10 @@ export function* partsOfUsers(all: readonly UserSnapshot[]): Generator<SnapshotP
   for (const users of groups(all, ({ allow, tokens }) => allow.length + tokens.length)) {
     yield { kind: "users", users };
   }
+}
+
+export function* partsOfPolicies(all: readonly Policy[]): Generator<SnapshotPart> {
+  for (const policies of groups(all)) yield { kind: "policies", policies };
 }
 
 export function* partsOfQueues(

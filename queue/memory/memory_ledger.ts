@@ -74,7 +74,7 @@ export class MemoryLedger {
     const { all, characters } = catalog.topics.subscriptions;
     return bytes + catalog.size * ROW_BYTES.queue + catalog.charges.total +
       all.size * ROW_BYTES.subscription +
-      2 * characters;
+      2 * characters + catalog.policies.memoryBytes;
   }
 
   /** The memory of a partition, with its schedules and producer windows. */

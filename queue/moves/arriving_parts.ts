@@ -110,6 +110,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "shard":
     case "users":
     case "queues":
+    case "policies":
     case "subscriptions":
     case "outbox":
     case "transfers":

@@ -116,6 +116,12 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   getTopic: ["GET /v1/topics/news", 200],
   unsubscribe: ["POST /v1/topics/news/subscriptions:remove", 200, { body: subscription }],
   deleteTopic: ["DELETE /v1/topics/news?if-unused=true", 204],
+  setPolicy: ["PUT /v1/policies/all", 200, {
+    body: { pattern: "*", defaults: { order: "key" }, limits: { maxBytes: 1e9 }, maxQueues: 99 },
+  }],
+  listPolicies: ["GET /v1/policies?queue=orders", 200],
+  getPolicy: ["GET /v1/policies/all", 200],
+  deletePolicy: ["DELETE /v1/policies/all", 204],
   getCluster: ["GET /v1/cluster", 200],
   listNodes: ["GET /v1/nodes", 200],
   getNode: ["GET /v1/nodes/1", 200],

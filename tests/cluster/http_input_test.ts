@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { silentLogger } from "../../broker/mod.ts";
-import { LineResults } from "../../http/api/line_results.ts";
+import { LineResults } from "../../http/common/line_results.ts";
 import { until, within } from "../waiting.ts";
 import { HttpNode, type HttpRequestOptions } from "./http_port.ts";
 

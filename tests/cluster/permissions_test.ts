@@ -219,6 +219,15 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Schedules.resume": [({ schedules }) => schedules.resume("daily"), "publish", "manage"],
   "Schedules.remove": [({ schedules }) => schedules.remove("daily"), "publish", "manage"],
 
+  "Policies.set": [(_, { policies }) => policies.set("all", { pattern: "*" })],
+  "Policies.delete": [(_, { policies }) => policies.delete("all")],
+  "Policies.list": [({ name }, { policies }) => policies.list({ queue: name }), ...ALL],
+  // A policy that the user may not see is reported as missing, not denied.
+  "Policies.info": [(_, { policies }) =>
+    policies.info("missing").catch((error) => {
+      if (error.code !== ErrorCode.policyNotFound) throw error;
+    }), ...ALL],
+
   "Users.list": [(_, { users }) => users.list()],
   "Users.add": [({ name }, { users }) => users.add(`${name}-new`, ["monitor"])],
   "Users.edit": [({ name }, { users }) => users.edit(name, ["consume"])],

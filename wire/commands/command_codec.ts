@@ -38,6 +38,7 @@ import {
   word,
 } from "../format/readers.ts";
 import { storedToken, storedUser } from "../messages/access_messages.ts";
+import { policy } from "../messages/policy_messages.ts";
 import { partialSettings } from "../messages/queue_messages.ts";
 import { scheduledMessage, scheduleTiming } from "../messages/schedule_messages.ts";
 import { ifExists, subscription, topicOptions } from "../messages/topic_messages.ts";
@@ -169,6 +170,7 @@ const fieldReaders: { readonly [T in keyof FieldTypes]: Reader<FieldTypes[T]> } 
   skipped: readerOf([skippedDeadLetters]),
   deathReason,
   topicOptions,
+  policy,
   ifExists,
   subscription,
   subscriptions: readerOf([subscription]),

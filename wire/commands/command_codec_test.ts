@@ -248,6 +248,17 @@ const commands: EncodableCommand[] = [
   },
   { kind: "sealBatch", partitionId: 6, offset: 7, token: "ab", count: 8 },
   { kind: "createTopic", topic: "t", options: { fallback: "q" }, ifExists: "accept" },
+  {
+    kind: "setPolicy",
+    policy: {
+      name: "shop",
+      pattern: "shop.*",
+      defaults: { leaseMs: 500 },
+      limits: { maxMessages: 10 },
+      maxQueues: 3,
+    },
+  },
+  { kind: "deletePolicy", name: "shop" },
   { kind: "deleteTopic", topic: "t", ifUnused: true, force: false },
   {
     kind: "subscribe",

@@ -39,6 +39,7 @@ import {
   type Published,
   type Settled,
 } from "./packed_replies.ts";
+import { policyReplies, policyRequests } from "./policy_messages.ts";
 import { queueReplies, queueRequests } from "./queue_messages.ts";
 import type { TypeOf } from "../format/readers.ts";
 import { receiveReplies, receiveRequests } from "./receive_messages.ts";
@@ -69,6 +70,7 @@ const requests = {
   ...jobBatchRequests,
   ...jobRequests,
   ...topicRequests,
+  ...policyRequests,
 };
 
 const replies = {
@@ -88,6 +90,7 @@ const replies = {
   ...jobBatchReplies,
   ...jobReplies,
   ...topicReplies,
+  ...policyReplies,
 };
 
 /** The declarations of all CBOR messages, for the generated reference. */

@@ -327,6 +327,18 @@ const requests: ClientRequest[] = [
     addToken: { ...user.tokens[1], secret: "fmq_secret" },
   },
   { kind: "removeUser", name: "ann" },
+  {
+    kind: "setPolicy",
+    policy: {
+      name: "shop",
+      pattern: "shop.*",
+      defaults: { leaseMs: 500 },
+      limits: { maxMessages: 10 },
+      maxQueues: 3,
+    },
+  },
+  { kind: "deletePolicy", name: "shop" },
+  { kind: "listPolicies", name: "shop", queue: "shop.orders" },
   { kind: "listUsers" },
 ];
 
@@ -554,6 +566,20 @@ const replies: ServerReply[] = [
     nextId: 2 ** 41,
   },
   { kind: "incomingReply", total: 0, messages: [] },
+  { kind: "policyReply", changed: false },
+  {
+    kind: "policyList",
+    policies: [{
+      name: "shop",
+      pattern: "shop.*",
+      defaults: {},
+      limits: { maxMessages: 10 },
+      maxQueues: 3,
+      queues: 2,
+      exceeding: 1,
+      exceedingQueues: ["shop.a"],
+    }],
+  },
   { kind: "userReply", user },
   { kind: "userList", users: [user, { name: "bob", allow: [], tokens: [] }] },
   {

@@ -172,18 +172,21 @@ export const partitionStorage: Reader<PartitionStorage> = record({
 /** Set by the SQS and AMQP ports: the reserved tags are their settings (`reserved_tags.ts`). */
 const portTags = { "portTags?": boolean } as const;
 
+/** The names of the settings that a port has filled in, and that a policy may replace. */
+const implied = { "implied?": [text] } as const;
+
 export const queueRequests = {
   /** Settings that are missing get their defaults. */
   createQueue: [
     30,
-    { name: text, settings: requestedSettings, acceptExisting: boolean, ...portTags },
+    { name: text, settings: requestedSettings, acceptExisting: boolean, ...portTags, ...implied },
     "queueReply",
   ],
   deleteQueue: [31, { name: text }, "done"],
   /** Creates a queue that is deleted with a session of shard 0. */
   createTemporaryQueue: [
     13,
-    { name: text, settings: requestedSettings, sessionId: uint, ...portTags },
+    { name: text, settings: requestedSettings, sessionId: uint, ...portTags, ...implied },
     "queueReply",
     { needs: "queueLifetimes" },
   ],

@@ -50,6 +50,7 @@ function linesOf(contents: BackupContents, name: string, paint: Paint): string[]
   return [
     `${name} is ${paint.green("intact")}: taken at ${takenAt} by flowmq ${program}`,
     `cluster ${clusterId}, ${formatMany(shards, "shard")}, ${formatMany(users, "user")}` +
+    (contents.policies ? `, ${formatMany(contents.policies.length, "policy", "policies")}` : "") +
     (onTheirWay === 0 ? "" : `, ${formatMany(onTheirWay, "message")} in transit between queues`),
     ...(queues.length === 0 ? ["no queues"] : [""]),
     ...formatTable(

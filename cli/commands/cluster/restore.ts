@@ -70,6 +70,9 @@ export const restore = clusterCommand({
     }),
     users: switchFlag({ help: "Also restore missing users." }),
     usersOnly: switchFlag({ help: "Restore missing users, and no queues." }),
+    policies: switchFlag({
+      help: "Also restore missing policies. A cluster without queues gets them anyway.",
+    }),
     dryRun: switchFlag({
       help: "Check the backup and the cluster, show the plan, and change nothing.",
     }),
@@ -157,6 +160,10 @@ export const restore = clusterCommand({
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
       const users = isEmpty || flags.users || usersOnly ? missing : [];
+      const missingPolicies = usersOnly && !flags.policies
+        ? []
+        : await policiesMissingIn(client, restorer);
+      const policies = isEmpty || flags.policies ? missingPolicies : [];
       if (dryRun || usersOnly) await withFileErrors(restorer.verify());
       else {
         await deleteQueues(client, deletesFirst ? present : abandoned);
@@ -174,6 +181,8 @@ export const restore = clusterCommand({
           },
         });
       }
+      // After the queues, because those that predate a policy may be above its limits.
+      for (const policy of dryRun ? [] : policies) await client.policies.set(policy.name, policy);
       if (!dryRun) await restoreUsers(client, users, existing.size === 0);
       const wantsUsers = flags.users || usersOnly;
       const keptUsers = wantsUsers ? restorer.users.length - missing.length : 0;
@@ -189,9 +198,12 @@ export const restore = clusterCommand({
         keptUsers,
         discarded: discardedCount(effects),
       };
-      return { ...counts, userNames, replacedNames, warnings };
+      const policyNames = policies.map(({ name }) => name);
+      const skippedPolicies = queues.length === 0 ? missingPolicies.length - policies.length : 0;
+      return { ...counts, policyNames, skippedPolicies, userNames, replacedNames, warnings };
     });
     const { users, userNames, skipped, keptUsers, discarded, replacedNames, warnings } = result;
+    const { policyNames, skippedPolicies } = result;
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - startMs);
@@ -217,6 +229,7 @@ export const restore = clusterCommand({
         ...(restorer.skipped.size > 0 && { skippedMessages: total(restorer.skipped) }),
         ...(discarded > 0 && { discardedMessages: discarded }),
         users,
+        ...(policyNames.length > 0 && { policies: policyNames }),
         ms,
         ...(dryRun && { dryRun }),
         ...((dryRun || replacedNames.length > 0) && { replaces: replacedNames }),
@@ -245,8 +258,14 @@ export const restore = clusterCommand({
           : `skipped ${
             formatMany(skipped, "user")
           } that the cluster lacks: flowmq restore FILE --users-only restores them`,
+        skippedPolicies === 0
+          ? undefined
+          : `skipped ${
+            formatMany(skippedPolicies, "policy", "policies")
+          } that the cluster lacks: --policies restores them`,
       ],
       textNotes: [
+        policyNames.length === 0 ? undefined : `policies: ${policyNames.join(", ")}`,
         users === 0 ? undefined : `users, with their tokens: ${userNames.join(", ")}`,
         isPaused
           ? "queues and schedules are paused: run flowmq queue resume and flowmq queue schedule resume"
@@ -369,6 +388,16 @@ function queuesExistError(queues: readonly QueueInfo[]): CommandError {
 
 function progressOf({ arrived, messages }: Restorer): string {
   return `${formatCount(Math.min(arrived, messages))} of ${formatMany(messages, "message")}`;
+}
+
+async function policiesMissingIn(
+  client: Client,
+  { policies }: Restorer,
+): Promise<Restorer["policies"]> {
+  // The cluster may be too old to list policies, unless the backup has some.
+  if (policies.length === 0) return [];
+  const existing = new Set((await client.policies.list()).map(({ name }) => name));
+  return policies.filter(({ name }) => !existing.has(name));
 }
 
 /** @param isOpen The cluster has no users yet. */

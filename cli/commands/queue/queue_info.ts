@@ -4,13 +4,16 @@
  * @module
  */
 
-import type {
-  IncomingReport,
-  PartitionReport,
-  PartitionStorageReport,
-  QueueReport,
+import {
+  type Client,
+  ErrorCode,
+  type IncomingReport,
+  type PartitionReport,
+  type PartitionStorageReport,
+  type PolicyInfo,
+  type QueueReport,
 } from "../../../mod.ts";
-import { deadLetterLocationVia } from "../../../client/internal.ts";
+import { deadLetterLocationVia, hasCode } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { formatBytes, formatCount, formatMs, formatTable, right } from "../../terminal/format.ts";
@@ -63,7 +66,7 @@ export const queueInfo = clusterCommand({
   },
 
   async answer({ positionals: [name] }, withCluster, { stdout: { paint } }) {
-    const [report, activity, storage, incoming, dying, deadQueue, notes, subscriptions] =
+    const [report, activity, storage, incoming, dying, deadQueue, notes, subscriptions, policies] =
       await withCluster(
         async (client) => {
           const queue = client.queue(name!);
@@ -80,6 +83,7 @@ export const queueInfo = clusterCommand({
             place.queue,
             info.then((report) => settingsWarnings(client, report)),
             subscriptionsOf(queue),
+            info.then(() => policiesOf(client, name!)),
           ]);
         },
       );
@@ -93,10 +97,12 @@ export const queueInfo = clusterCommand({
         activity,
         storage,
         subscriptions: subscriptions.length === 0 ? undefined : subscriptions,
+        policies: policies.length === 0 ? undefined : policies.map(({ name }) => name),
       },
       text: [
         `queue ${paint.bold(report.name)}${report.paused ? " (paused)" : ""}: ` +
         describeSettings(report.settings),
+        ...policyLine(policies),
         ...growthLine(report),
         ...moveLine([report]),
         countsLine(report),
@@ -116,6 +122,23 @@ export const queueInfo = clusterCommand({
     };
   },
 });
+
+/** A cluster that has not finished its upgrade to 0.5.0 has no policies. */
+async function policiesOf(client: Client, queue: string): Promise<readonly PolicyInfo[]> {
+  try {
+    return await client.policies.list({ queue });
+  } catch (error) {
+    if (hasCode(error, ErrorCode.unknownRequest)) return [];
+    throw error;
+  }
+}
+
+function policyLine(policies: readonly PolicyInfo[]): string[] {
+  const names = policies.map(({ name, exceedingQueues }) =>
+    exceedingQueues?.length ? `${name} (this queue is above its limits)` : name
+  );
+  return names.length === 0 ? [] : [`policies: ${names.join(", ")}`];
+}
 
 function partitionTable({ partitions }: QueueReport, paint: Paint): string[] {
   const counts = ["ready", "leased", "delayed", "acked", "published"];

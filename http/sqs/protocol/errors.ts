@@ -33,6 +33,7 @@ const CODES: Readonly<Partial<Record<ErrorName, readonly [code: string, status: 
   // During a rolling upgrade, a request may not be supported yet. A 503 makes SDKs retry it.
   unknownRequest: ["ServiceUnavailable", 503],
   limitReached: [THROTTLED, 400],
+  policyViolation: ["OverLimit", 403],
 };
 
 /** An error with an SQS error code. */

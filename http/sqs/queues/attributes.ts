@@ -284,6 +284,15 @@ export function settingsOfNew(
   return { ...(isFifo ? FIFO : STANDARD), ...settings, tags: Object.fromEntries(texts) };
 }
 
+/** The settings of a new queue that are SQS's defaults, which a policy may replace. */
+export function impliedSettings(isFifo: boolean, attributes: Attributes): string[] {
+  const { settings } = changeOf(attributes, 0);
+  // Only the numeric defaults are a matter of choice. The others define the type of the queue.
+  return Object.entries(isFifo ? FIFO : STANDARD)
+    .filter(([name, value]) => typeof value === "number" && !Object.hasOwn(settings, name))
+    .map(([name]) => name);
+}
+
 function timestamp(nowMs: number): string {
   return String(Math.floor(nowMs / 1_000));
 }

@@ -9,7 +9,13 @@ import { ErrorCode, FlowMQError, type QueueInfo } from "../../../client/mod.ts";
 import { nonDefaultSettings } from "../../../queue/format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, noSuchQueue, SqsError } from "../protocol/errors.ts";
-import { checkAttributes, conflictOf, isCreatedBySqs, settingsOfNew } from "./attributes.ts";
+import {
+  checkAttributes,
+  conflictOf,
+  impliedSettings,
+  isCreatedBySqs,
+  settingsOfNew,
+} from "./attributes.ts";
 import {
   changeQueue,
   checkDeadLetterQueue,
@@ -55,8 +61,10 @@ export const lifecycleActions = {
         };
         const { queues } = coreOf(call.client);
         const options = { ...call.wait, portTags: true };
-        if (existing === undefined) await queues.create(name, settings, false, options);
-        else await queues.edit(name, { settings }, options);
+        if (existing === undefined) {
+          const implied = impliedSettings(isForFifo, attributes);
+          await queues.create(name, settings, false, { ...options, implied });
+        } else await queues.edit(name, { settings }, options);
         invalidateCaches(call, name);
         return { QueueUrl: call.urlOf(name) };
       } catch (error) {

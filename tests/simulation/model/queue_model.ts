@@ -538,6 +538,8 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "editQueue":
       case "deleteQueue":
       case "partitionDone":
+      case "setPolicy":
+      case "deletePolicy":
       case "setUser":
       case "removeUser":
       case "copyUsers":

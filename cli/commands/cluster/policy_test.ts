@@ -1,0 +1,74 @@
+import { assertEquals, assertMatch, assertObjectMatch } from "@std/assert";
+import { connect } from "../../../mod.ts";
+import { until } from "../../../tests/waiting.ts";
+import { flowmq, withDirectory, withNode } from "../../_testing.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+
+const SET = "policy set shop --pattern shop.* --default lease=1m --default fairKeys=true " +
+  "--limit max-bytes=1KiB --max-queues 2";
+
+Deno.test("flowmq policy sets, shows and deletes policies", () =>
+  withNode(async (call) => {
+    await call("queue add shop.old");
+    const first = await call(SET);
+    assertMatch(first.stdout, /^set policy shop: "shop\.\*" covers 1 queue of at most 2/);
+    assertMatch(first.stderr.join(), /1 existing queue above the limits/);
+    assertObjectMatch(JSON.parse((await call(`${SET} --json`)).stdout), {
+      defaults: { leaseMs: 60_000, fairKeys: true },
+      limits: { maxBytes: 1_024 },
+      exceedingQueues: ["shop.old"],
+      changed: false,
+    });
+    assertMatch((await call("policy ls")).stdout, /shop +shop\.\* +1 +2 +1 +max-bytes=1024/);
+    assertMatch((await call("policy info shop")).stdout, /above a limit: shop\.old/);
+    assertMatch((await call("queue info shop.old")).stdout, /policies: shop \(this queue is above/);
+    const refused = await call("queue add shop.big --max-bytes 2KiB");
+    assertEquals(refused.code, ExitCode.refused);
+    assertMatch(refused.stderr.join(), /olicy "shop" limits maxBytes/);
+    for (const flags of ["", " --pattern * --limit order=key", " --pattern * --limit lease"]) {
+      assertEquals((await call(`policy set shop${flags}`)).code, ExitCode.usage);
+    }
+    assertMatch((await call("policy rm shop")).stdout, /^removed policy shop/);
+    assertEquals((await call("policy info shop")).code, ExitCode.notFound);
+  }));
+
+Deno.test("a backup has the policies, and the dead letters that wait because of one", () =>
+  withDirectory(async (directory) => {
+    const path = `${directory}/all.backup`;
+    await withNode(async (call, server) => {
+      await using client = await connect(server);
+      await client.queue("shop.old").publish("poison");
+      await client.createQueue("shop.other");
+      await call(SET);
+      await using consumer = await client.queue("shop.old").consume();
+      for await (const delivery of consumer) {
+        await delivery.reject();
+        break;
+      }
+      await until(
+        "the dead letter waits",
+        async () => (await client.queue("shop.old.dead").incoming()).count === 1,
+      );
+      assertEquals((await call(["backup", path])).code, ExitCode.ok);
+      assertMatch((await flowmq(["backup", "check", path])).stdout, /, 1 policy/);
+      const renamed = await call(["restore", path, "--queue", "shop.other", "--as", "shop.copy"]);
+      assertEquals(renamed.code, ExitCode.refused);
+      assertMatch(renamed.stderr.join(), /olicy "shop"/);
+    });
+    await withNode(async (call, server) => {
+      const restored = JSON.parse((await call(["restore", path, "--json"])).stdout);
+      assertObjectMatch(restored, { messages: 1, policies: ["shop"] });
+      await using client = await connect(server);
+      assertObjectMatch(await client.policies.info("shop"), {
+        maxQueues: 2,
+        queues: 3,
+        exceeding: 2,
+      });
+      assertEquals((await client.queue("shop.old.dead").info()).ready, 1);
+      await client.policies.delete("shop");
+      const replace = ["restore", path, "--replace"];
+      assertMatch((await call(replace)).stderr.join(), /skipped 1 policy/);
+      await call([...replace, "--policies"]);
+      assertEquals((await client.policies.list()).length, 1);
+    });
+  }));

@@ -1,0 +1,85 @@
+/**
+ * The policies of the reference model: a list that is searched and counted at every use.
+ *
+ * @module
+ */
+
+import type { Policy, QueueInfo } from "../format/queue_info.ts";
+import type { QueueSettings } from "../format/settings.ts";
+import type { ModelReply } from "./model_reply.ts";
+
+/** The settings that the random steps limit. */
+type Limited = "partitions" | "maxMessages" | "leaseMs";
+
+export class PoliciesModel {
+  #policies: Policy[] = [];
+  readonly #names: () => string[];
+
+  constructor(names: () => string[]) {
+    this.#names = names;
+  }
+
+  set(policy: Policy): ModelReply {
+    const changed = !this.#policies.some((one) => JSON.stringify(one) === JSON.stringify(policy));
+    this.delete(policy.name);
+    this.#policies.push(policy);
+    return { kind: "policy", changed };
+  }
+
+  delete(name: string): ModelReply {
+    const changed = this.#policies.some((one) => one.name === name);
+    this.#policies = this.#policies.filter((one) => one.name !== name);
+    return { kind: "policy", changed };
+  }
+
+  completed(name: string, given: QueueSettings, chosen: readonly string[]): QueueSettings {
+    const policies = this.#of(name);
+    const valueOf = ([setting, value]: [string, unknown]): [string, unknown] => {
+      if (chosen.includes(setting)) return [setting, value];
+      const hasDefaults = !name.startsWith("flowmq.replies.") &&
+        !(setting === "partitions" && given.autoDelete);
+      const key = setting as Limited;
+      const first = hasDefaults ? policies.find(({ defaults }) => key in defaults) : undefined;
+      const wanted = first?.defaults[key] ?? value as number;
+      const limit = Math.min(...policies.map(({ limits }) => limits[key] ?? Infinity));
+      return [setting, limit < (wanted || Infinity) ? limit : wanted];
+    };
+    return Object.fromEntries(Object.entries(given).map(valueOf)) as unknown as QueueSettings;
+  }
+
+  /** The settings of an existing queue that a repeated creation does not compare. */
+  supplied({ name, settings }: QueueInfo, chosen: readonly string[]): Partial<QueueSettings> {
+    const isSupplied = (setting: string): boolean =>
+      !chosen.includes(setting) &&
+      this.#of(name).some(({ defaults, limits }) => setting in defaults || setting in limits);
+    return Object.fromEntries(Object.entries(settings).filter(([setting]) => isSupplied(setting)));
+  }
+
+  isFull(name: string): boolean {
+    return this.#of(name).some((policy) =>
+      policy.maxQueues > 0 &&
+      this.#names().filter((one) => covers(policy, one)).length >= policy.maxQueues
+    );
+  }
+
+  forbids(name: string, settings: QueueSettings, before?: QueueSettings): boolean {
+    return this.#of(name).flatMap(({ limits }) => Object.entries(limits)).some(([key, limit]) => {
+      const value = settings[key as Limited] || Infinity;
+      return value > limit &&
+        (before === undefined || value > (before[key as Limited] || Infinity));
+    });
+  }
+
+  /** Most specific first. */
+  #of(name: string): Policy[] {
+    const literals = ({ pattern }: Policy) => pattern.split("*").join("").length;
+    return this.#policies.filter((policy) => covers(policy, name))
+      .sort((a, b) => literals(b) - literals(a) || a.name.localeCompare(b.name));
+  }
+}
+
+function covers({ pattern }: Policy, name: string): boolean {
+  const source = pattern.replaceAll(".", "\\.").replaceAll("*", ".*");
+  const alias = name.replace(/^topic:|^flowmq\.replies\.|\.dead$/, "");
+  return [name, alias].some((one) => new RegExp(`^${source}$`).test(one));
+}

@@ -1,0 +1,268 @@
+/**
+ * The policies of the catalog (`docs/design/policies.md`).
+ *
+ * A policy acts when a queue is created, edited or restored, and never changes an existing queue.
+ * Its counts are derived from the catalog, and kept current as entries come and go, so the cost of a
+ * creation does not depend on the number of queues.
+ *
+ * @module
+ */
+
+import type { Policy, PolicyInfo, QueueInfo } from "../format/queue_info.ts";
+import { limitReached, refused, type Reply } from "../format/replies.ts";
+import { isReplyQueue } from "../format/reply_queue.ts";
+import type { QueueSettings } from "../format/settings.ts";
+import { matches } from "../routing/glob.ts";
+import { invariant } from "../structures/invariant.ts";
+import {
+  aliasOf,
+  bySpecificity,
+  formatValue,
+  type LimitName,
+  limitsOf,
+  magnitude,
+  normalPolicy,
+  policyProblem,
+  type SettingName,
+} from "./policy_rules.ts";
+
+export const POLICIES_MAX = 1_000;
+
+/** The memory of a policy, and of each name in its set of exceeding queues. */
+const POLICY_BYTES = 1_000;
+const EXCEEDING_BYTES = 40;
+
+/** The parts of a catalog entry that policies check. */
+type Entry = Pick<QueueInfo, "name" | "settings" | "topic">;
+
+interface Row {
+  readonly policy: Policy;
+  /** The number of catalog entries that it covers, including those being deleted. */
+  queues: number;
+  /** The names of those with a setting above a limit. */
+  readonly exceeding: Set<string>;
+}
+
+const NONE: readonly never[] = [];
+
+export class Policies {
+  readonly #entries: () => Iterable<QueueInfo>;
+  readonly #rows = new Map<string, Row>();
+  /** By the length and then the text of the part of a pattern before its first `*`. */
+  readonly #byPrefix = new Map<number, Map<string, Set<Row>>>();
+  #exceedingCount = 0;
+
+  /** @param entries Lists the queues and topics of the catalog. */
+  constructor(entries: () => Iterable<QueueInfo>) {
+    this.#entries = entries;
+  }
+
+  get memoryBytes(): number {
+    return this.#rows.size * POLICY_BYTES + this.#exceedingCount * EXCEEDING_BYTES;
+  }
+
+  /** All policies, sorted by name. */
+  list(): Policy[] {
+    return Array.from(this.#rows.values(), ({ policy }) => policy)
+      .sort((a, b) => a.name < b.name ? -1 : 1);
+  }
+
+  /** The policies that cover a name, most specific first. */
+  of(name: string): Policy[] {
+    return this.#rowsOf(name).map(({ policy }) => policy);
+  }
+
+  /** A policy with its counts. */
+  info(name: string): PolicyInfo | undefined {
+    const row = this.#rows.get(name);
+    return row && { ...row.policy, queues: row.queues, exceeding: row.exceeding.size };
+  }
+
+  /** The names of the queues with a setting above a limit of a policy, in no particular order. */
+  exceeding(name: string): ReadonlySet<string> {
+    return this.#rows.get(name)?.exceeding ?? new Set();
+  }
+
+  /** Creates or replaces a policy. Idempotent. Takes time linear in the size of the catalog. */
+  set(given: Policy): Reply {
+    const problem = policyProblem(given);
+    if (problem !== undefined) return refused("settingsInvalid", problem);
+    const policy = normalPolicy(given);
+    const before = this.#rows.get(policy.name)?.policy;
+    if (JSON.stringify(before) === JSON.stringify(policy)) {
+      return { kind: "policy", changed: false };
+    }
+    if (before === undefined && this.#rows.size >= POLICIES_MAX) {
+      return limitReached("policies", POLICIES_MAX);
+    }
+    this.delete(policy.name);
+    this.restore(policy);
+    return { kind: "policy", changed: true };
+  }
+
+  /** Idempotent. */
+  delete(name: string): Reply {
+    const row = this.#rows.get(name);
+    if (row === undefined) return { kind: "policy", changed: false };
+    this.#rows.delete(name);
+    this.#exceedingCount -= row.exceeding.size;
+    const prefix = prefixOf(row.policy);
+    const ofLength = this.#byPrefix.get(prefix.length)!;
+    const rows = ofLength.get(prefix)!;
+    rows.delete(row);
+    if (rows.size === 0) ofLength.delete(prefix);
+    if (ofLength.size === 0) this.#byPrefix.delete(prefix.length);
+    return { kind: "policy", changed: true };
+  }
+
+  /** Adds a valid policy. A snapshot has its policies before its queues, so nothing is scanned. */
+  restore(policy: Policy): void {
+    const row = this.#count(policy);
+    this.#rows.set(policy.name, row);
+    this.#exceedingCount += row.exceeding.size;
+    const prefix = prefixOf(policy);
+    const ofLength = this.#byPrefix.get(prefix.length) ?? new Map<string, Set<Row>>();
+    this.#byPrefix.set(prefix.length, ofLength);
+    ofLength.set(prefix, (ofLength.get(prefix) ?? new Set<Row>()).add(row));
+  }
+
+  /** Records that a name was added to the catalog (1) or removed from it (-1). */
+  countEntry(name: string, change: 1 | -1): void {
+    for (const row of this.#rowsOf(name)) row.queues += change;
+  }
+
+  /** Rechecks the limits after the catalog entry of a name was added, changed or removed. */
+  entryChanged(name: string, entry: Entry | undefined): void {
+    for (const { policy, exceeding } of this.#rowsOf(name)) {
+      this.#exceedingCount -= exceeding.size;
+      if (entry !== undefined && exceededLimit(policy, entry) !== undefined) exceeding.add(name);
+      else exceeding.delete(name);
+      this.#exceedingCount += exceeding.size;
+    }
+  }
+
+  /**
+   * The settings of a new queue. Those that the client did not choose get the most specific default,
+   * lowered to the lowest limit.
+   */
+  completed(name: string, given: QueueSettings, chosen: readonly string[] = NONE): QueueSettings {
+    const policies = this.of(name);
+    if (policies.length === 0) return given;
+    const settings = { ...given };
+    // Defaults are meant for work queues: a delay or a rate limit would stall replies.
+    for (const { defaults } of isReplyQueue(name) ? NONE : policies.toReversed()) {
+      Object.assign(settings, defaults);
+    }
+    if (given.autoDelete) settings.partitions = given.partitions;
+    for (const [setting, limit] of policies.flatMap(limitsOf)) {
+      if (magnitude(setting, settings[setting]) > limit) settings[setting] = limit;
+    }
+    return { ...settings, ...pick(given, chosen) };
+  }
+
+  /**
+   * The settings to compare with an existing queue when its creation is repeated. Where a policy
+   * may have supplied a value, any value matches, so that it does not matter which came first.
+   */
+  tolerated(
+    existing: Entry,
+    given: QueueSettings,
+    chosen: readonly string[] = NONE,
+  ): QueueSettings {
+    const supplied = this.of(existing.name)
+      .flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }))
+      .filter((setting) => !chosen.includes(setting));
+    return supplied.length === 0 ? given : { ...given, ...pick(existing.settings, supplied) };
+  }
+
+  /**
+   * Checks an entry against all policies that cover it.
+   *
+   * @param current The settings of the entry that it changes or replaces, if any. A value above a
+   *   limit may then stay or decrease.
+   */
+  rejection(entry: Entry, current: QueueSettings | undefined): Reply | undefined {
+    for (const { policy, queues } of this.#rowsOf(entry.name)) {
+      const subject = `Policy "${policy.name}"`;
+      const setting = exceededLimit(policy, entry, current);
+      if (setting !== undefined) {
+        return refused(
+          "policyViolation",
+          `${subject} limits ${setting} of ${JSON.stringify(entry.name)} to ` +
+            `${policy.limits[setting]}: requested value is ` +
+            `${formatValue(setting, entry.settings[setting])}. Lower it, or change the policy`,
+        );
+      }
+      if (current === undefined && policy.maxQueues > 0 && queues >= policy.maxQueues) {
+        return refused(
+          "policyViolation",
+          `${subject} has reached its limit of ${policy.maxQueues} queues and topics, so ` +
+            `${JSON.stringify(entry.name)} cannot be created. Delete one, or change the policy`,
+        );
+      }
+    }
+    return undefined;
+  }
+
+  checkInvariants(): void {
+    let exceedingCount = 0;
+    for (const { policy, queues, exceeding } of this.#rows.values()) {
+      const counted = this.#count(policy);
+      invariant(queues === counted.queues, "A policy counts the entries that it covers");
+      invariant(
+        exceeding.symmetricDifference(counted.exceeding).size === 0,
+        "A policy lists the entries that exceed it",
+      );
+      exceedingCount += exceeding.size;
+    }
+    invariant(exceedingCount === this.#exceedingCount, "Exceeding entries are counted");
+  }
+
+  #count(policy: Policy): Row {
+    const row: Row = { policy, queues: 0, exceeding: new Set() };
+    const prefix = prefixOf(policy);
+    for (const entry of this.#entries()) {
+      const { name } = entry;
+      // An alias is a part of its name, so this cheap test rules out most entries.
+      if (!name.includes(prefix)) continue;
+      if (!matches(policy.pattern, name) && !matches(policy.pattern, aliasOf(name))) continue;
+      row.queues++;
+      if (exceededLimit(policy, entry) !== undefined) row.exceeding.add(name);
+    }
+    return row;
+  }
+
+  #rowsOf(name: string): readonly Row[] {
+    if (this.#rows.size === 0) return NONE;
+    const found = new Set<Row>();
+    for (const text of new Set([name, aliasOf(name)])) {
+      for (const [length, ofLength] of this.#byPrefix) {
+        for (const row of ofLength.get(text.slice(0, length)) ?? NONE) {
+          if (matches(row.policy.pattern, text)) found.add(row);
+        }
+      }
+    }
+    return [...found].sort((a, b) => bySpecificity(a.policy, b.policy));
+  }
+}
+
+function prefixOf({ pattern }: Policy): string {
+  return pattern.split("*", 1)[0]!;
+}
+
+/** The first setting that is above its limit, and above its `current` value. */
+function exceededLimit(
+  policy: Policy,
+  { settings, topic }: Entry,
+  current?: QueueSettings,
+): LimitName | undefined {
+  if (topic !== undefined) return undefined;
+  return limitsOf(policy).find(([name, limit]) =>
+    magnitude(name, settings[name]) > Math.max(limit, current ? magnitude(name, current[name]) : 0)
+  )?.[0];
+}
+
+function pick(settings: QueueSettings, names: readonly string[]): Partial<QueueSettings> {
+  const known = names.filter((name): name is SettingName => Object.hasOwn(settings, name));
+  return Object.fromEntries(known.map((name) => [name, settings[name]]));
+}

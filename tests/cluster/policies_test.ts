@@ -1,0 +1,137 @@
+import { assertEquals, assertMatch, assertObjectMatch, assertRejects } from "@std/assert";
+import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
+import { until } from "../waiting.ts";
+import { AmqpCluster } from "./amqp_cluster.ts";
+import { HttpNode } from "./http_port.ts";
+import { requestJson, sqs } from "./sqs_client.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+async function assertFails(code: ErrorCode, call: () => Promise<unknown>): Promise<void> {
+  assertEquals((await assertRejects(call, FlowMQError)).code, code);
+}
+
+async function settingsOf(client: Client, queue: string): Promise<Record<string, unknown>> {
+  return { ...(await client.queue(queue).info()).settings };
+}
+
+/** Dead-letters a new message of a queue. */
+async function deadLetter(client: Client, queue: string): Promise<void> {
+  await client.queue(queue).publish("poison");
+  await using consumer = await client.queue(queue).consume();
+  for await (const delivery of consumer) return void await delivery.reject();
+}
+
+Deno.test("a tenant cannot exceed, change or look beyond its policies", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using admin = await cluster.connect();
+  await admin.users.add("admin", ["admin"]);
+  const logIn = async (user: string, ...allow: string[]) =>
+    await cluster.connect(1, "test", { token: (await admin.users.add(user, allow)).token });
+  await using shop = await logIn("shop", "manage=shop.*", "publish=shop.*");
+  await using sender = await logIn("sender", "publish=shop.*");
+  await admin.policies.set("shop", { pattern: "shop.*", limits: { maxMessages: 9 }, maxQueues: 2 });
+  await admin.policies.set("secret", { pattern: "secret.*" });
+
+  await shop.queue("shop.auto").publish("x");
+  assertObjectMatch(await settingsOf(shop, "shop.auto"), { maxMessages: 9 });
+  const { id } = await shop.ensureQueue("shop.jobs", { leaseMs: 500 });
+  for (const client of [shop, sender]) {
+    assertObjectMatch(await client.createQueue("shop.jobs", { leaseMs: 500 }), { id, revision: 0 });
+  }
+  const violations = [
+    () => shop.ensureQueue("shop.jobs", { maxMessages: 0 }),
+    () => shop.createQueue("shop.more", { temporary: true }),
+    () => shop.queue("shop.more").publish("x"),
+    () => shop.queue("shop.jobs").request("x"),
+  ];
+  for (const call of violations) await assertFails(ErrorCode.policyViolation, call);
+  await assertFails(ErrorCode.permissionDenied, () => shop.policies.delete("shop"));
+  await assertFails(ErrorCode.policyNotFound, () => shop.policies.info("secret"));
+  assertEquals((await shop.policies.list()).map(({ name, queues }) => [name, queues]), [[
+    "shop",
+    2,
+  ]]);
+});
+
+Deno.test("a policy limits an automatically created dead-letter queue", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.policies.set("jobs", { pattern: "jobs", limits: { maxMessages: 10 } });
+  await deadLetter(client, "jobs");
+  await until(
+    "the dead-letter queue exists",
+    async () => (await client.policies.info("jobs")).queues === 2,
+  );
+  assertObjectMatch(await settingsOf(client, "jobs.dead"), { maxMessages: 10 });
+});
+
+Deno.test("a dead letter waits while a policy forbids its queue, and the error names it", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.policies.set("tight", { pattern: "*", maxQueues: 1 });
+  await deadLetter(client, "jobs");
+  const incoming = () => client.queue("jobs.dead").incoming({ limit: 0 });
+  await until("the transfer fails", async () => (await incoming()).obstacle !== undefined);
+  assertMatch((await incoming()).obstacle!, /Policy "tight" has reached its limit of 1/);
+  await client.policies.delete("tight");
+  await until("the dead letter arrives", async () => (await incoming()).count === 0);
+  assertEquals((await client.queue("jobs.dead").info()).ready, 1);
+});
+
+Deno.test("policies.set() rejects a misspelled field, and accepts its own result", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const misspelled = { pattern: "*", limit: { maxMessages: 1 } };
+  await assertRejects(() => client.policies.set("all", misspelled), TypeError, 'no field "limit"');
+  const policy = await client.policies.set("all", { pattern: "*", limits: { maxMessages: 1 } });
+  assertEquals(await client.policies.set("all", policy), { ...policy, changed: false });
+});
+
+Deno.test("an AMQP declaration gets the values of a policy, and cannot exceed it", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using client = await amqp.cluster.connect();
+  const limits = { maxReady: 10, maxDeliveries: 5 };
+  await client.policies.set("all", {
+    pattern: "*",
+    defaults: { ttlMs: 9_000 },
+    limits,
+    maxQueues: 2,
+  });
+  const channel = await amqp.channel();
+  await channel.assertQueue("jobs");
+  await channel.assertQueue("jobs");
+  assertObjectMatch(await settingsOf(client, "jobs"), { ttlMs: 9_000, ...limits });
+  const connection = await amqp.connect();
+  const open = async () => (await connection.createChannel()).on("error", () => {});
+  const tooLong = async () => await (await open()).assertQueue("long", { maxLength: 11 });
+  assertMatch((await assertRejects(tooLong, Error)).message, /406.*Policy "all" limits maxReady/);
+  await (await open()).assertQueue("", { exclusive: true });
+  const tooMany = async () => await (await open()).assertExchange("events", "topic");
+  assertMatch((await assertRejects(tooMany, Error)).message, /406.*Policy "all" has reached/);
+});
+
+Deno.test("an SQS queue gets the values of a policy, and cannot exceed it", async () => {
+  await using node = await HttpNode.start();
+  const { url } = node;
+  const policy = { pattern: "*", limits: { ttlMs: 60_000 }, maxQueues: 1 };
+  const headers = { "content-type": "application/json" };
+  const init = { method: "PUT", headers, body: JSON.stringify(policy) };
+  assertObjectMatch(await (await fetch(`${url}/v1/policies/all`, init)).json(), policy);
+  const { QueueUrl } = await sqs(url, "CreateQueue", { QueueName: "jobs" });
+  assertEquals(await sqs(url, "CreateQueue", { QueueName: "jobs" }), { QueueUrl });
+  const read = { QueueUrl, AttributeNames: ["MessageRetentionPeriod"] };
+  assertEquals(await sqs(url, "GetQueueAttributes", read), {
+    Attributes: { MessageRetentionPeriod: "60" },
+  });
+  const requests = {
+    SetQueueAttributes: { QueueUrl, Attributes: { MessageRetentionPeriod: "61" } },
+    CreateQueue: { QueueName: "more" },
+  };
+  for (const [action, input] of Object.entries(requests)) {
+    const { status, body } = await requestJson(url, action, input);
+    assertEquals([status, body["__type"]], [403, "com.amazonaws.sqs#OverLimit"]);
+    assertMatch(String(body["message"]), /Policy "all"/);
+  }
+  const metrics = await (await fetch(`${url}/metrics`)).text();
+  assertMatch(metrics, /^flowmq_policy_queues\{policy="all"\} 1$/m);
+});
