@@ -22,8 +22,10 @@ export function jobMemoryProblems(shard: number, memory?: JobMemory): JobMemoryP
   const { completed, other, customIds } = memory;
   const problems: JobMemoryProblem[] = [];
   if (isNearlyFull(completed)) {
-    const isFull = completed.bytes >= completed.bytesMax;
-    const effect = isFull
+    const isFull = !completed.hasBackpressure && completed.bytes >= completed.bytesMax;
+    const effect = completed.hasBackpressure
+      ? "The publishers of the largest queues wait when it fills, unless --memory-limit is raised."
+      : isFull
       ? "Acks fail in its queues that keep job records."
       : "When it is full, acks fail in its queues that keep job records.";
     problems.push({

@@ -152,7 +152,9 @@ export {
   isPendingJob,
   type JobSettings,
   jobSettingsOf,
+  type LocatedJob,
 } from "./format/job_status.ts";
+export type { StoredResult } from "./format/job_record.ts";
 export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
 export { ANY_JOB } from "./features/job_table.ts";
 export { batchBytes, type MemoryCost, ROW_BYTES } from "./memory/memory_costs.ts";

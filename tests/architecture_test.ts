@@ -49,6 +49,7 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
  * format that another folder defines.
  */
 const constants = new Set([
+  "ARRIVED_RESULTS_AT",
   "CANCELED_REQUEST",
   "CANCELLATION_BOUNDS",
   "COMMAND_BOUNDS",

@@ -43,11 +43,13 @@ export * from "./commands/request_headers.ts";
 export * from "./commands/schedule_codec.ts";
 export {
   checkSettleCommand,
+  decodeSettle,
   encodeSettle,
   encodeSettleFrame,
   encodeSettleGroup,
   hasResults,
   isReturn,
+  partitionIdsOf,
 } from "./commands/settle_codec.ts";
 export * from "./peers/repair_messages.ts";
 export * from "./peers/snapshot_messages.ts";

@@ -10,9 +10,12 @@
 import {
   batchBytes,
   type Command,
+  hasFeature,
+  type JobMemory,
   type MemoryCost,
   type QueueMemory,
   ROW_BYTES,
+  type SettleCommand,
   type TableUse,
 } from "../../queue/mod.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
@@ -36,6 +39,9 @@ const PREFETCH_MIN = 16;
 const LARGEST_COUNT = 5;
 const LARGE_BYTES = 1 << 20;
 const LARGEST_CACHE_MS = 500;
+
+/** A result of this size takes about as much of the log as an ack without one. */
+const SMALL_RESULT_BYTES = 128;
 
 const STILL_CONSUMED = "Existing messages can still be consumed";
 
@@ -74,6 +80,26 @@ export class Backpressure {
     const message =
       `The ${subject} nearly full: publishes are rejected until space is freed. ${STILL_CONSUMED}`;
     return { reason: "diskFull", message };
+  }
+
+  /** Why an ack must wait while the disks are full: its results would store more than it frees. */
+  resultsRejection({ partitionId, results = [] }: SettleCommand): string | undefined {
+    const { machine } = this.#shard;
+    const partition = machine.partition(partitionId);
+    if (partition?.results === undefined || !hasFeature(machine.level, "storedResults")) {
+      return undefined;
+    }
+    const { published, bytesPublished } = partition.stats();
+    const bytesMax = Math.max(SMALL_RESULT_BYTES, bytesPublished / Math.max(1, published));
+    const bytes = results.reduce((sum, { length }) => sum + length, 0);
+    if (bytes <= results.length * bytesMax) return undefined;
+    return `The disks are nearly full, and cannot store the results of queue "${partition.identity.queueName}". ` +
+      "Free disk space, or lower its resultTtlMs or maxResults";
+  }
+
+  /** The memory for job records, with the limit that applies to it. */
+  jobMemory(): JobMemory | undefined {
+    return this.#shard.machine.jobMemory(this.#host.capacity.smallestMemory.stateBytesMax);
   }
 
   /** The memory that a batch may add to a partition. */

@@ -75,11 +75,11 @@ export function withMemoryShortage(
 
 /** Adds the shard's memory for job records to the first partition that depends on it. */
 export function withJobMemory(
-  { machine, authorizer }: Shard,
+  { machine, authorizer, backpressure }: Shard,
   caller: ClientLink,
   found: PartitionInspection[],
 ): PartitionInspection[] {
-  const memory = machine.jobMemory();
+  const memory = backpressure.jobMemory();
   if (memory === undefined) return found;
   const first = found.find(({ partitionId }) =>
     machine.partition(partitionId)?.identity.settings.resultTtlMs

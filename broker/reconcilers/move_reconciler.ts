@@ -1,8 +1,8 @@
 /**
  * Moves partitions to other shards (`docs/design/moving.md`).
  *
- * While a partition is in use, the reconciler copies its messages to the new shard until few are
- * left. It then closes the partition, and copies the remaining messages and the rest of its state.
+ * While a partition is in use, the reconciler copies its messages and job results to the new shard
+ * until few are left. It then closes the partition, and copies those and the rest of its state.
  * From then on the new shard owns the partition, and the reconciler records that in the catalog and
  * in this shard.
  *
@@ -27,7 +27,7 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Reconciler } from "./reconciler.ts";
-import { packMessages, packState } from "./packed_partition.ts";
+import { packMessages, packResults, packState } from "./packed_partition.ts";
 
 /** The maximum number of messages per round of copying. */
 const ROUND_COUNT_MAX = 4_096;
@@ -134,7 +134,9 @@ class Move {
    * shard.
    */
   #copiedTo = 0;
-  /** The revision of the move that `#copiedTo` refers to. */
+  /** The same for job results, as an entry index, and about how many bytes of them were copied. */
+  #results = { copiedTo: 0, bytes: 0 };
+  /** The revision of the move that the progress refers to. */
   #revision = 0;
 
   constructor(
@@ -170,8 +172,9 @@ class Move {
     if (partition === undefined) return 0;
     const { ready, leased, delayed, published, bytesPublished } = partition.stats();
     const count = ready + leased + delayed + (partition.history?.replayable ?? 0);
-    return (1 - this.#copiedFraction) * count *
-      (RECORD_BYTES + bytesPublished / Math.max(1, published));
+    const resultBytes = Math.max(0, (partition.results?.storedBytes ?? 0) - this.#results.bytes);
+    return resultBytes + (1 - this.#copiedFraction) * count *
+        (RECORD_BYTES + bytesPublished / Math.max(1, published));
   }
 
   /** The fraction of the messages that have been copied to the new shard. */
@@ -192,7 +195,7 @@ class Move {
     const { partitionId } = this;
     // Reset the progress: since the last attempt, the partition may have moved away and back, and
     // begun another move.
-    this.#copiedTo = 0;
+    this.#resetProgress();
     const { queueName, isClosed } = this.#move;
     if (!isClosed) {
       // Find the stuck outbox lanes now, so that they do not delay the move while the partition is
@@ -239,13 +242,36 @@ class Move {
     }
   }
 
-  /** Copies the next messages. Returns whether none are left. */
+  #resetProgress(): void {
+    this.#copiedTo = 0;
+    this.#results = { copiedTo: 0, bytes: 0 };
+  }
+
+  /** Copies the next messages and results. Returns whether none are left. */
   async #copy(): Promise<boolean> {
-    const { shard, revision } = this.#move;
+    const move = this.#move;
     // The move may have been canceled and another one started. Start over: the new shard's response
     // gives the actual progress.
-    if (revision !== this.#revision) this.#copiedTo = 0;
-    this.#revision = revision;
+    if (move.revision !== this.#revision) this.#resetProgress();
+    this.#revision = move.revision;
+    const hasAllMessages = await this.#copyMessages(move);
+    return await this.#copyResults(move) && hasAllMessages;
+  }
+
+  async #copyResults({ shard, revision }: PartitionMove): Promise<boolean> {
+    const after = this.#results.copiedTo;
+    const results = this.#partition?.results?.storedResults(after) ?? [];
+    const target = { partitionId: this.partitionId, revision, after };
+    const packed = packResults(this.#shard, results, target);
+    if (packed === undefined) return true;
+    const { isThere, copiedTo } = await this.#client.arrive(shard, packed.command);
+    if (isThere) return true;
+    this.#results = { copiedTo, bytes: this.#results.bytes + packed.command.length };
+    this.#onProgress();
+    return packed.isAll && copiedTo === packed.end;
+  }
+
+  async #copyMessages({ shard, revision }: PartitionMove): Promise<boolean> {
     const after = this.#copiedTo;
     // The progress of an earlier leader is unknown, so probe with a single message.
     const countMax = after === 0 ? 1 : ROUND_COUNT_MAX;

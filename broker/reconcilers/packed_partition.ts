@@ -1,16 +1,17 @@
 /**
- * Encodes a partition's messages and state as commands for another shard's log, for a move or a
- * restore.
+ * Encodes a partition's messages, job results and state as commands for another shard's log, for a
+ * move or a restore.
  *
  * @module
  */
 
-import type { MessageLocation, ShardMachine, SnapshotPart } from "../../queue/mod.ts";
+import type { MessageLocation, ShardMachine, SnapshotPart, StoredResult } from "../../queue/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
 import {
   type ArriveStateHead,
   COMMAND_BOUNDS,
   encodeArriveMessages,
+  encodeArriveResults,
   encodeArriveState,
   encodePart,
   endedRecord,
@@ -24,6 +25,10 @@ import { publishedAtMs } from "../time/published_at.ts";
 /** The size limits of one round of copying. */
 const ROUND_BYTES_MAX = 1 << 20;
 const ROUND_COMMANDS_MAX = 64;
+
+/** One round of results reads about this much at most, because their entries may be much larger. */
+const READ_BYTES_MAX = 4 << 20;
+const READ_ENTRIES_MAX = 1_024;
 
 /**
  * The messages in a command have consecutive offsets. A gap up to this size is padded with empty
@@ -101,6 +106,51 @@ export function packMessages(
     after = next;
   }
   return { commands, count: at, end: after };
+}
+
+export interface PackedResults {
+  readonly command: Uint8Array;
+  /** All needed results below this entry index are in this command or earlier ones. */
+  readonly end: number;
+  /** Whether no result is left. */
+  readonly isAll: boolean;
+}
+
+/**
+ * Encodes the results of as many whole entries as fit into one round; `undefined` if there are none.
+ *
+ * @param target Its `after` is an entry index.
+ */
+export function packResults(
+  source: Pick<MessageSource, "entry">,
+  results: Iterable<StoredResult>,
+  { partitionId, revision, after }: PackedTarget,
+): PackedResults | undefined {
+  const pieces: Uint8Array[] = [];
+  let entry: Entry | undefined;
+  let [bytes, readBytes, entries] = [0, 0, 0];
+  let isAll = true;
+  for (const { entryIndex, position, length } of results) {
+    if (entry?.index !== entryIndex) {
+      isAll = bytes < ROUND_BYTES_MAX && readBytes < READ_BYTES_MAX && entries++ < READ_ENTRIES_MAX;
+      if (!isAll) break;
+      const next = source.entry(entryIndex);
+      // A large entry goes alone, so that no command is much larger than the acks that it copies.
+      isAll = entry === undefined || next.data.length <= ROUND_BYTES_MAX;
+      if (!isAll) break;
+      entry = next;
+      readBytes += entry.data.length;
+    }
+    pieces.push(entry.data.subarray(position, position + length));
+    bytes += length;
+  }
+  if (entry === undefined) return undefined;
+  const end = entry.index + 1;
+  return {
+    command: encodeArriveResults({ partitionId, revision, after, end }, pieces),
+    end,
+    isAll,
+  };
 }
 
 function addUnchanged(

@@ -21,7 +21,7 @@ import {
 import type { jobBatchRequests } from "../../wire/messages/job_batch_messages.ts";
 import { type Applied, rejectOutcome, rejectShortage } from "../clients/responses.ts";
 import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "../inspection/incoming.ts";
-import { withDates } from "./job_requests.ts";
+import { JobReader } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
@@ -198,12 +198,13 @@ function listBatchMembers(call: ShardCall, request: RequestOf<"listBatchMembers"
     const view = machine.partition(partitionId)!;
     const countMax = Math.max(1, Math.min(limit, PAGE_COUNT_MAX));
     const members: FoundJob[] = [];
+    const reader = new JobReader(call.shard);
     let bytes = 0;
     for (const offset of offsets) {
-      if (members.length >= countMax || bytes >= PAGE_BYTES_SOFT) {
+      if (members.length >= countMax || bytes >= PAGE_BYTES_SOFT || reader.isExhausted) {
         return call.respond({ kind: "memberList", members, nextOffset: offset });
       }
-      const member = withDates(call, view.messageStatus(offset));
+      const member = reader.read(view.messageStatus(offset));
       const { result, error = "", progress = "" } = member;
       bytes += (result?.length ?? 0) + utf8Length(error) + utf8Length(progress);
       members.push(member);

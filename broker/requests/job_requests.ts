@@ -4,9 +4,16 @@
  * @module
  */
 
-import { type FoundJob, isPendingJob } from "../../queue/mod.ts";
+import {
+  type FoundJob,
+  isPendingJob,
+  type LocatedJob,
+  type StoredResult,
+} from "../../queue/mod.ts";
 import { COMMAND_BOUNDS, type RequestOf, utf8Length } from "../../wire/mod.ts";
 import type { jobRequests } from "../../wire/messages/job_messages.ts";
+import type { Entry } from "../../raft/mod.ts";
+import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 
@@ -34,7 +41,7 @@ export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
 function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob">): void {
   const { link, shard } = call;
   const { partitionId, waitMs = 0 } = request;
-  const find = (): FoundJob | undefined => {
+  const find = (): LocatedJob | undefined => {
     const partition = shard.machine.partition(partitionId);
     return request.kind === "findJob"
       ? partition?.job(request.offset, request.home)
@@ -58,24 +65,51 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
   });
 }
 
-function respond(call: ShardCall, partitionId: number, job: FoundJob | undefined): void {
+function respond(call: ShardCall, partitionId: number, job: LocatedJob | undefined): void {
   const { shard } = call;
   if (job === undefined) {
     return shard.machine.locationOf(partitionId) === undefined
       ? call.reject("partitionNotFound", `Partition ${partitionId} not found in this shard`)
       : call.reject("overloaded", `Partition ${partitionId} is moving to another shard`);
   }
-  call.respond({ kind: "jobFound", ...withDates(call, job) });
+  call.respond({ kind: "jobFound", ...new JobReader(call.shard).read(job) });
 }
 
-/** Converts the log times of a job to dates. */
-export function withDates({ shard }: ShardCall, job: FoundJob): FoundJob {
-  const { dueAtMs, finishedAtMs } = job;
-  return {
-    ...job,
-    ...(dueAtMs === undefined ? {} : { dueAtMs: shard.dateOf(dueAtMs) }),
-    ...(finishedAtMs === undefined ? {} : { finishedAtMs: shard.dateOf(finishedAtMs) }),
-  };
+/** A response reads about this much of the log at most, because reads block the shard. */
+const READ_BYTES_MAX = 8 << 20;
+
+/** Prepares jobs for one response: reads their results, and converts their log times to dates. */
+export class JobReader {
+  readonly #shard: Pick<Shard, "entry" | "dateOf">;
+  #entry: Entry | undefined;
+  #readBytes = 0;
+
+  constructor(shard: Pick<Shard, "entry" | "dateOf">) {
+    this.#shard = shard;
+  }
+
+  /** Whether a page of jobs should end. */
+  get isExhausted(): boolean {
+    return this.#readBytes >= READ_BYTES_MAX;
+  }
+
+  read({ storedResult, ...job }: LocatedJob): FoundJob {
+    const { dueAtMs, finishedAtMs } = job;
+    return {
+      ...job,
+      ...(storedResult && { result: this.#resultAt(storedResult) }),
+      ...(dueAtMs === undefined ? {} : { dueAtMs: this.#shard.dateOf(dueAtMs) }),
+      ...(finishedAtMs === undefined ? {} : { finishedAtMs: this.#shard.dateOf(finishedAtMs) }),
+    };
+  }
+
+  #resultAt({ entryIndex, position, length }: StoredResult): Uint8Array {
+    if (this.#entry?.index !== entryIndex) {
+      this.#entry = this.#shard.entry(entryIndex);
+      this.#readBytes += this.#entry.data.length;
+    }
+    return this.#entry.data.subarray(position, position + length);
+  }
 }
 
 function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): void {

@@ -11,6 +11,7 @@ import {
   checkSettleAndPublish,
   checkSettleCommand,
   commandPartitionId,
+  decodeSettle,
   encodePublished,
   encodeSettled,
   failsWhenFull,
@@ -163,6 +164,10 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   checkSettleCommand(frame.payload);
   if (!hasFeature(shard.machine.level, "jobRecords") && hasResults(frame.payload)) {
     return rejectUnsupported(link, frame, shard, "jobRecords");
+  }
+  if (hasResults(frame.payload) && shard.backpressure.diskShortage !== undefined) {
+    const message = shard.backpressure.resultsRejection(decodeSettle(frame.payload));
+    if (message !== undefined) return rejectRequest(link, frame, "jobRecordsFull", message);
   }
   if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
     // Older versions support neither sessionless leases nor releasing a message without a failed

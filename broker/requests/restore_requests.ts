@@ -30,7 +30,7 @@ import { firstIds } from "../restore/first_ids.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
 import { changeUsers } from "./access_requests.ts";
 import type { Declarations } from "./declaration.ts";
-import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
+import { featureLevelMessage, rejectUnsupported, type ShardCall } from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
@@ -168,7 +168,10 @@ function restorePartition(
 ): void {
   const { link, frame, shard } = call;
   const command = decodeCommand(arrival);
-  if (command.kind !== "arriveMessages" && command.kind !== "arriveState") {
+  if (
+    command.kind !== "arriveMessages" && command.kind !== "arriveResults" &&
+    command.kind !== "arriveState"
+  ) {
     return call.reject(
       "invalidArgument",
       `Command ${command.kind} is not valid in a partition restore`,
@@ -177,6 +180,9 @@ function restorePartition(
   if (!hasFeature(shard.machine.level, "restores")) {
     return call.reject("overloaded", featureLevelMessage(FEATURES.restores, shard));
   }
+  if (command.kind === "arriveResults" && !hasFeature(shard.machine.level, "storedResults")) {
+    return rejectUnsupported(link, frame, shard, "storedResults");
+  }
   if (shard.full) return rejectOverloaded(link, frame);
   // The dry run needs the restore commands that earlier leaders committed, and a new leader has
   // applied them only once its term has begun.
@@ -184,7 +190,7 @@ function restorePartition(
     return call.reject("overloaded", "The shard's new leader is not ready yet");
   }
   if (command.kind === "arriveMessages") checkArriveMessages(arrival);
-  const result = command.kind === "arriveMessages" ? "fits" : dryRun(link, shard.machine, command);
+  const result = command.kind === "arriveState" ? dryRun(link, shard.machine, command) : "fits";
   if (result === "behind") {
     return call.reject("overloaded", "Earlier parts of this partition have not arrived yet");
   }

@@ -2,8 +2,8 @@
  * Restores a backup into a cluster (`docs/design/backups.md`).
  *
  * First the backup's state is quiesced: all leases are released, and messages in transit arrive.
- * Each partition then enters the cluster as in a move between shards: its messages as they are read
- * from the file, and its state last, so that its timers resume from there. No queue is usable until
+ * Each partition then enters the cluster as in a move between shards: its messages and job results as
+ * they are read from the file, and its state last, so that its timers resume from there. No queue is usable until
  * all are restored.
  *
  * @module
@@ -14,12 +14,13 @@ import type {
   Policy,
   QueueInfo,
   ShardMachine,
+  StoredResult,
   StoredUser,
 } from "../../queue/mod.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
-import { commandPartitionId } from "../../wire/mod.ts";
-import { packMessages, packState } from "../reconcilers/packed_partition.ts";
+import { partitionIdsOf } from "../../wire/mod.ts";
+import { packMessages, packResults, packState } from "../reconcilers/packed_partition.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { RestoreScope } from "./restore_scope.ts";
 import type { RestoringCluster } from "./restoring_cluster.ts";
@@ -52,6 +53,8 @@ interface PartitionRestore {
   readonly partition: PartitionInfo;
   /** All retained messages below this offset have been copied to the cluster. */
   copiedTo: number;
+  /** The same for job results, as an entry index in the backup. */
+  resultsTo: number;
 }
 
 /** The maximum number of concurrent requests. Most are small, and wait on disk syncs. */
@@ -143,7 +146,14 @@ export class Restorer {
         for (const { id: savedId, number, shard } of saved.partitions) {
           const from = this.#shards[shard]!;
           const partition = queue.partitions[number]!;
-          this.#partitions[shard]!.set(savedId, { from, savedId, queue, partition, copiedTo: 0 });
+          this.#partitions[shard]!.set(savedId, {
+            from,
+            savedId,
+            queue,
+            partition,
+            copiedTo: 0,
+            resultsTo: 0,
+          });
         }
       },
     );
@@ -151,14 +161,14 @@ export class Restorer {
     for await (const { shard, entries } of this.#backup.entries()) {
       this.#shards[shard]!.read(entries);
       for (const entry of entries) this.#transfers.retainIfNeeded(shard, entry);
-      const ids = new Set(entries.map(({ data }) => commandPartitionId(data)));
+      const ids = new Set(entries.flatMap(({ data }) => partitionIdsOf(data)));
       const restores = [...ids].flatMap((id) => this.#partitions[shard]!.get(id) ?? []);
       const lastIndex = entries.at(-1)?.index ?? 0;
       // Memory use stays bounded: together, these partitions send at most one block of messages.
-      await forEachConcurrently(
-        restores,
-        (progress) => this.#sendMessages(cluster, progress, lastIndex),
-      );
+      await forEachConcurrently(restores, async (progress) => {
+        await this.#sendMessages(cluster, progress, lastIndex);
+        await this.#sendResults(cluster, progress, lastIndex);
+      });
     }
     this.#completeTransfers(scope);
     const all = this.#partitions.flatMap((restores) => [...restores.values()]);
@@ -225,6 +235,32 @@ export class Restorer {
       }
       if (progress.copiedTo !== packed.end) throw new InterruptedError(progress.queue.name);
       this.arrived += packed.count;
+    }
+  }
+
+  /** Sends a partition's job results from entries up to `lastIndex`. */
+  async #sendResults(
+    cluster: RestoringCluster,
+    progress: PartitionRestore,
+    lastIndex: number,
+  ): Promise<void> {
+    const { from, savedId, partition: { id: partitionId, shard } } = progress;
+    function* loaded(): Generator<StoredResult> {
+      const { results } = from.machine.partition(savedId)!;
+      for (const result of results?.storedResults(progress.resultsTo) ?? []) {
+        if (result.entryIndex > lastIndex) return;
+        yield result;
+      }
+    }
+    for (;;) {
+      const packed = packResults(from, loaded(), {
+        partitionId,
+        revision: 0,
+        after: progress.resultsTo,
+      });
+      if (packed === undefined) return;
+      progress.resultsTo = (await cluster.restorePartition(shard, packed.command)).copiedTo;
+      if (progress.resultsTo !== packed.end) throw new InterruptedError(progress.queue.name);
     }
   }
 

@@ -67,13 +67,16 @@ export class ScratchCluster implements RestoringCluster {
   async restorePartition(shard: number, arrival: Uint8Array): Promise<ArrivalProgress> {
     const target = this.shards[shard]!;
     const command = decodeCommand(arrival);
-    if (command.kind !== "arriveMessages" && command.kind !== "arriveState") {
+    if (
+      command.kind !== "arriveMessages" && command.kind !== "arriveResults" &&
+      command.kind !== "arriveState"
+    ) {
       throw new TypeError(`Command ${command.kind} is not valid in a partition restore`);
     }
     const { partitionId } = command;
     const queue = this.#queueNames.get(partitionId);
     if (command.kind === "arriveMessages") checkArriveMessages(arrival);
-    else {
+    else if (command.kind === "arriveState") {
       const result = this.#dryRuns
         .getOrInsertComputed(partitionId, () => new RestoreDryRun(target.machine, partitionId))
         .try(command);

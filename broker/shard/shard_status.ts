@@ -28,7 +28,7 @@ export const UNOPENED: Omit<ShardStatus, "id"> = {
 /** The status of a shard that runs in this thread. */
 export function statusOf(
   shard: Shard,
-  jobMemory: JobMemory | undefined = shard.machine.jobMemory(),
+  jobMemory: JobMemory | undefined = shard.backpressure.jobMemory(),
 ): ShardStatus {
   const status = shard.status();
   const { largestQueues } = shard.backpressure;

@@ -346,7 +346,7 @@ class ShardThread {
     const atMs = this.#runtime.clock.monotonic();
     const last = this.#jobMemories.get(shard);
     if (last !== undefined && atMs - last.atMs < JOB_MEMORY_MS) return last.memory;
-    const memory = shard.machine.jobMemory();
+    const memory = shard.backpressure.jobMemory();
     if (memory !== undefined) this.#jobMemories.set(shard, { memory, atMs });
     return memory;
   }

@@ -110,6 +110,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "maxResultBytes",
     show: (bytes) => `max result size ${formatBytes(bytes)}`,
   },
+  maxResults: {
+    flag: "maxResults",
+    show: (count) => count === 0 ? "any number of results" : `the last ${count} results`,
+  },
   delayMs: { flag: "delay", show: (ms) => `delay ${formatMs(ms)}` },
   ratePerSecond: {
     flag: "rate",

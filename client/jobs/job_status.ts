@@ -191,8 +191,8 @@ export async function statusOf<Result>(
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", target);
     throw new FlowMQError(
       `Job ${id} has finished, but has no record: the record expired after the queue's ` +
-        `resultTtlMs of ${found.resultTtlMs} ms, the job finished before the queue kept records, ` +
-        "or it was a discarded duplicate",
+        `resultTtlMs of ${found.resultTtlMs} ms or beyond its maxResults, the job finished ` +
+        "before the queue kept records, or it was a discarded duplicate",
       { code: ErrorCode.jobRecordExpired },
     );
   }

@@ -81,6 +81,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   historyMs: { group: "memory", name: "History" },
   resultTtlMs: { group: "memory", name: "Keep job results" },
   resultBytesMax: { group: "memory", name: "Max result size" },
+  maxResults: { group: "memory", name: "Max results" },
   purgeDeduplication: { group: "memory", name: "Purge resets deduplication" },
   removeUnusedMs: { group: "memory", name: "Delete when unused" },
   autoDelete: { group: "memory", name: "Delete with the last consumer" },
@@ -169,7 +170,8 @@ export function dataLossWarnings(
       "Older history will be deleted, and messages that were acked in that period can no longer be replayed.",
     );
   }
-  if (next.resultTtlMs < now.resultTtlMs) {
+  const keepsFewer = (next.maxResults || Infinity) < (now.maxResults || Infinity);
+  if (next.resultTtlMs < now.resultTtlMs || keepsFewer && now.resultTtlMs > 0) {
     losses.push(
       `${
         next.resultTtlMs === 0 ? "All" : "Older"

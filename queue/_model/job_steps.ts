@@ -29,7 +29,7 @@ export function withJobs(
   }
   const isAck = command.kind === "settleAndPublish" ||
     command.kind === "settle" && command.operation === SettleOperation.ack;
-  if (isAck) return { ...command, results: command.offsets.map(resultFor) };
+  if (isAck) return { ...command, results: command.offsets.map(resultFor), resultsAt: 100 };
   if (command.kind !== "settle" || command.operation !== SettleOperation.extend) return command;
   if (index % 3 === 1) return command;
   const { partitionId, sessionId, consumerId, offsets, deliveryCounts } = command;

@@ -7,7 +7,7 @@
 
 import type { MessageLabels } from "../format/feeds.ts";
 import { JOB_ID_HEADER, jobOrigin } from "../format/job_record.ts";
-import type { FoundJob, JobState } from "../format/job_status.ts";
+import type { JobState, LocatedJob } from "../format/job_status.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
@@ -22,9 +22,15 @@ interface Owner {
   readonly messages: readonly ModelMessage[];
 }
 
+interface Shard {
+  readonly nowMs: number;
+  readonly level: number;
+  readonly index: number;
+}
+
 interface ModelJob {
   /** `reason` is set early for a parked dead letter. */
-  status: { -readonly [Name in keyof FoundJob]?: FoundJob[Name] };
+  status: { -readonly [Name in keyof LocatedJob]?: LocatedJob[Name] };
   origin?: number;
 }
 
@@ -42,11 +48,11 @@ export class JobsModel {
   /** Whether the acks of the current command have results. */
   hasResults = false;
   readonly #owner: Owner;
-  readonly #shard: { readonly nowMs: number };
+  readonly #shard: Shard;
   readonly #jobs = new Map<number, ModelJob>();
   readonly #ended = new Set<number>();
 
-  constructor(owner: Owner, shard: { readonly nowMs: number }) {
+  constructor(owner: Owner, shard: Shard) {
     this.#owner = owner;
     this.#shard = shard;
   }
@@ -56,16 +62,26 @@ export class JobsModel {
   }
 
   get firstDeadlineMs(): number {
-    return Math.min(...this.#jobs.values().map((job) => this.#expiryOf(job)));
+    return Math.min(...this.#expiries().values());
+  }
+
+  /** The log entries that hold results. */
+  get entries(): number[] {
+    return [...this.#jobs.values()].flatMap(({ status }) => status.storedResult?.entryIndex ?? []);
+  }
+
+  /** After a move, all results are in one entry. */
+  arrive(entryIndex: number): void {
+    for (const { status } of this.#jobs.values()) {
+      if (status.storedResult) status.storedResult = { ...status.storedResult, entryIndex };
+    }
   }
 
   /** Drops up to `countMax` expired records in the order in which they ended, and returns their number. */
   dropExpired(countMax: number): number {
-    const due = [...this.#ended].filter((offset) => {
-      const job = this.#jobs.get(offset);
-      return job !== undefined && this.#expiryOf(job) <= this.#shard.nowMs;
-    }).slice(0, Math.max(0, countMax));
-    for (const offset of due) this.#jobs.delete(offset);
+    const due = [...this.#expiries()].filter(([, atMs]) => atMs <= this.#shard.nowMs)
+      .slice(0, Math.max(0, countMax));
+    for (const [offset] of due) this.#jobs.delete(offset);
     return due.length;
   }
 
@@ -113,7 +129,7 @@ export class JobsModel {
     }
   }
 
-  find(first: number, home: number): FoundJob {
+  find(first: number, home: number): LocatedJob {
     const { messages, number, settings: { resultTtlMs } } = this.#owner;
     const linked = [...this.#jobs].filter(([, { origin }]) => origin === jobOrigin(home, first));
     const offset = linked.length === 0 ? first : Math.max(...linked.map(([offset]) => offset));
@@ -139,11 +155,23 @@ export class JobsModel {
     if (state === "removed" && status.reason !== undefined) state = "failed";
     if (state !== "failed") delete status.reason;
     const result = state === "completed" && this.hasResults ? resultFor(offset) : [];
-    const stored = result.length === 0 ? {} : { result: Uint8Array.from(result) };
+    const { length } = result;
+    // The model has no encoding, and so no positions.
+    const stored = length > 16 && this.#shard.level >= 4
+      ? { storedResult: { entryIndex: this.#shard.index, position: 0, length } }
+      : length > 0 && { result: Uint8Array.from(result) };
     this.set(offset, { state, attempts, finishedAtMs: this.#shard.nowMs, ...stored });
   }
 
-  #expiryOf({ status: { finishedAtMs = Infinity } }: ModelJob): number {
-    return Math.ceil((finishedAtMs + this.#owner.settings.resultTtlMs) / 1_000) * 1_000;
+  /** When each record expires, in the order in which the jobs ended. */
+  #expiries(): Map<number, number> {
+    const { resultTtlMs, maxResults, partitions } = this.#owner.settings;
+    const endOf = (offset: number) => this.#jobs.get(offset)?.status.finishedAtMs;
+    const recorded = [...this.#ended].filter((offset) => endOf(offset) !== undefined);
+    const excess = maxResults === 0 ? 0 : recorded.length - Math.ceil(maxResults / partitions);
+    return new Map(recorded.map((offset, at) => {
+      const ttlMs = at < excess ? Math.min(resultTtlMs, 1_000) : resultTtlMs;
+      return [offset, Math.ceil((endOf(offset)! + ttlMs) / 1_000) * 1_000];
+    }));
   }
 }

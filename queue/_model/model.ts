@@ -101,7 +101,7 @@ export class Model implements ModelShard {
     return this.liveEntries()[0];
   }
 
-  /** The entries that hold a live, retained or in-transit message, ascending. */
+  /** The entries that hold a live, retained or in-transit message, or a result, ascending. */
   liveEntries(): number[] {
     const live = [
       ...this.partitions.flatMap(({ messages, history: { kept } }) =>
@@ -110,7 +110,10 @@ export class Model implements ModelShard {
       ...this.partitions.flatMap(({ copies }) => copies.lanes.flatMap(({ messages }) => messages)),
       ...this.outbox.transfers,
     ];
-    return [...new Set(live.map(({ entryIndex }) => entryIndex))].sort((a, b) => a - b);
+    const results = this.partitions.flatMap(({ jobs }) => jobs.entries);
+    return [...new Set(live.map(({ entryIndex }) => entryIndex).concat(results))].sort((a, b) =>
+      a - b
+    );
   }
 
   held(consumer: ModelConsumer): ModelMessage[] {
@@ -406,6 +409,7 @@ export class Model implements ModelShard {
       case "closePartition":
       case "leavePartition":
       case "arriveMessages":
+      case "arriveResults":
       case "arriveState":
         throw new Error("A move is one step here: see `carried`");
       case "setUser":

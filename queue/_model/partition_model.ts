@@ -67,6 +67,8 @@ export interface Arrived {
     readonly entryIndex: number;
     readonly term: number;
   }[];
+  /** The log index of the entry in which its job results arrived. */
+  readonly resultsAt: number;
   /** The log index of the entry in which its history arrived. */
   readonly happenedAt: number;
 }
@@ -810,7 +812,8 @@ export class PartitionModel {
   }
 
   /** Applies a move from another shard. */
-  arrive({ revision, places, happenedAt }: Arrived): void {
+  arrive({ revision, places, resultsAt, happenedAt }: Arrived): void {
+    this.jobs.arrive(resultsAt);
     this.revision = revision;
     for (const message of this.messages) {
       const place = places.findLast(({ firstOffset }) => firstOffset <= message.offset);

@@ -45,11 +45,21 @@ export function copyMessages(from: Port, to: Port, partitionId: number, countMax
   }
 }
 
+/** Copies the job results of a closed partition, in one command. */
+function copyResults(from: Port, to: Port, partitionId: number): void {
+  const { results } = from.machine.departure(partitionId)!.partition;
+  if (!results?.storedBytes) return;
+  const { revision } = moveOf(from, partitionId);
+  const [end, bytes] = [from.machine.appliedIndex + 1, results.storedBytes];
+  progressIn(to.apply({ kind: "arriveResults", partitionId, revision, after: 0, end, bytes }));
+}
+
 /** Closes a partition, and moves all of it to another shard. */
 export function movePartition(from: Port, to: Port, partitionId: number): void {
   copyMessages(from, to, partitionId);
   from.apply({ kind: "closePartition", partitionId });
   copyMessages(from, to, partitionId);
+  copyResults(from, to, partitionId);
   const { revision } = moveOf(from, partitionId);
   for (let after = 0;;) {
     const { closedMs, calendarAheadMs, parts } = from.machine.departure(partitionId)!;

@@ -58,6 +58,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   singleActiveConsumer: fc.constantFrom(false, false, true),
   historyMs: fc.constantFrom(0, 300, 2_500),
   resultTtlMs: fc.constantFrom(0, 200, 3_000),
+  maxResults: fc.constantFrom(0, 0, 2),
   feeds: fc.constantFrom<QueueSettings["feeds"]>(
     [],
     [],

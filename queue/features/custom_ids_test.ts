@@ -34,18 +34,18 @@ function setUp(level: number) {
   };
 }
 
-Deno.test("messages with a custom id wait while the ids are at their limit, until records expire", () => {
+Deno.test("messages with a custom id wait while the ids are at their share, until records expire", () => {
   const { shard, publish, stateOf } = setUp(4);
-  for (const id of "abcde") assertEquals(publish(id), "published");
+  for (const id of "abcd") assertEquals(publish(id), "published");
   shard.restart();
   assertEquals([publish("f"), publish()], ["queueFull", "published"]);
-  assertEquals(shard.machine.jobMemory()?.customIds?.queues, [{ name: "jobs", bytes: 610 }]);
+  assertEquals(shard.machine.jobMemory()?.customIds?.queues, [{ name: "jobs", bytes: 488 }]);
   // Only two records fit, so the other ids are dropped with their jobs.
   shard.apply({ kind: "purgePartition", partitionId: 1 });
   assertEquals([..."abc"].map(stateOf), ["removed", "removed", "unknown"]);
   shard.pass(2_000);
   assertEquals(stateOf("a"), "unknown");
-  for (const id of "fghij") assertEquals(publish(id), "published");
+  for (const id of "fghi") assertEquals(publish(id), "published");
 });
 
 Deno.test("below feature level 4, a custom id is only a header", () => {

@@ -13,7 +13,7 @@ import type { MemberOutcome } from "../batches/member_counts.ts";
 import type { NewBatch } from "../fanout/copies.ts";
 import type { PublishDetails } from "../format/commands.ts";
 import type { Feature } from "../format/feature_level.ts";
-import type { JobEnding } from "../format/job_record.ts";
+import type { JobEnding, JobResult, StoredResult } from "../format/job_record.ts";
 import type { OffsetRuns, PartitionContent, PartitionPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Duplicate } from "../format/replies.ts";
@@ -149,6 +149,8 @@ export interface Move {
   readonly index: number;
   /** The Raft term of the entry that contains a message in the target shard. */
   termOf(offset: number): number;
+  /** Finds a job's result in the target shard, by its distance from the end of all results. */
+  resultAt(bytesLeft: number, length: number): StoredResult;
   /** The id of a session in the target shard. */
   sessionIn(id: number): number;
 }
@@ -245,5 +247,5 @@ export interface EndDetails {
   readonly attempts?: number;
   /** The reason of a dead letter, or the id of a replacement. */
   readonly detail?: string;
-  readonly result?: Uint8Array | undefined;
+  readonly result?: JobResult | undefined;
 }

@@ -37,7 +37,8 @@ import { FULL_RETRY_MS, type Outbox, SHARE_RETRY_MS } from "../tables/outbox.ts"
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
-import { JobBudget, type JobShard } from "./job_table.ts";
+import { JobBudget } from "./job_budget.ts";
+import type { JobShard } from "./job_table.ts";
 
 /** The shard state that a partition and its history depend on. */
 export interface PartitionShard extends TopicShard {

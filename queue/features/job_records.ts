@@ -8,11 +8,22 @@
  */
 
 import {
+  detailBytesAt,
+  endingAt,
+  isStoredAt,
   JOB_ENDINGS,
   type JobRecord,
+  locationBytes,
+  originAt,
   RECORD_HEAD_BYTES,
   recordBytesAt,
   RecordField,
+  setStoredResult,
+  STORED,
+  STORED_WITH_ORIGIN,
+  type StoredResult,
+  storedResultAt,
+  storedResultsIn,
   viewOf,
 } from "../format/job_record.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -41,11 +52,20 @@ interface Chunk {
   /** The live records are in `[start, end)`. */
   start: number;
   end: number;
+  /** The log entry of its last stored result; 0 if it never had one. */
+  lastEntryIndex: number;
 }
 
 /** Observes each record that is added (`bytes` is positive) or dropped (negative). */
 export interface RecordObserver {
-  counted(offset: number, origin: number, isAcked: boolean, bytes: number): void;
+  /** @param detailBytes The part of `bytes` that is the error and the progress. */
+  counted(
+    offset: number,
+    origin: number,
+    isAcked: boolean,
+    bytes: number,
+    detailBytes: number,
+  ): void;
 }
 
 /** The memory that a record takes, without its error, progress and result. */
@@ -57,6 +77,9 @@ export class JobRecords {
   /** Each page has the address of each offset's record, or 0, and then the number of records. */
   readonly #pages = new Map<number, number[]>();
   #nextAddress = 1;
+  #size = 0;
+  #storedBytes = 0;
+  #lastEntryIndex = 0;
 
   constructor(observer: RecordObserver) {
     this.#observer = observer;
@@ -64,6 +87,26 @@ export class JobRecords {
 
   get isEmpty(): boolean {
     return this.#chunks.length === 0;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The size of all stored results. */
+  get storedBytes(): number {
+    return this.#storedBytes;
+  }
+
+  /** The stored results in the log entries from `fromIndex` on, in log order. */
+  *storedResults(fromIndex: number): Generator<StoredResult, undefined> {
+    if (this.#storedBytes === 0) return;
+    for (const { bytes, start, end, lastEntryIndex } of this.#chunks) {
+      if (lastEntryIndex < Math.max(1, fromIndex)) continue;
+      for (const result of storedResultsIn(bytes.subarray(start, end))) {
+        if (result.entryIndex >= fromIndex) yield result;
+      }
+    }
   }
 
   /** When the oldest job ended; `Infinity` if there is none. */
@@ -76,9 +119,11 @@ export class JobRecords {
     const { offset, endedMs, origin = -1, attempts, ending, result } = record;
     const error = record.error === undefined ? NO_BYTES : encoder.encode(record.error);
     const progress = record.progress === undefined ? NO_BYTES : encoder.encode(record.progress);
-    const chunk = this.#chunkFor(
-      RECORD_HEAD_BYTES + error.length + progress.length + result.length,
-    );
+    const isInline = result instanceof Uint8Array;
+    const code = isInline ? JOB_ENDINGS.indexOf(ending) : origin < 0 ? STORED : STORED_WITH_ORIGIN;
+    const size = RECORD_HEAD_BYTES + error.length + progress.length +
+      (isInline ? result.length : locationBytes(code));
+    const chunk = this.#chunkFor(size);
     const { bytes, view, end: at } = chunk;
     view.setFloat64(at + RecordField.offset, offset, true);
     view.setFloat64(at + RecordField.endedMs, endedMs, true);
@@ -87,11 +132,14 @@ export class JobRecords {
     view.setUint32(at + RecordField.resultBytes, result.length, true);
     view.setUint16(at + RecordField.errorBytes, error.length, true);
     view.setUint16(at + RecordField.progressBytes, progress.length, true);
-    view.setUint8(at + RecordField.ending, JOB_ENDINGS.indexOf(ending));
+    view.setUint8(at + RecordField.ending, code);
     const errorAt = at + RECORD_HEAD_BYTES;
     if (error.length > 0) bytes.set(error, errorAt);
     if (progress.length > 0) bytes.set(progress, errorAt + error.length);
-    if (result.length > 0) bytes.set(result, errorAt + error.length + progress.length);
+    if (!isInline) {
+      setStoredResult(view, at, result);
+      if (origin >= 0) view.setFloat64(at + size - 8, origin, true);
+    } else if (result.length > 0) bytes.set(result, errorAt + error.length + progress.length);
     this.#index(chunk);
   }
 
@@ -99,7 +147,7 @@ export class JobRecords {
     return this.#addressOf(offset) !== 0;
   }
 
-  /** Finds a record. Its result is a view of the chunk. */
+  /** Finds a record. An inline result is a view of the chunk. */
   get(offset: number): JobRecord | undefined {
     const address = this.#addressOf(offset);
     if (address === 0) return undefined;
@@ -111,16 +159,18 @@ export class JobRecords {
     const resultAt = progressAt + view.getUint16(at + RecordField.progressBytes, true);
     const textOf = (start: number, end: number): string | undefined =>
       start === end ? undefined : decoder.decode(bytes.subarray(start, end));
-    const origin = view.getFloat64(at + RecordField.origin, true);
+    const origin = originAt(view, at);
     return {
       offset,
       endedMs: view.getFloat64(at + RecordField.endedMs, true),
-      ending: JOB_ENDINGS[view.getUint8(at + RecordField.ending)]!,
+      ending: endingAt(view, at)!,
       attempts: view.getUint32(at + RecordField.attempts, true),
       origin: origin < 0 ? undefined : origin,
       error: textOf(errorAt, progressAt),
       progress: textOf(progressAt, resultAt),
-      result: bytes.subarray(resultAt, at + recordBytesAt(view, at)),
+      result: isStoredAt(view, at)
+        ? storedResultAt(view, at)
+        : bytes.subarray(resultAt, at + recordBytesAt(view, at)),
     };
   }
 
@@ -150,7 +200,7 @@ export class JobRecords {
       invariant(
         at + size <= records.length && Number.isSafeInteger(offset) && offset >= 0 &&
           Number.isFinite(view.getFloat64(at + RecordField.endedMs, true)) &&
-          view.getUint8(at + RecordField.ending) < JOB_ENDINGS.length,
+          endingAt(view, at) !== undefined,
         "A job record in a snapshot is well-formed",
       );
       const chunk = this.#chunkFor(size);
@@ -186,6 +236,11 @@ export class JobRecords {
     invariant(page[offset % PAGE_OFFSETS] === 0, "A job has one record");
     page[offset % PAGE_OFFSETS] = this.#nextAddress;
     page[PAGE_OFFSETS]!++;
+    if (isStoredAt(chunk.view, chunk.end)) {
+      const entryIndex = chunk.view.getFloat64(chunk.end + RecordField.entryIndex, true);
+      invariant(entryIndex >= this.#lastEntryIndex, "Stored results are in log order");
+      this.#lastEntryIndex = chunk.lastEntryIndex = entryIndex;
+    }
     const size = this.#count(chunk.view, chunk.end, 1);
     chunk.end += size;
     this.#nextAddress += size;
@@ -194,11 +249,16 @@ export class JobRecords {
   /** Reports a record to the observer, and returns its size. */
   #count(view: DataView, at: number, sign: 1 | -1): number {
     const size = recordBytesAt(view, at);
+    this.#size += sign;
+    if (isStoredAt(view, at)) {
+      this.#storedBytes += sign * view.getUint32(at + RecordField.resultBytes, true);
+    }
     this.#observer.counted(
       view.getFloat64(at + RecordField.offset, true),
-      view.getFloat64(at + RecordField.origin, true),
-      view.getUint8(at + RecordField.ending) === 0,
+      originAt(view, at),
+      endingAt(view, at) === "acked",
       sign * (size + INDEX_BYTES),
+      sign * detailBytesAt(view, at),
     );
     return size;
   }
@@ -218,7 +278,7 @@ export class JobRecords {
     const held = address - (this.#chunks[0]?.address ?? address);
     const wanted = Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, Math.floor(held / 4)));
     const bytes = new Uint8Array(Math.max(size, wanted));
-    const chunk = { address, bytes, view: viewOf(bytes), start: 0, end: 0 };
+    const chunk = { address, bytes, view: viewOf(bytes), start: 0, end: 0, lastEntryIndex: 0 };
     this.#chunks.push(chunk);
     return chunk;
   }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { INLINE_RESULT_BYTES_MAX } from "../format/job_record.ts";
 import { JobRecords } from "./job_records.ts";
 
 const COUNT = 1_000_000;
@@ -16,12 +17,14 @@ function usedBytes(): number {
 
 if (import.meta.main) {
   const tables: JobRecords[] = [];
-  for (const bytes of [0, 100]) {
-    const result = new Uint8Array(1 + bytes);
+  for (const bytes of [0, 15, 1_024]) {
+    const length = 1 + bytes;
+    const inline = length <= INLINE_RESULT_BYTES_MAX ? new Uint8Array(length) : undefined;
     const before = usedBytes();
     const records = new JobRecords({ counted: () => {} });
     tables.push(records);
     for (let offset = 0; offset < COUNT; offset++) {
+      const result = inline ?? { entryIndex: 1 + offset, position: 56, length };
       records.add({ offset, endedMs: offset, ending: "acked", attempts: 1, result });
     }
     const each = ((usedBytes() - before) / COUNT).toFixed(1);

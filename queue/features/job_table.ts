@@ -3,20 +3,26 @@
  * `docs/design/jobs.md`.
  *
  * A live job has a **note** only once it has an error or progress, or was redriven. A finished job
- * has a **record** (`job_records.ts`) until the TTL has passed.
+ * has a **record** (`job_records.ts`) until the TTL has passed, or `maxResults` newer jobs have finished.
  *
  * @module
  */
 
 import {
+  INLINE_RESULT_BYTES_MAX,
   JOB_ID_HEADER,
   type JobEnding,
   type JobNote,
   jobOrigin,
   type JobRecord,
+  type JobResult,
   placeOfId,
   type RecordsPause,
+  type StoredResult,
+  storedResultsIn,
 } from "../format/job_record.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import { JobBudget, JobBytes, type JobUse } from "./job_budget.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
@@ -37,42 +43,6 @@ const LINK_BYTES = 120;
 
 const NO_RESULT = new Uint8Array(0);
 
-/**
- * A shard's memory for jobs. Acks have their own part, because they can be rejected when it is
- * full. Nothing else can be, so it is left unrecorded instead, and never blocks an ack.
- */
-export class JobBudget {
-  /** The records of acked jobs. */
-  ackedBytes = 0;
-  /** All other records, the notes and the links. */
-  otherBytes = 0;
-  /** The ids that publishers chose. A message with one is rejected while they are at their limit. */
-  customIdBytes = 0;
-
-  constructor(readonly bytesMax: number) {}
-
-  get isFull(): boolean {
-    return this.ackedBytes >= this.bytesMax;
-  }
-
-  get customIdBytesMax(): number {
-    return Math.floor(this.bytesMax / 2);
-  }
-
-  /** The limit of `otherBytes` for failures, errors and progress. */
-  get failureBytesMax(): number {
-    return Math.floor(this.bytesMax * Share.failures);
-  }
-
-  /** Whether the other bytes stay within a fraction of `bytesMax`. */
-  fits(bytes: number, share: number): boolean {
-    return this.otherBytes + bytes <= this.bytesMax * share;
-  }
-}
-
-/** Endings that come by the million, as in a purge, leave space for failures, and those for links. */
-const Share = { bulk: 1 / 8, failures: 1 / 4, links: 1 / 2 } as const;
-
 const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
   "discarded",
   "dropped",
@@ -90,6 +60,7 @@ export function isFailure(ending: JobEnding): ending is DeathReason {
 /** The shard state that a job table depends on. */
 export interface JobShard {
   readonly nowMs: number;
+  readonly level: number;
   readonly jobBudget: JobBudget;
   readonly effects: { readonly jobsEnded: { push(partitionId: number, offset: number): unknown } };
 }
@@ -100,6 +71,7 @@ export type JobPart = PartOf<"jobNotes" | "jobRecords" | "customIds">;
 export interface JobsCapture {
   readonly notes: readonly (readonly [offset: number, note: JobNote])[];
   readonly records: readonly Uint8Array[];
+  readonly storedBytes: number;
   readonly pause: RecordsPause | undefined;
   readonly customIds: CustomIdsCapture;
 }
@@ -112,14 +84,12 @@ export class JobTable implements RecordObserver {
   /** By origin: the redriven messages of that job that have a note or a record. */
   readonly #links = new Map<number, number[]>();
   readonly #customIds = new CustomIds((bytes) => {
-    this.#customIdBytes += bytes;
+    this.#bytes.customIdBytes += bytes;
     this.#budget.customIdBytes += bytes;
   });
   #budget: JobBudget;
-  #customIdBytes = 0;
+  readonly #bytes = new JobBytes();
   #pause: RecordsPause | undefined;
-  #ackedBytes = 0;
-  #otherBytes = 0;
 
   constructor(partition: { readonly identity: PartitionIdentity }, shard: JobShard) {
     this.#partition = partition;
@@ -131,28 +101,51 @@ export class JobTable implements RecordObserver {
     return this.#records.isEmpty && this.#notes.size === 0 && this.#customIds.size === 0;
   }
 
-  /** Its part of {@linkcode JobBudget.ackedBytes}. */
-  get ackedBytes(): number {
-    return this.#ackedBytes;
+  /** Its part of the shard's budget. */
+  get bytes(): Readonly<JobBytes> {
+    return this.#bytes;
   }
 
-  /** Its part of {@linkcode JobBudget.otherBytes}. */
-  get otherBytes(): number {
-    return this.#otherBytes;
+  /**
+   * The memory to charge to its queue. It includes the future records of the live jobs, so that
+   * publishers wait for memory and acks never do.
+   */
+  memoryBytes(liveCount: number): number {
+    const { ackedBytes, otherBytes, customIdBytes } = this.#bytes;
+    return ackedBytes + otherBytes + customIdBytes +
+      liveCount * (RECORD_BYTES + INLINE_RESULT_BYTES_MAX);
   }
 
-  /** Its part of {@linkcode JobBudget.customIdBytes}. */
-  get customIdBytes(): number {
-    return this.#customIdBytes;
+  /** Whether messages with a custom id are accepted. */
+  get admitsCustomIds(): boolean {
+    return this.#budget.admitsCustomIds(this.#bytes);
+  }
+
+  /** The size of the results that it keeps in the log. */
+  get storedBytes(): number {
+    return this.#records.storedBytes;
+  }
+
+  /** The oldest log entry with a result, if any. */
+  get firstEntryIndex(): number | undefined {
+    return this.storedBytes === 0 ? undefined : this.storedResults(0).next().value?.entryIndex;
+  }
+
+  /** The results in the log entries from `fromIndex` on, in log order. */
+  storedResults(fromIndex: number): Generator<StoredResult, undefined> {
+    return this.#records.storedResults(fromIndex);
   }
 
   /** When the oldest record expires; `Infinity` if there is none. */
   get firstDeadlineMs(): number {
-    const { resultTtlMs } = this.#partition.identity.settings;
+    const { resultTtlMs, maxResults, partitions } = this.#partition.identity.settings;
+    const isExcess = maxResults > 0 && this.#records.size > Math.ceil(maxResults / partitions);
+    // An excess record stays for one step, so that clients that wait for its job get the result.
+    const ttlMs = isExcess ? Math.min(resultTtlMs, STEP_MS) : resultTtlMs;
     const { firstEndedMs } = this.#records;
     const pause = this.#activePause;
     const fromMs = pause ? Math.min(firstEndedMs + pause.forMs, pause.untilMs) : firstEndedMs;
-    return Math.ceil((fromMs + resultTtlMs) / STEP_MS) * STEP_MS;
+    return Math.ceil((fromMs + ttlMs) / STEP_MS) * STEP_MS;
   }
 
   /** Set while there are records from before a restore. */
@@ -185,14 +178,12 @@ export class JobTable implements RecordObserver {
   }
 
   /** Changes the note of a live job. Returns `false` if there is no memory for it. */
-  annotate(offset: number, change: JobNote, share: number = Share.failures): boolean {
+  annotate(offset: number, change: JobNote, use: JobUse = "failures"): boolean {
     const before = this.#notes.get(offset);
     const note = { ...before, ...change };
     const added = bytesOf(note) - (before === undefined ? 0 : bytesOf(before));
-    if (added > 0 && !this.#budget.fits(added, share)) return false;
-    if (before !== undefined) this.#countNote(offset, before, -1);
-    this.#notes.set(offset, note);
-    this.#countNote(offset, note, 1);
+    if (added > 0 && !this.#fits(added, use)) return false;
+    this.#setNote(offset, note);
     return true;
   }
 
@@ -212,7 +203,7 @@ export class JobTable implements RecordObserver {
     offset: number,
     ending: JobEnding,
     attempts: number,
-    result: Uint8Array = NO_RESULT,
+    result: JobResult = NO_RESULT,
   ): boolean {
     const note = this.#notes.size === 0 ? undefined : this.#notes.get(offset);
     if (note !== undefined) this.#dropNote(offset, note);
@@ -220,14 +211,16 @@ export class JobTable implements RecordObserver {
     // A parked dead letter has been reported as failed, whatever removes it.
     if (ending === "removed") ending = note?.ending ?? ending;
     if (ending !== "acked") {
-      const share = BULK_ENDINGS.has(ending) ? Share.bulk : Share.failures;
+      const use = BULK_ENDINGS.has(ending) ? "bulk" : "failures";
       // A note takes more memory than its record, so that record always fits.
-      if (note === undefined && !this.#budget.fits(RECORD_BYTES + result.length, share)) {
+      if (note === undefined && !this.#fits(RECORD_BYTES + result.length, use)) {
         this.#customIds.delete(offset);
         return false;
       }
     }
-    const { error, progress, origin } = note ?? NO_NOTE;
+    const keepsDetails = note !== undefined && (ending !== "acked" || this.#fitsDetails(note));
+    const { error, progress } = keepsDetails ? note : NO_NOTE;
+    const origin = note?.origin;
     const endedMs = this.#shard.nowMs;
     this.#records.add({ offset, endedMs, ending, attempts, result, error, progress, origin });
     return true;
@@ -273,7 +266,7 @@ export class JobTable implements RecordObserver {
       const ending = last === undefined ? undefined : this.recordOf(last)?.ending;
       const isFree = last === undefined ||
         hasEnded(last) && (ending === undefined || isFailure(ending));
-      if (isFree) this.annotate(firstOffset + position, { origin }, Share.links);
+      if (isFree) this.annotate(firstOffset + position, { origin }, "links");
     }
   }
 
@@ -294,14 +287,22 @@ export class JobTable implements RecordObserver {
   /** Leaves the shard's budget and wakes all waiters, as when its partition is deleted or moves. */
   close(): void {
     this.wake(ANY_JOB);
-    this.#budget.ackedBytes -= this.#ackedBytes;
-    this.#budget.otherBytes -= this.#otherBytes;
-    this.#budget.customIdBytes -= this.#customIdBytes;
+    this.#budget.release(this.#bytes);
     this.#budget = new JobBudget(this.#budget.bytesMax);
   }
 
-  counted(offset: number, origin: number, isAcked: boolean, bytes: number): void {
+  counted(
+    offset: number,
+    origin: number,
+    isAcked: boolean,
+    bytes: number,
+    detailBytes: number,
+  ): void {
     this.#charge(isAcked, bytes);
+    if (isAcked) {
+      this.#bytes.detailBytes += detailBytes;
+      this.#budget.detailBytes += detailBytes;
+    }
     if (bytes < 0) this.#customIds.delete(offset);
     if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
   }
@@ -311,6 +312,7 @@ export class JobTable implements RecordObserver {
     return {
       notes: [...this.#notes],
       records: this.#records.capture(),
+      storedBytes: this.storedBytes,
       pause: this.#activePause,
       customIds,
     };
@@ -324,7 +326,7 @@ export class JobTable implements RecordObserver {
       this.#pause = part.pause;
       return this.#records.restore(part.records);
     }
-    for (const { offset, ...note } of part.notes) this.annotate(offset, note, Infinity);
+    for (const { offset, ...note } of part.notes) this.#setNote(offset, note);
   }
 
   checkInvariants(messages: { has(offset: number): boolean; hasEnded(offset: number): boolean }) {
@@ -339,9 +341,29 @@ export class JobTable implements RecordObserver {
       );
     }
     invariant(
-      !this.isEmpty || this.#ackedBytes === 0 && this.#otherBytes === 0 && this.#links.size === 0,
+      !this.isEmpty || this.memoryBytes(0) === 0 && this.#links.size === 0,
       "An empty job table uses no memory",
     );
+  }
+
+  get #hasShares(): boolean {
+    return hasFeature(this.#shard.level, "storedResults");
+  }
+
+  #fits(bytes: number, use: JobUse): boolean {
+    const budget = this.#budget;
+    return this.#hasShares ? budget.fitsShare(this.#bytes, bytes, use) : budget.fits(bytes, use);
+  }
+
+  #fitsDetails(note: JobNote): boolean {
+    return !this.#hasShares || this.#budget.fitsDetails(this.#bytes, bytesOf(note) - NOTE_BYTES);
+  }
+
+  #setNote(offset: number, note: JobNote): void {
+    const before = this.#notes.get(offset);
+    if (before !== undefined) this.#countNote(offset, before, -1);
+    this.#notes.set(offset, note);
+    this.#countNote(offset, note, 1);
   }
 
   #dropNote(offset: number, note: JobNote): void {
@@ -365,10 +387,10 @@ export class JobTable implements RecordObserver {
   #charge(isAcked: boolean, bytes: number): void {
     const budget = this.#budget;
     if (isAcked) {
-      this.#ackedBytes += bytes;
+      this.#bytes.ackedBytes += bytes;
       budget.ackedBytes += bytes;
     } else {
-      this.#otherBytes += bytes;
+      this.#bytes.otherBytes += bytes;
       budget.otherBytes += bytes;
     }
   }
@@ -384,7 +406,7 @@ function bytesOf({ error = "", progress = "" }: JobNote): number {
 
 /** Generates the snapshot parts for a captured table. */
 export function* partsOfJobs(
-  { notes, records, pause, customIds }: JobsCapture,
+  { notes, records, storedBytes, pause, customIds }: JobsCapture,
 ): Generator<JobPart> {
   const sorted = notes.toSorted(([a], [b]) => a - b);
   for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
@@ -400,7 +422,13 @@ export function* partsOfJobs(
     };
   }
   for (const group of groupRecords(records)) {
-    yield { kind: "jobRecords", records: group, ...pause && { pause } };
+    yield {
+      kind: "jobRecords",
+      records: group,
+      ...pause && { pause },
+      ...storedBytes > 0 && { storedBytes },
+    };
+    if (storedBytes > 0) { for (const { length } of storedResultsIn(group)) storedBytes -= length; }
   }
   yield* partsOfCustomIds(customIds);
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { shiftRecords } from "../format/job_record.ts";
+import { moveRecords } from "../format/job_record.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { PartitionFeature } from "./feature.ts";
@@ -17,7 +17,7 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
   applySettings: null,
   isUnused: (_, { identity }) => identity.settings.resultTtlMs === 0,
   isIdle: (jobs) => jobs.isEmpty,
-  memoryBytes: (jobs) => jobs.ackedBytes + jobs.otherBytes + jobs.customIdBytes,
+  memoryBytes: (jobs, { messages }) => jobs.memoryBytes(messages.count),
   release: (jobs) => jobs.close(),
   published: null,
   delivered: null,
@@ -57,11 +57,16 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
     },
     jobRecords: {
       restore: (jobs, part) => jobs.restore(part),
-      moved: (part, { shiftMs, backup }) => {
+      moved: (part, { shiftMs, backup, resultAt }) => {
         const pause = backup
           ? { forMs: (part.pause?.forMs ?? 0) + backup.ageMs, untilMs: backup.restoredMs }
           : part.pause && { ...part.pause, untilMs: part.pause.untilMs + shiftMs };
-        const records = shiftRecords(part.records, shiftMs - (backup?.ageMs ?? 0));
+        let bytesLeft = part.storedBytes ?? 0;
+        const records = moveRecords(part.records, shiftMs - (backup?.ageMs ?? 0), (length) => {
+          const result = resultAt(bytesLeft, length);
+          bytesLeft -= length;
+          return result;
+        });
         return { ...part, records, ...pause && { pause } };
       },
       restored: null,

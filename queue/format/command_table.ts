@@ -569,6 +569,7 @@ export const COMMANDS = {
     },
   },
   arriveMessages: { code: 53, from: ["client", "node"], level: FEATURES.queueMoves },
+  arriveResults: { code: 170, from: ["client", "node"], level: FEATURES.storedResults },
   arriveState: { code: 54, from: ["client", "node"], level: FEATURES.queueMoves },
 
   // The catalog, in shard 0.

@@ -147,6 +147,8 @@ export interface SettleCommand {
   readonly leaseMs?: number;
   /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
   readonly results?: readonly Uint8Array[];
+  /** Where the results start in the log entry, one after the other. Set by the decoder. */
+  readonly resultsAt?: number;
 }
 
 /**
@@ -196,6 +198,8 @@ export interface SettleAndPublishCommand {
   readonly batchMembers?: MemberLabels;
   /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
   readonly results?: readonly Uint8Array[];
+  /** Where the results start in the log entry, one after the other. Set by the decoder. */
+  readonly resultsAt?: number;
   /** Set if all messages go to one reply queue, and none has a key or options. */
   readonly replies?: { readonly bytes: number; readonly labels: MessageLabels };
 }
@@ -279,6 +283,22 @@ export interface ArriveMessagesCommand {
   readonly count: number;
 }
 
+/** Job results of a partition that is moving to this shard (`arrived_results.ts`). */
+export interface ArriveResultsCommand {
+  readonly kind: "arriveResults";
+  readonly partitionId: number;
+  /** See `ArriveMessagesCommand.revision`. */
+  readonly revision: number;
+  /** It has all needed results in the old shard's entries from index `after` to below `end`. */
+  readonly after: number;
+  readonly end: number;
+  /** The size of the results. */
+  readonly bytes: number;
+}
+
+/** Where the results start in the entry of an `arriveResults` command. */
+export const ARRIVED_RESULTS_AT = 40;
+
 /**
  * The snapshot parts of a partition that is moving to this shard, sent after its messages. The last
  * part activates the partition, unless it must wait for the commit of a restore.
@@ -317,6 +337,7 @@ export type PackedCommand =
   | FireScheduleCommand
   | CreateBatchCommand
   | ArriveMessagesCommand
+  | ArriveResultsCommand
   | ArriveStateCommand;
 
 /** The command type for a kind. */

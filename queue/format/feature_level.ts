@@ -164,6 +164,10 @@ export const FEATURES = {
   restoredJobTimes: 4,
   /** Jobs are found by the ids that their publishers chose (`custom_ids.ts`). */
   customJobIds: 4,
+  /** Results stay in the log, acks never wait for memory, and partitions have shares (`job_budget.ts`). */
+  storedResults: 4,
+  /** Job records are limited by count (`maxResults`). */
+  resultCounts: 4,
   /** SQS attributes and AMQP declarations are settings, not tags (`reserved_tags.ts`). */
   portSettings: 4,
   /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */

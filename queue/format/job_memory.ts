@@ -11,6 +11,11 @@ export interface JobMemoryPool {
   /** The limit. */
   readonly bytesMax: number;
   /**
+   * Set if the limit is the memory for the state of all queues. The publishers of the largest
+   * queues then wait as it fills, and acks never fail.
+   */
+  readonly hasBackpressure?: boolean;
+  /**
    * The queues that use the most, largest first, without those that the user cannot see. Empty
    * unless the pool is nearly full.
    */
@@ -19,11 +24,11 @@ export interface JobMemoryPool {
 
 /** A shard's memory for job records. */
 export interface JobMemory {
-  /** The records of completed jobs. Acks fail while it is full. */
+  /** The records of completed jobs. Without `hasBackpressure`, acks fail while it is full. */
   readonly completed: JobMemoryPool;
-  /** Errors, progress and all other endings. They are not recorded while it is full. */
+  /** Errors, progress and all other endings. They are not recorded beyond a partition's share. */
   readonly other: JobMemoryPool;
-  /** The ids that publishers chose. Messages with one wait while it is full. Absent if unused. */
+  /** The ids that publishers chose. Messages with one wait beyond a partition's share. Absent if unused. */
   readonly customIds?: JobMemoryPool;
 }
 

@@ -13,6 +13,15 @@
  * 37 the last error and the progress in UTF-8, then the result
  * ```
  *
+ * From feature level 4, a larger result is **stored**: it stays in the log entry that carried it.
+ * Such a record is acked, and differs in three fields:
+ *
+ * ```text
+ * 16 f64 the index of that entry
+ * 36 u8  `STORED`, or `STORED_WITH_ORIGIN`
+ * 37 the error and the progress, u32 the result's position in the entry, and the f64 origin if any
+ * ```
+ *
  * @module
  */
 
@@ -49,13 +58,27 @@ export interface JobNote {
   readonly ending?: JobEnding | undefined;
 }
 
+/** The location of a result in the shard's log. */
+export interface StoredResult {
+  readonly entryIndex: number;
+  /** Its first byte in the entry's data. */
+  readonly position: number;
+  readonly length: number;
+}
+
+/** A result as the client encoded it, or its location. */
+export type JobResult = Uint8Array | StoredResult;
+
+/** A result up to this size stays in its record, which is cheaper than keeping a log entry. */
+export const INLINE_RESULT_BYTES_MAX = 16;
+
 export interface JobRecord extends JobNote {
   readonly offset: number;
   readonly endedMs: number;
   readonly ending: JobEnding;
   readonly attempts: number;
-  /** As the client encoded it. Empty if the ack had none. For `replaced`: the id of the replacement. */
-  readonly result: Uint8Array;
+  /** Empty if the ack had none. For `replaced`: the id of the replacement. */
+  readonly result: JobResult;
 }
 
 /**
@@ -137,6 +160,7 @@ export const RecordField = {
   offset: 0,
   endedMs: 8,
   origin: 16,
+  entryIndex: 16,
   attempts: 24,
   resultBytes: 28,
   errorBytes: 32,
@@ -148,20 +172,89 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
+/** The values of `ending` in a record with a stored result. */
+export const STORED = 128;
+export const STORED_WITH_ORIGIN = 129;
+
+/** The size of what follows the progress in a record with a stored result. */
+export function locationBytes(ending: number): number {
+  return ending === STORED ? 4 : 12;
+}
+
 /** The size of the record at `at`. */
 export function recordBytesAt(view: DataView, at: number): number {
-  return RECORD_HEAD_BYTES + view.getUint32(at + RecordField.resultBytes, true) +
-    view.getUint16(at + RecordField.errorBytes, true) +
+  const ending = view.getUint8(at + RecordField.ending);
+  return RECORD_HEAD_BYTES + detailBytesAt(view, at) +
+    (ending < STORED ? view.getUint32(at + RecordField.resultBytes, true) : locationBytes(ending));
+}
+
+/** The size of a record's error and progress. */
+export function detailBytesAt(view: DataView, at: number): number {
+  return view.getUint16(at + RecordField.errorBytes, true) +
     view.getUint16(at + RecordField.progressBytes, true);
 }
 
-/** Copies consecutive records, with their times shifted for another shard's log time. */
-export function shiftRecords(records: Uint8Array, shiftMs: number): Uint8Array {
+export function isStoredAt(view: DataView, at: number): boolean {
+  return view.getUint8(at + RecordField.ending) >= STORED;
+}
+
+/** `undefined` if the record is malformed. */
+export function endingAt(view: DataView, at: number): JobEnding | undefined {
+  const ending = view.getUint8(at + RecordField.ending);
+  return ending === STORED || ending === STORED_WITH_ORIGIN ? "acked" : JOB_ENDINGS[ending];
+}
+
+/** -1 if the record has no origin. */
+export function originAt(view: DataView, at: number): number {
+  const ending = view.getUint8(at + RecordField.ending);
+  if (ending < STORED) return view.getFloat64(at + RecordField.origin, true);
+  return ending === STORED ? -1 : view.getFloat64(positionField(view, at) + 4, true);
+}
+
+/** The record must have a stored result. */
+export function storedResultAt(view: DataView, at: number): StoredResult {
+  return {
+    entryIndex: view.getFloat64(at + RecordField.entryIndex, true),
+    position: view.getUint32(positionField(view, at), true),
+    length: view.getUint32(at + RecordField.resultBytes, true),
+  };
+}
+
+/** Writes the location of a result into a record whose error and progress have their sizes. */
+export function setStoredResult(view: DataView, at: number, result: StoredResult): void {
+  view.setFloat64(at + RecordField.entryIndex, result.entryIndex, true);
+  view.setUint32(positionField(view, at), result.position, true);
+}
+
+function positionField(view: DataView, at: number): number {
+  return at + RECORD_HEAD_BYTES + detailBytesAt(view, at);
+}
+
+/** The stored results of consecutive records. Their entry indexes never decrease. */
+export function* storedResultsIn(records: Uint8Array): Generator<StoredResult, undefined> {
+  const view = viewOf(records);
+  for (let at = 0; at < records.length; at += recordBytesAt(view, at)) {
+    if (isStoredAt(view, at)) yield storedResultAt(view, at);
+  }
+}
+
+/**
+ * Copies consecutive records for another shard's log time and log.
+ *
+ * @param locateNext Finds the next stored result in that log.
+ */
+export function moveRecords(
+  records: Uint8Array,
+  shiftMs: number,
+  locateNext: (length: number) => StoredResult,
+): Uint8Array {
   const shifted = records.slice();
   const view = viewOf(shifted);
   for (let at = 0; at < shifted.length; at += recordBytesAt(view, at)) {
     const field = at + RecordField.endedMs;
     view.setFloat64(field, view.getFloat64(field, true) + shiftMs, true);
+    if (!isStoredAt(view, at)) continue;
+    setStoredResult(view, at, locateNext(view.getUint32(at + RecordField.resultBytes, true)));
   }
   return shifted;
 }

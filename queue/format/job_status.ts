@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { StoredResult } from "./job_record.ts";
 import { isDeadLetterQueue } from "./queue_name.ts";
 import type { QueueSettings } from "./settings.ts";
 import type { DeathReason } from "./transfer.ts";
@@ -71,6 +72,11 @@ export interface FoundJob {
   readonly replacedBy?: string;
   readonly dueAtMs?: number;
   readonly finishedAtMs?: number;
+}
+
+/** A job whose result may still have to be read from the log. */
+export interface LocatedJob extends FoundJob {
+  readonly storedResult?: StoredResult;
 }
 
 /** The settings that a consumer needs to run jobs. */

@@ -83,8 +83,8 @@ export interface MachineLimits {
    */
   readonly rememberedBytes: number;
   /**
-   * The approximate memory limit for the records of a shard's completed jobs. Other job state gets
-   * up to half as much in addition. @default {268_435_456}
+   * Below feature level 4, the memory limit for the records of a shard's completed jobs. The pools
+   * for other job state are fractions of it (`job_budget.ts`). @default {268_435_456}
    */
   readonly jobRecordBytes: number;
 }

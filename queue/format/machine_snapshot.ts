@@ -135,7 +135,13 @@ export type PartitionContent =
     readonly notes: readonly (JobNote & { readonly offset: number })[];
   }
   /** Finished jobs as in `job_record.ts`, in the order in which they ended. */
-  | { readonly kind: "jobRecords"; readonly records: Uint8Array; readonly pause?: RecordsPause }
+  | {
+    readonly kind: "jobRecords";
+    readonly records: Uint8Array;
+    readonly pause?: RecordsPause;
+    /** The size of the stored results in this and the later parts; absent if there are none. */
+    readonly storedBytes?: number;
+  }
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
   /** Only if the partition has a history. A long client list spans several of these parts. */
@@ -348,6 +354,16 @@ export interface ArrivalPart {
   readonly terms: Float64Array;
   /** The log locations of its messages. */
   readonly batches: readonly BatchRun[];
+  /** From feature level 4; absent if no result has arrived. */
+  readonly results?: ArrivedResultsPart;
+}
+
+/** See `arrived_results.ts`. */
+export interface ArrivedResultsPart {
+  readonly copiedTo: number;
+  /** For each entry with results: its index, and the size of all results up to its end. */
+  readonly entryIndex: Float64Array;
+  readonly endBytes: Float64Array;
 }
 
 /**

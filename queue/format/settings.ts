@@ -143,6 +143,11 @@ export interface QueueSettings {
   /** Maximum size of a job's result in bytes. @default {65536} */
   readonly resultBytesMax: number;
   /**
+   * Maximum number of finished jobs whose records are kept, within the result TTL. It is split evenly across the
+   * partitions. 0 means no limit. @default {0}
+   */
+  readonly maxResults: number;
+  /**
    * Maximum number of leased messages in the whole queue, across all consumers. It is split evenly across the
    * partitions, and must be at least their number. 0 means no limit. @default {0}
    */
@@ -265,6 +270,7 @@ export const QUEUE_SETTINGS = {
   purgeDeduplication: since("retroactiveSettings", booleanSetting()),
   resultTtlMs: since("jobRecords", integerSetting({ default: 0, min: 0, max: 366 * DAY_MS })),
   resultBytesMax: since("jobRecords", integerSetting({ default: 65_536, min: 1, max: 1_048_576 })),
+  maxResults: since("resultCounts", integerSetting({ default: 0, min: 0, max: 1_000_000_000 })),
   maxConcurrency: since("queueConcurrency", integerSetting({ default: 0, min: 0, max: 1_000_000 })),
   autoDelete: since("queueLifetimes", booleanSetting()),
   maxReady: since("readyLimits", integerSetting({ default: -1, min: -1, max: 1_000_000_000_000 })),

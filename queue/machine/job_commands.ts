@@ -12,7 +12,7 @@ import { refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
-import { customIdOf } from "../format/job_record.ts";
+import { customIdOf, INLINE_RESULT_BYTES_MAX, type JobResult } from "../format/job_record.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 
 /** Why acks in a queue with job records are rejected; `undefined` if they are not. */
@@ -35,10 +35,27 @@ export function ackRejection(
         `bytes, but the queue's resultBytesMax is ${resultBytesMax}`,
     );
   }
+  if (hasFeature(tables.level, "storedResults")) return undefined;
   if (!tables.jobBudget.isFull || !offsets.some(isNew)) return undefined;
   // Consumers that send no results may be older, and then retry only the errors that they know.
   const mayBeOlder = results === undefined && sessionId !== 0;
   return recordsFull(tables, mayBeOlder ? "overloaded" : "jobRecordsFull");
+}
+
+/** The results of the ack that is being applied, as their records keep them. */
+export function resultsToRecord(
+  { level, appliedIndex: entryIndex }: ShardTables,
+  { results, resultsAt }: Pick<SettleCommand, "results" | "resultsAt">,
+): readonly JobResult[] | undefined {
+  if (resultsAt === undefined || !hasFeature(level, "storedResults")) return results;
+  let end = resultsAt;
+  return results?.map((result) => {
+    const { length } = result;
+    end += length;
+    return length > INLINE_RESULT_BYTES_MAX
+      ? { entryIndex, position: end - length, length }
+      : result;
+  });
 }
 
 /** The custom ids of arriving messages, by position; `undefined` if there are none to record. */
@@ -60,12 +77,12 @@ export function arrivingCustomIds(
 }
 
 /** Why messages with custom ids must wait, as for a full queue; `undefined` if they need not. */
-export function customIdsRejection({ jobBudget, shard }: ShardTables): Reply | undefined {
-  if (jobBudget.customIdBytes < jobBudget.customIdBytesMax) return undefined;
+export function customIdsRejection({ jobs, identity }: Partition): Reply | undefined {
+  if (jobs?.admitsCustomIds !== false) return undefined;
   return refused(
     "queueFull",
-    `The memory for custom job ids in shard ${shard} is full. Retry when jobs have finished and ` +
-      "their records have expired, or lower the resultTtlMs of its queues",
+    `Queue "${identity.queueName}" has used its share of the memory for custom job ids. Retry when ` +
+      "jobs have finished and their records have expired, or lower its resultTtlMs or maxResults",
   );
 }
 

@@ -5,8 +5,9 @@
  */
 
 import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../format/job_memory.ts";
-import type { JobBudget } from "../features/job_table.ts";
+import { hasFeature } from "../format/feature_level.ts";
 import type { Partition } from "../partition/partition.ts";
+import type { ShardTables } from "./shard_tables.ts";
 
 const QUEUES_MAX = 3;
 
@@ -14,16 +15,21 @@ type PoolField = "ackedBytes" | "otherBytes" | "customIdBytes";
 
 /** `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full. */
 export function measureJobMemory(
-  budget: JobBudget,
-  partitions: Iterable<Partition>,
+  { jobBudget: budget, partitions, level }: ShardTables,
+  stateBytesMax: number,
 ): JobMemory | undefined {
   if (budget.ackedBytes + budget.otherBytes + budget.customIdBytes === 0) return undefined;
   const pool = (field: PoolField, bytesMax: number): JobMemoryPool => {
     const use = { bytes: budget[field], bytesMax };
-    return { ...use, queues: isNearlyFull(use) ? largestQueues(partitions, field) : [] };
+    return { ...use, queues: isNearlyFull(use) ? largestQueues(partitions.busy, field) : [] };
   };
   return {
-    completed: pool("ackedBytes", budget.bytesMax),
+    completed: hasFeature(level, "storedResults")
+      ? {
+        ...pool("ackedBytes", Math.min(stateBytesMax, Number.MAX_SAFE_INTEGER)),
+        hasBackpressure: true,
+      }
+      : pool("ackedBytes", budget.bytesMax),
     other: pool("otherBytes", budget.failureBytesMax),
     ...(budget.customIdBytes > 0 && { customIds: pool("customIdBytes", budget.customIdBytesMax) }),
   };
@@ -35,7 +41,7 @@ function largestQueues(
 ): JobMemoryPool["queues"] {
   const byQueue = new Map<string, number>();
   for (const { jobs, identity: { queueName } } of partitions) {
-    const bytes = jobs?.[field] ?? 0;
+    const bytes = jobs?.bytes[field] ?? 0;
     if (bytes > 0) byQueue.set(queueName, (byQueue.get(queueName) ?? 0) + bytes);
   }
   return Array.from(byQueue, ([name, bytes]) => ({ name, bytes }))

@@ -46,7 +46,13 @@ import {
   transfer,
   transferDone,
 } from "./outbox_commands.ts";
-import { arriveMessages, arriveState, closePartition, leavePartition } from "./move_commands.ts";
+import {
+  arriveMessages,
+  arriveResults,
+  arriveState,
+  closePartition,
+  leavePartition,
+} from "./move_commands.ts";
 import {
   changeMessage,
   createPartition,
@@ -354,9 +360,13 @@ export class ShardMachine {
     return this.#tables.memory;
   }
 
-  /** The memory for job records; `undefined` if none is in use. */
-  jobMemory(): JobMemory | undefined {
-    return measureJobMemory(this.#tables.jobBudget, this.#tables.partitions.busy);
+  /**
+   * The memory for job records; `undefined` if none is in use.
+   *
+   * @param stateBytesMax The memory for the state of all queues.
+   */
+  jobMemory(stateBytesMax = Infinity): JobMemory | undefined {
+    return measureJobMemory(this.#tables, stateBytesMax);
   }
 
   /** Sets the tally that counts message events from now on. Without an argument, stops counting. */
@@ -646,6 +656,8 @@ export class ShardMachine {
         return leavePartition(tables, command);
       case "arriveMessages":
         return arriveMessages(tables, meta, command);
+      case "arriveResults":
+        return arriveResults(tables, meta, command);
       case "arriveState":
         return arriveState(tables, meta, command);
       case "inheritTexts":

@@ -243,7 +243,9 @@ class Pair {
     // A sample of the offsets, which is different after each command.
     for (let offset = this.#index % 4; offset <= messages.length; offset += 4) {
       const home = offset < 5 && this.#index % 3 === 0 ? 1 - Math.min(1, number) : number;
-      assertSame(view.job(offset, home), jobs.find(offset, home), "a job");
+      const { storedResult, ...job } = view.job(offset, home);
+      const stored = storedResult && { storedResult: { ...storedResult, position: 0 } };
+      assertSame({ ...job, ...stored }, jobs.find(offset, home), "a job");
     }
   }
 
@@ -360,6 +362,7 @@ const LATER_MS = 80_000;
  */
 class HomeShard implements Port {
   readonly places: { firstOffset: number; entryIndex: number; term: number }[] = [];
+  resultsAt = 0;
   happenedAt = 0;
   readonly #pair: Pair;
   #copiedTo = 0;
@@ -379,6 +382,7 @@ class HomeShard implements Port {
       this.#copiedTo = firstOffset + count;
       this.places.push({ firstOffset, entryIndex: index, term });
     }
+    if (command.kind === "arriveResults") this.resultsAt = index;
     const hasHistory = command.kind === "arriveState" &&
       command.parts.some(({ kind }) => kind === "happenings");
     if (hasHistory) this.happenedAt = index;

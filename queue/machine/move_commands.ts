@@ -12,6 +12,7 @@ import type { Departure } from "../moves/departures.ts";
 import { arrivingPart } from "../moves/arriving_parts.ts";
 import type {
   ArriveMessagesCommand,
+  ArriveResultsCommand,
   ArriveStateCommand,
   CommandMeta,
   CommandOf,
@@ -135,6 +136,26 @@ export function arriveMessages(
   return progressOf(arrival);
 }
 
+/** Stores job results of a partition that is moving to this shard. The reply has their progress. */
+export function arriveResults(
+  tables: ShardTables,
+  meta: CommandMeta,
+  command: ArriveResultsCommand,
+): Reply {
+  if (!hasFeature(tables.level, "storedResults")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
+  const { after, end, bytes } = command;
+  if (end <= after || bytes <= 0) {
+    return refused("invalidArgument", "The results of a moving partition are empty");
+  }
+  const arrival = arrivalOf(tables, command);
+  if (!(arrival instanceof Arrival)) return arrival;
+  const { results, partCount } = arrival;
+  if (after === results.copiedTo && partCount === 0) results.add(meta.index, bytes, end);
+  return { kind: "arriving", copiedTo: results.copiedTo, parts: partCount, isThere: false };
+}
+
 /**
  * Stores the next snapshot parts of a partition that is moving to this shard. The last part
  * activates it, except in an atomic restore, where it is sealed until the restore is committed.
@@ -162,6 +183,7 @@ export function arriveState(
     shiftMs,
     index,
     termOf,
+    resultAt: arrival.results.locate,
     ...backup && { backup },
   };
   for (const part of command.parts) arrival.take(arrivingPart(part, difference));
@@ -197,7 +219,10 @@ function progressOf({ copiedTo, partCount }: Arrival): Reply {
  */
 function arrivalOf(
   tables: ShardTables,
-  { partitionId, revision, after }: ArriveMessagesCommand | ArriveStateCommand,
+  { partitionId, revision, after }:
+    | ArriveMessagesCommand
+    | ArriveResultsCommand
+    | ArriveStateCommand,
 ): Arrival | Reply {
   if (!hasFeature(tables.level, "queueMoves")) {
     return refused("overloaded", `Shard ${tables.shard} is being upgraded`);

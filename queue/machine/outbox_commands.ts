@@ -21,7 +21,12 @@ import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { ackRejection, arrivingCustomIds, customIdsRejection } from "./job_commands.ts";
+import {
+  ackRejection,
+  arrivingCustomIds,
+  customIdsRejection,
+  resultsToRecord,
+} from "./job_commands.ts";
 import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
 
@@ -104,7 +109,7 @@ export function settleAndPublish(
         operation: SettleOperation.ack,
         offsets,
         deliveryCounts,
-        ...command.results && { results: command.results },
+        ...command.results && { results: resultsToRecord(tables, command) },
       },
       tables.nowMs,
     ),
@@ -167,7 +172,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
     count,
     command.labels ?? command.returning,
   );
-  const rejection = customIds && customIdsRejection(tables);
+  const rejection = customIds && customIdsRejection(partition);
   if (rejection !== undefined) return rejection;
   const isExact = count > 1 && partition.identity.settings.overflow === "reject" &&
     !partition.identity.isTopic && hasFeature(tables.level, "exactTransfers");

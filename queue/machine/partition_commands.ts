@@ -42,6 +42,7 @@ import {
   announceJobSettings,
   arrivingCustomIds,
   customIdsRejection,
+  resultsToRecord,
 } from "./job_commands.ts";
 import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
@@ -109,7 +110,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   const { batchMembers } = command;
   const customIds = arrivingCustomIds(tables, partition, count, command.labels);
   const rejection = publishRejection(partition, command) ??
-    (customIds && customIdsRejection(tables)) ??
+    (customIds && customIdsRejection(partition)) ??
     (batchMembers && membersRejection(tables, partition, batchMembers, count));
   if (rejection !== undefined) return rejection;
   const { index, term, timestampMs: publishedAtMs } = meta;
@@ -194,7 +195,10 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   }
   // A closed consumer has no leases, but its retried acks still get the right response.
   const consumer = session?.consumer(consumerId, partitionId);
-  return { kind: "settled", statuses: partition.lifecycle.settle(consumer, command, tables.nowMs) };
+  const request = command.results
+    ? { ...command, results: resultsToRecord(tables, command) }
+    : command;
+  return { kind: "settled", statuses: partition.lifecycle.settle(consumer, request, tables.nowMs) };
 }
 
 /** Cancels one message, or removes or promotes it unless it is leased. */

@@ -173,7 +173,7 @@ export function fireSchedule(
   const { firstOffset, repeats } = partition.publish(message, tables.nowMs);
   const customIds = arrivingCustomIds(tables, partition, 1, labels);
   // A schedule cannot wait for memory, so its job then runs without the id.
-  if (customIds && !customIdsRejection(tables)) partition.identifyJobs(firstOffset, customIds);
+  if (customIds && !customIdsRejection(partition)) partition.identifyJobs(firstOffset, customIds);
   tables.touch(partition);
   const receipt = { firstOffset, count: 1, index, term, publishedAtMs, duplicate: false };
   return { kind: "published", ...receipt, ...(repeats === undefined ? {} : { repeats }) };

@@ -56,7 +56,7 @@ import { NULL_TALLY } from "../messages/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
 import { TermHistory } from "../tables/term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { JobBudget } from "../features/job_table.ts";
+import { JobBudget } from "../features/job_budget.ts";
 import { JobBatchIndex } from "./job_batch_index.ts";
 import { MemoryLedger } from "../memory/memory_ledger.ts";
 

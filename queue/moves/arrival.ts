@@ -1,7 +1,7 @@
 /**
  * A partition that is moving into this shard (`docs/design/moving.md`).
  *
- * Its messages are copied first, in offset order, while the partition is still active in its old
+ * Its messages and job results are copied first, in order, while the partition is still active in its old
  * shard. After it is closed (frozen) there, the remaining messages follow, and then its state as
  * snapshot parts. The partition is not visible here until the last part has arrived.
  *
@@ -16,6 +16,7 @@ import {
   type PartitionContent,
   type SnapshotPart,
 } from "../format/machine_snapshot.ts";
+import { ArrivedResults } from "./arrived_results.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionRestorer, RestoredSessions } from "../partition/partition_restorer.ts";
 
@@ -39,6 +40,7 @@ export class Arrival {
    * schedule and sends nothing to other queues.
    */
   sealed: ArrivalPart["sealed"];
+  results: ArrivedResults = new ArrivedResults();
   readonly #shard: ArrivalShard;
   readonly #batches = new BatchIndex();
   /**
@@ -59,7 +61,8 @@ export class Arrival {
 
   /** It keeps the parts, and the partition that is built from them. */
   get memoryBytes(): number {
-    return this.#batches.memoryBytes + 2 * (this.#partition?.memoryBytes ?? 0);
+    return this.#batches.memoryBytes + this.results.memoryBytes +
+      2 * (this.#partition?.memoryBytes ?? 0);
   }
 
   get partCount(): number {
@@ -73,7 +76,11 @@ export class Arrival {
 
   /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
-    return this.#batches.first;
+    const first = Math.min(
+      this.#batches.first ?? Infinity,
+      this.results.firstEntryIndex ?? Infinity,
+    );
+    return first === Infinity ? undefined : first;
   }
 
   /** Records the log entry in which a range of consecutive messages arrived. */
@@ -131,6 +138,7 @@ export class Arrival {
   /** Captures it as snapshot parts. */
   capture(): SnapshotPart[] {
     const { partitionId, revision, copiedTo, shiftMs, sealed } = this;
+    const results = this.results.capture();
     const head: ArrivalPart = {
       partitionId,
       revision,
@@ -139,6 +147,7 @@ export class Arrival {
       ...(sealed === undefined ? {} : { sealed }),
       terms: Float64Array.from(this.#terms),
       batches: [...this.#batches.capture().runs(PART_BATCHES_MAX)],
+      ...results && { results },
     };
     const parts = this.#parts.map((part) => ({ kind: "carried", part }) as const);
     return [{ kind: "arrival", ...head }, ...parts];
@@ -150,6 +159,7 @@ export class Arrival {
     arrival.copiedTo = saved.copiedTo;
     arrival.shiftMs = saved.shiftMs;
     arrival.sealed = saved.sealed;
+    arrival.results = new ArrivedResults(saved.results);
     arrival.#terms.push(...saved.terms);
     for (const run of saved.batches) arrival.#batches.restoreRun(run);
     return arrival;

@@ -5,7 +5,7 @@
  */
 
 import { type JobEnding, type JobNote, jobOrigin } from "../format/job_record.ts";
-import type { FoundJob, JobState } from "../format/job_status.ts";
+import type { FoundJob, JobState, LocatedJob } from "../format/job_status.ts";
 import { replacementId } from "../features/debounce.ts";
 import { isFailure } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
@@ -44,7 +44,7 @@ export function findJob(
   firstOffset: number,
   home: number = lifecycle.identity.number,
   followsRedrives = true,
-): FoundJob {
+): LocatedJob {
   const { identity, messages } = lifecycle;
   const jobs = lifecycle.features.get(JOBS);
   const { number, settings: { resultTtlMs } } = identity;
@@ -70,7 +70,9 @@ export function findJob(
     attempts,
     finishedAtMs: endedMs,
     ...detailsOf(record),
-    ...(ending === "replaced"
+    ...(!(result instanceof Uint8Array)
+      ? { storedResult: result }
+      : ending === "replaced"
       ? { replacedBy: replacementId(identity, new TextDecoder().decode(result)) }
       : result.length > 0 && { result }),
   };
@@ -80,7 +82,7 @@ export function findJob(
 export function findCustomJob(
   lifecycle: Lifecycle,
   customId: string,
-): FoundJob {
+): LocatedJob {
   let [newest, pending] = [-1, -1];
   for (newest of lifecycle.features.get(JOBS)?.offsetsOf(customId) ?? []) {
     if (!lifecycle.isSettled(newest)) pending = newest;

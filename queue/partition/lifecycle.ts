@@ -39,6 +39,7 @@ import {
   SHARED_CONSUMER_ID,
 } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import type { JobResult } from "../format/job_record.ts";
 import { jobOrigin } from "../format/job_record.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
@@ -123,8 +124,9 @@ export type Ownership = "held" | "expired" | "lost";
 
 /** A settle command without its routing fields. */
 export type SettleRequest =
-  & Omit<SettleCommand, "kind" | "partitionId" | "sessionId" | "consumerId">
-  & Partial<Pick<SettleCommand, "sessionId" | "consumerId">>;
+  & Omit<SettleCommand, "kind" | "partitionId" | "sessionId" | "consumerId" | "results">
+  & Partial<Pick<SettleCommand, "sessionId" | "consumerId">>
+  & { readonly results?: readonly JobResult[] | undefined };
 
 /** The fields of the partition's snapshot header for failures and ended messages. */
 type LifecyclePart = Pick<
@@ -383,7 +385,7 @@ export class Lifecycle implements FeatureHost {
     by: Consumer,
     { operation, delayMs, reason, stack, leaseMs }: SettleRequest,
     nowMs: number,
-    result: Uint8Array | undefined,
+    result: JobResult | undefined,
   ): void {
     switch (operation) {
       case SettleOperation.ack: {

@@ -1,8 +1,8 @@
 /**
  * Finds the log entries that are still needed: those with a message that is waiting, leased, in
- * transit to another queue, or retained by a feature.
+ * transit to another queue, or retained by a feature, and those with the result of a job.
  *
- * Message bodies exist only in the log, so these entries must be kept; no other entry is ever read
+ * Message bodies and results exist only in the log, so these entries must be kept; no other entry is ever read
  * again. They are computed from the stream of snapshot parts.
  *
  * @module
@@ -17,6 +17,7 @@ import type {
 } from "../format/machine_snapshot.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
+import { storedResultsIn } from "../format/job_record.ts";
 import { isFeaturePart, rulesOf } from "./features.ts";
 
 /** The state collected so far from one partition's snapshot parts. */
@@ -59,6 +60,7 @@ export class LiveEntries {
   }
 
   take(part: SnapshotPart): void {
+    if (part.kind === "jobRecords") return this.#takeResults(part.records);
     if (isFeaturePart(part)) {
       const runs = rulesOf(part).retains?.(part);
       if (runs !== undefined && this.#current !== undefined) addRuns(this.#current.known, runs);
@@ -82,6 +84,7 @@ export class LiveEntries {
         for (const run of part.batches) {
           for (const { entryIndex } of batchesIn(run)) this.#found(entryIndex);
         }
+        for (const entryIndex of part.results?.entryIndex ?? []) this.#found(entryIndex);
         return;
       case "carried":
         return this.take(part.part);
@@ -114,6 +117,13 @@ export class LiveEntries {
     if (work === undefined) return false;
     if (work.next().done) this.#work.shift();
     return true;
+  }
+
+  #takeResults(records: Uint8Array): void {
+    let last = 0;
+    for (const { entryIndex } of storedResultsIn(records)) {
+      if (entryIndex !== last) this.#found(last = entryIndex);
+    }
   }
 
   #endPartition(): void {

@@ -240,7 +240,9 @@ export class Partition {
 
   /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
-    return this.#ranges.batches.first;
+    const ofMessages = this.#ranges.batches.first;
+    const ofResults = this.jobs?.firstEntryIndex;
+    return ofResults === undefined ? ofMessages : Math.min(ofResults, ofMessages ?? Infinity);
   }
 
   /** The next deadline of its messages, its features or its rate limit, if any. */

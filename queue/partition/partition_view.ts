@@ -35,7 +35,9 @@ import type { DedupScope } from "../messages/deduplicator.ts";
 import { PARKED_DUE_MS, PARKING } from "../features/parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
-import type { FoundJob } from "../format/job_status.ts";
+import type { JobTable } from "../features/job_table.ts";
+import { JOBS } from "../features/jobs.ts";
+import type { LocatedJob } from "../format/job_status.ts";
 import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
@@ -109,16 +111,21 @@ export class PartitionView {
   }
 
   /** The status of a job: see {@linkcode findJob}. */
-  job(offset: number, home?: number): FoundJob {
+  job(offset: number, home?: number): LocatedJob {
     return findJob(this.#lifecycle, offset, home);
   }
 
-  customJob(customId: string): FoundJob {
+  customJob(customId: string): LocatedJob {
     return findCustomJob(this.#lifecycle, customId);
   }
 
+  /** The results that it keeps in the log; `undefined` without job records. */
+  get results(): Pick<JobTable, "storedBytes" | "storedResults"> | undefined {
+    return this.features.get(JOBS);
+  }
+
   /** The status of exactly this message, even if its job was redriven. */
-  messageStatus(offset: number): FoundJob {
+  messageStatus(offset: number): LocatedJob {
     return findJob(
       this.#lifecycle,
       offset,

@@ -8,7 +8,13 @@ import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-const SETTINGS = { shards: 1, limits: { machine: { jobRecordBytes: 10_000 } } };
+/** At feature level 3, results are in memory and have a fixed budget. */
+const SETTINGS = {
+  shards: 1,
+  limits: { machine: { jobRecordBytes: 10_000 } },
+  holdsUpgrade: true,
+  heldLevel: 3,
+};
 const RECORDS = { resultTtlMs: 3_600_000 };
 
 async function leaseOne(client: Client, name: string): Promise<string> {

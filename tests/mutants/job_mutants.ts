@@ -41,12 +41,27 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     needs: ["jobResults", "shortLog"],
   },
   {
+    name: "compaction-drops-the-entry-of-a-result",
+    breaks: "a segment that is rewritten keeps every entry with the result of a recorded job",
+    edits: [{
+      file: "queue/partition/live_entries.ts",
+      find: "return this.#takeResults(part.records);",
+      replace: "return;",
+    }],
+    foundBy: "cluster",
+    needs: ["jobResults", "shortLog"],
+  },
+  {
     name: "progress-overwrites-the-result",
     breaks: "a job that reported progress returns its own result",
     edits: [{
       file: "queue/features/job_records.ts",
       find: "bytes.set(result, errorAt + error.length + progress.length);",
       replace: "bytes.set(result, errorAt + error.length);",
+    }, {
+      file: "queue/format/job_record.ts",
+      find: "return at + RECORD_HEAD_BYTES + detailBytesAt(view, at);",
+      replace: "return at + RECORD_HEAD_BYTES;",
     }],
     foundBy: "cluster",
     needs: ["jobResults"],

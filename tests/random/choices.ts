@@ -77,6 +77,7 @@ const QUEUE_SETTINGS: Table<GivenSettings> = {
   purgeDeduplication: flag,
   resultTtlMs: oneOf(0, 300, 60_000),
   resultBytesMax: oneOf(1, 1_000),
+  maxResults: oneOf(0, 2),
   maxConcurrency: oneOf(0, 1, 3),
   autoDelete: flag,
   maxReady: oneOf(-1, 0, 2, 10),

@@ -1,5 +1,5 @@
 /**
- * The packed layouts of the two commands by which a partition moves into a shard.
+ * The packed layouts of the commands by which a partition moves into a shard.
  *
  * `arriveMessages` carries the messages. It has the layout of a publish command, so a reader can
  * locate a message in an entry without knowing the command kind:
@@ -11,6 +11,16 @@
  * 32  as in a publish command; an ended message is an empty record
  *     u64 × count  the wall-clock publish time of each message
  *     u64 revision
+ * ```
+ *
+ * `arriveResults` carries the results of its jobs:
+ *
+ * ```text
+ *  0  the command header
+ * 16  u64 after
+ * 24  u64 end
+ * 32  u64 revision
+ * 40  the results, concatenated
  * ```
  *
  * `arriveState` carries the partition's state, as snapshot parts:
@@ -26,7 +36,12 @@
  */
 
 import { COMMANDS } from "../../queue/format/command_table.ts";
-import type { ArriveMessagesCommand, ArriveStateCommand } from "../../queue/format/commands.ts";
+import {
+  ARRIVED_RESULTS_AT,
+  type ArriveMessagesCommand,
+  type ArriveResultsCommand,
+  type ArriveStateCommand,
+} from "../../queue/format/commands.ts";
 import type { SnapshotPart } from "../../queue/format/machine_snapshot.ts";
 import { concatBytes, readU32, readU64, writeU32, writeU64 } from "../format/bytes.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
@@ -124,6 +139,38 @@ export function movedPublishTime(command: Uint8Array, position: number): number 
   if (command[0] !== COMMANDS.arriveMessages.code) return undefined;
   const remaining = publishCount(command) - position;
   return readU64(command, command.length - revisionBytes - dateBytes * remaining);
+}
+
+/** Encodes an `arriveResults` command. */
+export function encodeArriveResults(
+  { partitionId, revision, after, end }: Omit<ArriveResultsCommand, "kind" | "bytes">,
+  results: readonly Uint8Array[],
+): Uint8Array {
+  const head = new Uint8Array(ARRIVED_RESULTS_AT);
+  writeCommandHeader(head, 0, COMMANDS.arriveResults.code, partitionId);
+  writeU64(head, commandHeaderBytes, after);
+  writeU64(head, commandHeaderBytes + 8, end);
+  writeU64(head, commandHeaderBytes + 16, revision);
+  return concatBytes([head, ...results]);
+}
+
+/**
+ * Decodes an `arriveResults` command. The results stay in the buffer.
+ *
+ * @throws {MalformedFrameError} if the bytes are malformed.
+ */
+export function decodeArriveResults(bytes: Uint8Array): ArriveResultsCommand {
+  if (bytes.length < ARRIVED_RESULTS_AT) {
+    throw new MalformedFrameError(`Cannot read an arriveResults command of ${bytes.length} bytes`);
+  }
+  return {
+    kind: "arriveResults",
+    partitionId: commandPartitionId(bytes),
+    revision: readU64(bytes, commandHeaderBytes + 16),
+    after: readU64(bytes, commandHeaderBytes),
+    end: readU64(bytes, commandHeaderBytes + 8),
+    bytes: bytes.length - ARRIVED_RESULTS_AT,
+  };
 }
 
 /**

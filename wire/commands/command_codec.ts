@@ -43,7 +43,7 @@ import { partialSettings } from "../messages/queue_messages.ts";
 import { scheduledMessage, scheduleTiming } from "../messages/schedule_messages.ts";
 import { ifExists, subscription, topicOptions } from "../messages/topic_messages.ts";
 import { listedNode } from "../format/member_list.ts";
-import { decodeArriveMessages, decodeArriveState } from "./arrival_codec.ts";
+import { decodeArriveMessages, decodeArriveResults, decodeArriveState } from "./arrival_codec.ts";
 import {
   commandHeaderBytes,
   commandLayoutVersion,
@@ -143,6 +143,7 @@ const packedDecoders: { readonly [K in PackedCommand["kind"]]: Decoder<CommandOf
   fireSchedule: decodeFireSchedule,
   createBatch: decodeCreateBatch,
   arriveMessages: decodeArriveMessages,
+  arriveResults: decodeArriveResults,
   arriveState: decodeArriveState,
 };
 

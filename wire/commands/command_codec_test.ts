@@ -4,7 +4,7 @@ import { COMMANDS } from "../../queue/format/command_table.ts";
 import { type Command, type PublishCommand, SettleOperation } from "../../queue/format/commands.ts";
 import { queueSettings } from "../../queue/format/settings.ts";
 import { MalformedFrameError } from "../format/errors.ts";
-import { encodeArriveMessages, encodeArriveState } from "./arrival_codec.ts";
+import { encodeArriveMessages, encodeArriveResults, encodeArriveState } from "./arrival_codec.ts";
 import { decodeCommand, type EncodableCommand, encodeCommand } from "./command_codec.ts";
 import { commandPartitionId, commandTimestampMs, stampCommand } from "./command_header.ts";
 import { encodePart } from "./part_codec.ts";
@@ -405,6 +405,7 @@ const packed: Uint8Array[] = [
     [encodePart({ kind: "keyTurns", hash: Float64Array.of(5, 0) }, true)],
   ),
   encodeSettleGroup(settles.slice(0, 2).map(encodeCommand)),
+  encodeArriveResults({ partitionId: 7, revision: 3, after: 5, end: 9 }, [Uint8Array.of(1, 2)]),
 ];
 
 Deno.test("the encoding of every command kind is stable", async () => {

@@ -18,6 +18,11 @@ import { MalformedFrameError } from "../format/errors.ts";
 /** `none` is a handler that returned `undefined`. */
 export const ResultType = { none: 0, text: 1, json: 2, bytes: 3 } as const;
 
+/** Where the results start in a result list. */
+export function resultTableBytes(count: number): number {
+  return 4 * count;
+}
+
 export function resultListBytes(results: readonly Uint8Array[]): number {
   return results.reduce((sum, { length }) => sum + 4 + length, 0);
 }
@@ -25,7 +30,7 @@ export function resultListBytes(results: readonly Uint8Array[]): number {
 /** Encodes a result list. */
 export function encodeResultList(results: readonly Uint8Array[]): Uint8Array {
   const list = new Uint8Array(resultListBytes(results));
-  let at = 4 * results.length;
+  let at = resultTableBytes(results.length);
   for (let i = 0; i < results.length; i++) {
     const result = results[i]!;
     writeU32(list, 4 * i, result.length);
@@ -42,7 +47,7 @@ export function encodeResultList(results: readonly Uint8Array[]): Uint8Array {
  */
 export function readResultList(list: Uint8Array, count: number): Uint8Array[] {
   const results: Uint8Array[] = [];
-  let at = 4 * count;
+  let at = resultTableBytes(count);
   while (results.length < count && at <= list.length) {
     results.push(list.subarray(at, at += readU32(list, 4 * results.length)));
   }

@@ -58,7 +58,7 @@ import {
   commandPartitionId,
   writeCommandHeader,
 } from "./command_header.ts";
-import { encodeResultList, readResultList } from "./job_results.ts";
+import { encodeResultList, readResultList, resultTableBytes } from "./job_results.ts";
 
 const consumerOffset = commandHeaderBytes + 8;
 const operationOffset = commandHeaderBytes + 12;
@@ -255,7 +255,10 @@ function readSettle(bytes: Uint8Array, start: number, end: number): SettleComman
   };
   const optionBytes = readU32(bytes, start + optionBytesOffset);
   if (optionBytes === 0) return command;
-  return { ...command, ...readSettleOptions(bytes.subarray(start, end), optionBytes) };
+  const options = readSettleOptions(bytes.subarray(start, end), optionBytes);
+  if (options.results === undefined) return { ...command, ...options };
+  const resultsAt = end - optionBytes + resultTableBytes(list.offsets.length);
+  return { ...command, results: options.results, resultsAt };
 }
 
 /** Joins valid settle commands into a `settleGroup` with timestamp 0. */
@@ -284,6 +287,12 @@ export function decodeSettleGroup(bytes: Uint8Array): SettleGroupCommand {
     start = end;
   } while (start < bytes.length);
   return { kind: "settleGroup", settles };
+}
+
+/** The partitions that any command targets. Only a `settleGroup` has several. */
+export function partitionIdsOf(command: Uint8Array): number[] {
+  if (command[0] !== COMMANDS.settleGroup.code) return [commandPartitionId(command)];
+  return decodeSettleGroup(command).settles.map(({ partitionId }) => partitionId);
 }
 
 /** The encoded size of one delivery: a u64 offset and a u32 delivery count. */

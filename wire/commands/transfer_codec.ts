@@ -72,7 +72,7 @@ import {
   publishDetails,
   publishTableOffset,
 } from "./publish_batch.ts";
-import { encodeResultList, readResultList } from "./job_results.ts";
+import { encodeResultList, readResultList, resultTableBytes } from "./job_results.ts";
 
 const sequenceOffset = commandHeaderBytes + 8;
 const answeredOffset = commandHeaderBytes + 16;
@@ -183,6 +183,7 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
         bytes.subarray(resultsStart(bytes), messagesStart(bytes)),
         readU32(bytes, ackCountOffset),
       ),
+      resultsAt: resultsStart(bytes) + resultTableBytes(readU32(bytes, ackCountOffset)),
     },
   } as const;
   if ((readU32(bytes, messagesStart(bytes) + featuresOffset) & batchMembersFeature) !== 0) {

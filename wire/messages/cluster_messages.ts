@@ -235,6 +235,7 @@ export const queueMemory: Reader<QueueMemory> = record({ name: text, bytes: amou
 const jobMemoryPool: Reader<JobMemoryPool> = record({
   bytes: uint,
   bytesMax: uint,
+  "hasBackpressure?": boolean,
   queues: [record({ name: text, bytes: uint })],
 });
 

@@ -46,7 +46,7 @@ export const restoreRequests = {
   restorePartition: [
     96,
     {
-      /** An encoded `arriveMessages` or `arriveState` command. */
+      /** An encoded `arriveMessages`, `arriveResults` or `arriveState` command. */
       arrival: bytes,
     },
     "arrivingReply",

@@ -566,6 +566,8 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "startRedrive":
       case "cancelRedrive":
       case "failRedrive":
+      // The job checker compares the results that clients read.
+      case "arriveResults":
         return;
       case "closePartition":
         return this.#moves.closed(command.partitionId);

@@ -291,3 +291,21 @@ Deno.test("a nearly full node helps a node with a replaced disk become a voter",
   empty(full!);
   await stage.end();
 });
+
+Deno.test("a large result waits for disk space with its lease, and its job runs once", async () => {
+  const { stage, client } = await startStage(1);
+  await stage.wait(client.editQueue("queue", { resultTtlMs: 600_000 }));
+  for (const node of stage.cluster.nodes) fill(node);
+  await stage.pass(500);
+  const queue = client.queue("queue");
+  assertEquals((await stage.wait(queue.work(() => "small", { maxJobs: 1 }))).acked, 1);
+  let runs = 0;
+  const work = queue.work(() => (runs++, "x".repeat(10_000)), { maxJobs: 1 });
+  await stage.pass(3_000);
+  assertEquals((await stage.wait(client.job("queue/0/1"))).state, "running");
+  assertMatch(await rejection(stage, client), /nearly full/);
+  for (const node of stage.cluster.nodes) empty(node);
+  assertEquals([(await stage.wait(work)).acked, runs], [1, 1]);
+  assertEquals(await stage.wait(client.waitForJob("queue/0/1")), "x".repeat(10_000));
+  await stage.end();
+});

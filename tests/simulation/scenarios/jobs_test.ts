@@ -18,8 +18,16 @@ import {
 } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
-async function start(settings: CreateQueueOptions = {}, shards = 1, jobRecordBytes = 1 << 28) {
+async function start(
+  settings: CreateQueueOptions = {},
+  shards = 1,
+  jobRecordBytes = 1 << 28,
+  heldLevel?: number,
+) {
   const stage = new ScenarioHarness(1, { shards, limits: { machine: { jobRecordBytes } } });
+  if (heldLevel !== undefined) {
+    for (const node of stage.cluster.nodes) Object.assign(node, { holdsUpgrade: true, heldLevel });
+  }
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });
   const { client: worker } = await stage.connect(stage.cluster.nodes, { name: "worker" });
@@ -294,8 +302,8 @@ Deno.test("a published message never has the id of another job", async () => {
   await stage.end();
 });
 
-Deno.test("a worker keeps its job while the memory for records is full, and then recovers", async () => {
-  const { stage, client, queue, publish } = await start({ leaseMs: 2_000 }, 1, 1_000);
+Deno.test("at level 3, a worker keeps its job while the memory for records is full, and then recovers", async () => {
+  const { stage, client, queue, publish } = await start({ leaseMs: 2_000 }, 1, 1_000, 3);
   await publish("large");
   await stage.wait(queue.work(() => "x".repeat(1_000), { maxJobs: 1 }));
   const id = await publish("late");
@@ -309,8 +317,8 @@ Deno.test("a worker keeps its job while the memory for records is full, and then
   await stage.end();
 });
 
-Deno.test("a sessionless ack without a result learns that the memory for records is full", async () => {
-  const { stage, queue, publish, codeOf } = await start({}, 1, 2_000);
+Deno.test("at level 3, a sessionless ack without a result learns that the memory for records is full", async () => {
+  const { stage, queue, publish, codeOf } = await start({}, 1, 2_000, 3);
   for (const body of ["a", "b"]) await publish(body);
   const [first, second] = await stage.wait(queue.receive({ max: 2 }));
   const answer = "a".repeat(2_000);

@@ -1,0 +1,124 @@
+import { assert, assertEquals } from "@std/assert";
+import { JobsShard } from "../_model/jobs_shard.ts";
+import { movePartition } from "../_model/partition_mover.ts";
+import { ARRIVED_RESULTS_AT } from "../format/commands.ts";
+import { queueSettings } from "../format/settings.ts";
+import { LiveEntries } from "../partition/live_entries.ts";
+
+const settings = queueSettings({ resultTtlMs: 5_000, leaseMs: 600_000 });
+
+/** A shard at level 4 with 100 leased jobs in each of the partitions 1 and 2. */
+function setUp(jobRecordBytes: number) {
+  const shard = new JobsShard({ jobRecordBytes });
+  shard.apply({ kind: "raiseLevel", level: 4 });
+  const sessionId = shard.session(600_000);
+  for (const partitionId of [1, 2]) {
+    const queue = { queueId: partitionId, queueName: `jobs-${partitionId}` };
+    shard.apply({ kind: "createPartition", partitionId, ...queue, partitionNumber: 0, settings });
+    shard.publish(sessionId, 0, 100, partitionId);
+    shard.attach(sessionId, { partitionId, prefetch: 100 });
+  }
+  return {
+    shard,
+    ack: (offset: number, bytes: number, partitionId = 1) =>
+      shard.settle(sessionId, [offset], {
+        partitionId,
+        results: [new Uint8Array(bytes)],
+        resultsAt: 56,
+      }).kind,
+    report: (offset: number, bytes: number, partitionId = 1) =>
+      shard.outcome({
+        kind: "reportProgress",
+        sessionId,
+        consumerId: 1,
+        partitionId,
+        offsets: [offset],
+        deliveryCounts: [1],
+        values: ["1".repeat(bytes)],
+      }),
+    job: (offset: number, partitionId = 1) => shard.machine.partition(partitionId)!.job(offset),
+  };
+}
+
+function liveEntriesOf({ machine }: JobsShard): number[] {
+  const found = new Set<number>();
+  const live = new LiveEntries((index) => found.add(index));
+  for (const part of machine.capture().parts()) live.take(part);
+  while (live.step());
+  return [...found].sort((a, b) => a - b);
+}
+
+Deno.test("an ack is never rejected for memory, and needs none that its publisher was not charged", () => {
+  const { shard, ack, job } = setUp(1_000);
+  const { memory } = shard.machine;
+  const before = memory.bytesOf(1);
+  for (let offset = 0; offset < 100; offset++) {
+    assertEquals([ack(offset, offset % 2 ? 16 : 60_000), job(offset).state], [
+      "settled",
+      "completed",
+    ]);
+  }
+  assert(memory.bytesOf(1) <= before);
+  assertEquals(shard.machine.jobMemory()!.completed.bytes, 50 * (64 + 52));
+});
+
+Deno.test("the entry of a result is live until its record expires", () => {
+  const { shard, ack } = setUp(1 << 20);
+  shard.apply({ kind: "deletePartition", partitionId: 2 });
+  for (let offset = 1; offset < 100; offset++) ack(offset, 16);
+  ack(0, 17);
+  const index = shard.machine.appliedIndex;
+  shard.restart();
+  assertEquals([liveEntriesOf(shard), shard.machine.lowestLiveEntryIndex()], [[index], index]);
+  shard.pass(6_000);
+  assertEquals([liveEntriesOf(shard), shard.machine.lowestLiveEntryIndex()], [[], undefined]);
+});
+
+Deno.test("a queue that has used its share for progress leaves some to another", () => {
+  const { report } = setUp(40_000);
+  let offset = 0;
+  while (report(offset, 200) === "settled") offset++;
+  assertEquals([offset, report(0, 200, 2), report(1, 200, 2)], [27, "settled", "settled"]);
+});
+
+Deno.test("beyond its queue's share, a completed job keeps its result but not its progress", () => {
+  const { ack, report, job } = setUp(40_000);
+  for (const [partitionId, count] of [[1, 50], [2, 1]] as const) {
+    for (let offset = 0; offset < count; offset++) {
+      assertEquals([report(offset, 200, partitionId), ack(offset, 99, partitionId)], [
+        "settled",
+        "settled",
+      ]);
+    }
+  }
+  const found = [job(0), job(49), job(0, 2)];
+  assertEquals(found.map(({ progress }) => progress?.length), [200, undefined, 200]);
+  assertEquals(found.map(({ storedResult }) => storedResult?.length), [99, 99, 99]);
+});
+
+Deno.test("a move locates each result, although records expired after their results were copied", () => {
+  const { shard, ack } = setUp(1 << 20);
+  const target = new JobsShard();
+  target.apply({ kind: "raiseLevel", level: 4 });
+  ack(0, 100);
+  shard.pass(3_000);
+  ack(1, 200);
+  const moving = { partitionId: 1, revision: 1 };
+  shard.apply({ kind: "updatePartition", ...moving, settings, paused: false, movingTo: 1 });
+  const end = shard.machine.appliedIndex;
+  const first = { kind: "arriveResults", ...moving, after: 0, end, bytes: 300 } as const;
+  target.apply(first);
+  const entryIndex = target.machine.appliedIndex;
+  target.apply(first);
+  shard.pass(3_000);
+  ack(2, 400);
+  target.apply({ ...first, after: end, end: shard.machine.appliedIndex + 1, bytes: 400 });
+  target.restart();
+  assertEquals(liveEntriesOf(target), [entryIndex, entryIndex + 2]);
+  movePartition(shard, target, 1);
+  assertEquals([0, 1, 2].map((offset) => target.machine.partition(1)!.job(offset).storedResult), [
+    undefined,
+    { entryIndex, position: ARRIVED_RESULTS_AT + 100, length: 200 },
+    { entryIndex: entryIndex + 2, position: ARRIVED_RESULTS_AT, length: 400 },
+  ]);
+});
