@@ -130,6 +130,7 @@ export type {
   NodeInfo,
   NodeStatus,
   PeerStatus,
+  ReplicaIncident,
   ShardInfo,
   ShardStatus,
 } from "../wire/messages/cluster_messages.ts";

@@ -10,6 +10,7 @@
  */
 
 import type { NodeStatus, ShardStatus } from "../wire/mod.ts";
+import { hasDataLoss } from "./data_loss.ts";
 import {
   electorateOf,
   faultToleranceOf,
@@ -85,7 +86,8 @@ export interface ClusterHealth {
   /** How many more nodes can fail, whichever they are, before a shard loses its quorum. */
   readonly faultTolerance: number;
   /**
-   * Whether every shard has a leader, every node is up and connected to every other, and `flowmq
+   * Whether every shard has a leader, every node is up and connected to every other, no data is
+   * known to be lost or diverged, and `flowmq
    * cluster recover` has not left former members running as a second cluster.
    */
   readonly isHealthy: boolean;
@@ -132,7 +134,7 @@ export function healthOf(views: readonly NodeView[]): ClusterHealth {
     electorate: electorates.sort((a, b) => marginOf(a) - marginOf(b))[0] ??
       electorateOf(replicasOf(0, views)),
     faultTolerance: faultToleranceOf(quorums),
-    isHealthy: leaderless.length === 0 && gaps.length === 0 &&
+    isHealthy: leaderless.length === 0 && gaps.length === 0 && !statuses.some(hasDataLoss) &&
       nodes.every(({ state, status }) => state === "up" && status?.split === undefined),
   };
 }

@@ -8,6 +8,7 @@ import { formatNodeIds } from "../text/node_names.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
+import { dataLossFindings, type LossFinding } from "./data_loss.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 import { memoryProblems } from "./memory.ts";
@@ -16,6 +17,7 @@ import { memoryProblems } from "./memory.ts";
 export interface Finding {
   readonly kind:
     | "split"
+    | LossFinding["kind"]
     | "bootstrap"
     | "noLeader"
     | "noQuorum"
@@ -48,6 +50,7 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
   const { nodes, gaps, leaderless, missing } = health;
   const all = [
     ...splitFindings(nodes),
+    ...dataLossFindings(nodes.flatMap(({ status }) => status ?? [])),
     ...missing.length === 0 ? [...leaderFindings(leaderless), ...quorumFindings(health)] : [
       critical(
         "bootstrap",

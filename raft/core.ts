@@ -16,7 +16,14 @@ import { Progress } from "./state/progress.ts";
 import { RaftLog } from "./state/raft_log.ts";
 import type { PendingRead } from "./reads.ts";
 import type { Leadership, ReadState, Ready, Role } from "./state/ready.ts";
-import type { Configuration, Entry, HardState, NodeId } from "./state/types.ts";
+import {
+  type CommitPoint,
+  type Configuration,
+  type Entry,
+  type HardState,
+  NO_COMMIT,
+  type NodeId,
+} from "./state/types.ts";
 
 /** The complete state of one Raft node. */
 export class Core {
@@ -65,6 +72,8 @@ export class Core {
    * 0.
    */
   divergedIndex = 0;
+  /** See `commit_floor.ts`. */
+  commitFloor: CommitPoint = NO_COMMIT;
   /** The index of the last membership change applied on this node. */
   appliedChangeIndex = 0;
   termFirstIndex = 0;

@@ -9,6 +9,7 @@
  * @module
  */
 
+import { lacks, raiseFloor } from "./commit_floor.ts";
 import type { Core } from "./core.ts";
 import { isVoter } from "./state/membership.ts";
 import type {
@@ -68,6 +69,9 @@ export function countVote(core: Core, from: number, granted: boolean): void {
   if (result === "lost") {
     becomeFollower(core, core.term, 0);
   } else if (result === "won" && core.votes.has(core.id)) {
+    // A sole voter is exempt: an operator has recovered the group from its log.
+    const { lastIndex, lastTerm } = core.log;
+    if (core.votes.size > 1 && lacks(lastIndex, lastTerm, core.commitFloor)) return;
     if (core.role === "preCandidate") {
       becomeCandidate(core);
       requestVotes(core, false);
@@ -82,7 +86,8 @@ export function handleVoteRequest(core: Core, request: VoteRequest | PreVoteRequ
   const canVote = core.vote === request.from ||
     (core.vote === 0 && core.leader === 0) ||
     (request.kind === "preVoteRequest" && request.term > core.term);
-  const granted = canVote && core.log.isUpToDate(request.lastIndex, request.lastTerm);
+  const granted = canVote && core.log.isUpToDate(request.lastIndex, request.lastTerm) &&
+    !lacks(request.lastIndex, request.lastTerm, core.commitFloor);
   if (request.kind === "preVoteRequest") {
     respondPreVote(core, request, granted);
     return;
@@ -106,11 +111,11 @@ function commitInfo(core: Core): { commit: number; commitTerm: number } {
   return { commit, commitTerm: core.log.term(commit) ?? 0 };
 }
 
-/** Adopts a voter's commit index if this node's log has the same entry at that index. */
+/** Adopts a voter's commit index if this node's log has the same entry at that index. Otherwise it raises the commit floor. */
 export function learnCommit(core: Core, message: VoteResponse | PreVoteResponse): void {
   const { commit = 0, commitTerm = 0 } = message;
   if (commitTerm === 0 || commit <= core.log.commitIndex) return;
-  if (!core.log.matches(commit, commitTerm)) return;
+  if (!core.log.matches(commit, commitTerm)) return raiseFloor(core, commit, commitTerm);
   core.log.commitTo(commit);
   // If that committed a membership change, stop campaigning: the voters are unknown until it is
   // applied.

@@ -5,6 +5,7 @@
  */
 
 import type { RaftConfig } from "./state/config.ts";
+import { missingCommit, raiseFloor } from "./commit_floor.ts";
 import { Core } from "./core.ts";
 import { campaign } from "./elections.ts";
 import { type ConfigChange, encodeConfigChange } from "./state/membership.ts";
@@ -34,7 +35,7 @@ import { type RaftStatus, statusOf } from "./status.ts";
 import { step } from "./step.ts";
 import { startTransfer } from "./transfer.ts";
 import { becomeFollower } from "./transitions.ts";
-import { type Configuration, EntryKind, type NodeId } from "./state/types.ts";
+import { type CommitPoint, type Configuration, EntryKind, type NodeId } from "./state/types.ts";
 
 /** The consensus core of one node. The caller feeds it events and polls it for work. */
 export class Raft {
@@ -316,6 +317,22 @@ export class Raft {
    */
   get lostIndex(): number {
     return this.#core.lostIndex;
+  }
+
+  /** Reports a commit that this node may lack, so that it elects no leader without it. */
+  reportCommit({ index, term }: CommitPoint): void {
+    raiseFloor(this.#core, index, term);
+  }
+
+  /** The highest known commit that is not on this node's disk; index 0 if there is none. */
+  get missingCommit(): CommitPoint {
+    return missingCommit(this.#core);
+  }
+
+  /** The highest commit that this node knows of, whether or not it has the entry. */
+  get knownCommit(): CommitPoint {
+    const { missingCommit: missing, commitIndex: index } = this;
+    return missing.index > index ? missing : { index, term: this.#core.log.term(index) ?? 0 };
   }
 
   /** The highest commit index that is safe to persist. */

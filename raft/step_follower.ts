@@ -4,6 +4,7 @@
  * @module
  */
 
+import { raiseFloor } from "./commit_floor.ts";
 import type { Core } from "./core.ts";
 import { campaign, learnCommit } from "./elections.ts";
 import type { AppendRequest, Heartbeat, InstallSnapshot, Message } from "./state/messages.ts";
@@ -13,7 +14,9 @@ export function stepFollower(core: Core, message: Message): void {
   switch (message.kind) {
     case "appendRequest":
       recordLeaderContact(core, message.from);
-      return handleAppend(core, message);
+      handleAppend(core, message);
+      if (message.commit > core.log.lastIndex) raiseFloor(core, message.commit, message.term);
+      return;
     case "heartbeat":
       recordLeaderContact(core, message.from);
       return handleHeartbeat(core, message);

@@ -5,7 +5,6 @@
  */
 
 import type { Core } from "./core.ts";
-import { invariant } from "./state/invariant.ts";
 import type { AppendResponse, HeartbeatResponse, Message } from "./state/messages.ts";
 import type { Progress } from "./state/progress.ts";
 import { confirmReads } from "./reads.ts";
@@ -40,12 +39,11 @@ function handleAppendResponse(core: Core, progress: Progress, message: AppendRes
     handleRejection(core, progress, message);
     return;
   }
-  invariant(
-    message.index <= core.log.lastIndex,
-    () =>
-      `an acknowledged index must be within the leader's log: index ${message.index}, last ` +
-      `${core.log.lastIndex}`,
-  );
+  if (message.index > core.log.lastIndex) {
+    // A leader has every entry that a follower can acknowledge, unless it was rolled back.
+    core.lostIndex = message.index;
+    return;
+  }
   const advanced = progress.acknowledge(message.index);
   if (!advanced && !(progress.state === "probe" && progress.matchIndex === message.index)) return;
   if (progress.state === "probe") {

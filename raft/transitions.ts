@@ -7,7 +7,7 @@
 import type { Core } from "./core.ts";
 import { invariant } from "./state/invariant.ts";
 import { appendOwn, flushSends } from "./replication.ts";
-import { EntryKind, type NodeId } from "./state/types.ts";
+import { EntryKind, NO_COMMIT, type NodeId } from "./state/types.ts";
 
 /** Clears the state of the previous role, and of the previous term if the term changes. */
 function reset(core: Core, term: number): void {
@@ -73,6 +73,7 @@ export function becomeLeader(core: Core): void {
   reset(core, core.term);
   core.role = "leader";
   core.leader = core.id;
+  core.commitFloor = NO_COMMIT;
   const lastIndex = core.log.lastIndex;
   for (const id of core.progress.keys()) {
     const progress = core.newProgress(false);

@@ -64,6 +64,8 @@ export interface ShardLimits {
   readonly snapshotChunkBytes: number;
   /** The pause between two background verifications of the log. @default {7 days} */
   readonly scrubIntervalMs: number;
+  /** The time between two background comparisons of the replicas. @default {2 minutes} */
+  readonly compareMs?: number;
   /** For tests only: replicas diverge unless all nodes always have the same values. */
   readonly machine?: Partial<MachineLimits>;
 }

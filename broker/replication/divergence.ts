@@ -13,7 +13,7 @@ export class DivergedLogError extends Error {
   static readonly NAME = "DivergedLogError";
   override readonly name = DivergedLogError.NAME;
 
-  constructor(shard: number, index: number) {
+  constructor(shard: number, readonly index: number) {
     super(`The leader of shard ${shard} lacks entry ${index}, which this node has committed`);
   }
 }

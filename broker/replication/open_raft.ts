@@ -21,7 +21,7 @@ export function openRaft(
   limits: ShardLimits,
   random: () => number,
 ): Raft {
-  return new Raft({
+  const raft = new Raft({
     id: store.replica,
     electionTicks,
     heartbeatTicks,
@@ -42,4 +42,6 @@ export function openRaft(
     learnersBeginWith: "snapshot",
     random,
   });
+  raft.reportCommit(store.commitFloor);
+  return raft;
 }

@@ -33,7 +33,33 @@ export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
   detachConsumer: { permission: ["login"], isAudited: false, serve: detachConsumer },
 };
 
-function openSession(call: ShardCall, request: RequestOf<"openSession">): void {
+/**
+ * Rejects a client whose last confirmed entry is not in this leader's log. The claim is untrusted,
+ * so it causes only this error and a warning. Returns whether the request is handled.
+ */
+function rejectLostEntry(
+  call: ShardCall,
+  confirmed: RequestOf<"openSession">["confirmed"],
+): boolean {
+  if (confirmed === undefined) return false;
+  const { link, shard } = call;
+  const { term, index } = confirmed;
+  if (index <= shard.store.lastIndex() && (shard.store.term(index) ?? term) === term) return false;
+  // A deposed leader lacks entries too. The read fails there.
+  call.read(() => {
+    const user = shard.authorizer.userOf(link);
+    const fields = { term, client: link.name, ...(user !== undefined && { user }) };
+    shard.incidents.record("clientClaim", shard.replica, index, fields);
+    call.reject(
+      "partitionNotFound",
+      `Shard ${shard.id} has lost the confirmed entry ${index} of term ${term}: open a new session`,
+    );
+  });
+  return true;
+}
+
+function openSession(call: ShardCall, { confirmed, ...request }: RequestOf<"openSession">): void {
+  if (rejectLostEntry(call, confirmed)) return;
   const { link, shard: { clients, authorizer: permits } } = call;
   // `undefined` if the cluster has no users.
   const user = permits.userOf(link);
@@ -72,7 +98,11 @@ async function openInNewShard(
   }
 }
 
-function attachSession(call: ShardCall, request: RequestOf<"attachSession">): void {
+function attachSession(
+  call: ShardCall,
+  { confirmed, ...request }: RequestOf<"attachSession">,
+): void {
+  if (rejectLostEntry(call, confirmed)) return;
   const { link, shard: { clients, machine } } = call;
   const { kind, sessionId } = request;
   clients.bindings.attaching(sessionId, link);

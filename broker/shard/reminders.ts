@@ -6,6 +6,9 @@
  * that disk was rolled back and may have forgotten a vote. This node then sends a reminder of the
  * later term, and repeats it for each further node state in case it was lost.
  *
+ * Every peer is also reminded of the highest commit of each shard, which covers a rollback within a
+ * term, and a lagging node that would vote with the rolled-back one (`raft/commit_floor.ts`).
+ *
  * @module
  */
 

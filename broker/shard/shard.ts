@@ -67,6 +67,7 @@ import { liveSetOf } from "../snapshots/live_set.ts";
 import { LogTime } from "../time/log_time.ts";
 import { openMachine } from "../snapshots/machine_codec.ts";
 import { DivergedLogError } from "../replication/divergence.ts";
+import { Incidents } from "../replication/incidents.ts";
 import { openRaft } from "../replication/open_raft.ts";
 import { PendingReads, type ReadCallback } from "./pending_reads.ts";
 import { Authorizer } from "../clients/authorizer.ts";
@@ -119,6 +120,7 @@ export class Shard implements RunningShard {
   readonly writer: ReadyWriter;
   /** Hashes the state at marks (tick commands with an ID) in the log, to compare replicas. */
   readonly hashes: StateHashes;
+  readonly incidents: Incidents;
   /** State captures for backups. */
   readonly backups: ShardBackups;
   /** Background loops that run while this node leads. */
@@ -183,7 +185,8 @@ export class Shard implements RunningShard {
     this.hashes = new StateHashes(clock);
     this.backups = new ShardBackups(this, host, () => this.#reclaim());
     this.flow = new FlowMeter(clock, host.clusterClock);
-    this.peers = new ShardPeers(this, this.#raft, host, limits.snapshotChunkBytes);
+    this.incidents = new Incidents(this, host);
+    this.peers = new ShardPeers(this, this.#raft, host, limits);
     this.writer = new ReadyWriter(this, this.#raft, host, limits, fail);
     this.#commitDelay = new CommitDelay(clock, this.writer.times, () => this.wake());
     this.clients = new ShardClients(this, host);
@@ -386,6 +389,21 @@ export class Shard implements RunningShard {
     if (!isHeartbeat || wasQuiesced && !this.#raft.isQuiesced) this.#host.busy();
   }
 
+  /** While there is no leader: a committed index that this replica lacks, or 0. */
+  get missingIndex(): number {
+    return this.#leader === 0 ? this.#raft.missingCommit.index : 0;
+  }
+
+  /** Stores what is known to be committed, so that no leader can overwrite it after a crash. */
+  noteCommit(): void {
+    if (this.#closed) return;
+    try {
+      this.store.noteCommit(this.#raft.commitHint, this.#raft.missingCommit);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
   get isVoting(): boolean {
     return this.writer.isVoting;
   }
@@ -422,6 +440,7 @@ export class Shard implements RunningShard {
 
   /** Stops the loop, waits for the disk, and closes the log. */
   async close(): Promise<void> {
+    this.noteCommit();
     this.#closed = true;
     this.leaderSearch.stop();
     this.installer.close();
@@ -494,7 +513,10 @@ export class Shard implements RunningShard {
 
   #fail(error: unknown): void {
     this.#closed = true;
-    this.#host.fail(asError(error), this);
+    const stopNode = () => this.#host.fail(asError(error), this);
+    if (error instanceof DivergedLogError) {
+      void this.peers.reportDivergence(error.index).then(stopNode);
+    } else stopNode();
   }
 
   wake(): void {

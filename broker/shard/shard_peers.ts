@@ -1,14 +1,23 @@
 /**
  * The traffic between a shard's replicas: Raft messages with log records, snapshots, and notices
- * about replaced replicas.
+ * about replaced, rolled-back and diverged replicas.
  *
  * @module
  */
 
-import { type Entry, members, type Message, type NodeId, type Raft } from "../../raft/mod.ts";
+import { hasFeature } from "../../queue/mod.ts";
+import {
+  type AppendRequest,
+  type Entry,
+  members,
+  type Message,
+  type NodeId,
+  type Raft,
+} from "../../raft/mod.ts";
 import {
   decodeRecords,
   encodeRecords,
+  ForgottenEntriesError,
   ForgottenTermError,
   RecordEntry,
 } from "../../storage/mod.ts";
@@ -17,6 +26,7 @@ import {
   decodeEntriesResponse,
   decodeRaftMessage,
   decodeReplicaFrame,
+  decodeReplicaNotice,
   decodeSnapshotAbort,
   decodeSnapshotAck,
   decodeSnapshotBegin,
@@ -24,11 +34,20 @@ import {
   decodeTermRegression,
   encodeRaftMessage,
   encodeReplicaFrame,
+  encodeReplicaNotice,
+  encodeTermRegression,
   type Frame,
   MalformedFrameError,
   PeerFrameType,
+  previousChecksumOf,
+  type ReplicaNotice,
 } from "../../wire/mod.ts";
+import { sleep } from "../../runtime/waiting.ts";
 import { Abstention } from "../replication/abstention.ts";
+import type { ShardLimits } from "../common/config.ts";
+import { DivergedLogError } from "../replication/divergence.ts";
+import { LogCheck } from "../replication/log_check.ts";
+import { ReplicaComparison } from "../replication/replica_comparison.ts";
 import { laterReplica } from "../replication/replacement.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { Shard } from "./shard.ts";
@@ -37,21 +56,30 @@ import { SnapshotReceiver } from "../snapshots/snapshot_receiver.ts";
 import { SnapshotSender } from "../snapshots/snapshot_sender.ts";
 import { TermMemory } from "../replication/term_memory.ts";
 
+const REPORT_ATTEMPTS = 20;
+const REPORT_PAUSE_MS = 100;
+
 export class ShardPeers {
   /** The terms seen in messages from other replicas. */
   readonly terms = new TermMemory();
+  readonly comparison: ReplicaComparison;
+  readonly #logCheck: LogCheck;
   readonly #shard: Shard;
   readonly #raft: Raft;
   readonly #host: ShardHost;
   readonly #abstention = new Abstention();
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
+  #isClosed = false;
 
-  constructor(shard: Shard, raft: Raft, host: ShardHost, snapshotChunkBytes: number) {
+  constructor(shard: Shard, raft: Raft, host: ShardHost, limits: ShardLimits) {
     this.#shard = shard;
     this.#raft = raft;
     this.#host = host;
-    this.#sender = new SnapshotSender(shard, host, snapshotChunkBytes);
+    this.#sender = new SnapshotSender(shard, host, limits.snapshotChunkBytes);
+    this.#logCheck = new LogCheck(shard);
+    const notify = (to: NodeId, notice: ReplicaNotice) => this.#notify(to, notice);
+    this.comparison = new ReplicaComparison(shard, host, notify, limits.compareMs);
     this.#receiver = new SnapshotReceiver(shard, host);
   }
 
@@ -65,8 +93,35 @@ export class ShardPeers {
     const records = message.kind === "appendRequest" ? this.#recordsOf(message.entries) : [];
     let recordsBytes = 0;
     for (const block of records) recordsBytes += block.length;
-    const head = encodeRaftMessage(this.#shard.id, message, recordsBytes);
+    const checksum = message.kind === "appendRequest" ? this.#logCheck.checksumFor(message) : 0;
+    const head = encodeRaftMessage(this.#shard.id, message, recordsBytes, checksum);
     if (!this.#host.send(to, [head, ...records])) this.#reportUnreachable(to);
+  }
+
+  /** Sends a peer the highest known commit, so that it helps to elect no leader without it. */
+  shareCommit(to: NodeId): void {
+    const { index, term } = this.#raft.knownCommit;
+    if (index === 0) return;
+    this.#notify(to, { kind: "committed", index, term, source: this.#logCheck.sourceOf(term) });
+  }
+
+  /**
+   * Reports to the other nodes why this replica stops, so that they raise the alert. A node that has
+   * just started may not be connected to them yet.
+   */
+  async reportDivergence(index: number): Promise<void> {
+    const { members, clock } = this.#host;
+    const notice = { kind: "diverged", replica: this.#shard.replica, index } as const;
+    for (let attempt = 0; attempt < REPORT_ATTEMPTS && !this.#isClosed; attempt++) {
+      const sent = members.others.map((to) => this.#notify(to, notice));
+      await sleep(clock, REPORT_PAUSE_MS);
+      if (!sent.includes(false)) return;
+    }
+  }
+
+  #notify(to: NodeId, notice: ReplicaNotice): boolean {
+    return hasFeature(this.#host.levels.of(to) ?? 0, "replicaChecks") &&
+      this.#host.send(to, [encodeReplicaNotice(this.#shard.id, notice)]);
   }
 
   /** Entries in their on-disk encoding, which a follower writes unchanged. */
@@ -99,6 +154,8 @@ export class ShardPeers {
         if (replica !== this.#shard.replica) return;
         return this.#host.fail(new ForgottenTermError(this.#shard.id, term), this.#shard);
       }
+      case PeerFrameType.notice:
+        return this.#receiveNotice(from, decodeReplicaNotice(payload));
       case PeerFrameType.snapshotBegin: {
         const begin = decodeSnapshotBegin(payload);
         if (this.#isForUs(from, begin.message)) this.#receiver.begin(from, begin);
@@ -123,6 +180,10 @@ export class ShardPeers {
   sendingLost(to: NodeId): void {
     this.#sender.lost(to);
     this.#shard.repair.exchange.lost(to);
+    this.comparison.invalidate();
+    for (const replica of members(this.#raft.configuration)) {
+      if (nodeOf(replica) === to) this.#logCheck.forget(replica);
+    }
     this.#reportUnreachable(to);
   }
 
@@ -167,6 +228,7 @@ export class ShardPeers {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#sender.close();
     this.#receiver.close();
   }
@@ -193,10 +255,62 @@ export class ShardPeers {
     }
     if (message.kind === "preVoteRequest" && this.#notifyIfStale(from, message.from)) return;
     this.terms.record(message);
-    if (message.kind !== "appendRequest" || records.length === 0) return this.#shard.step(message);
+    if (message.kind === "appendResponse") this.#logCheck.acknowledged(message);
+    if (message.kind !== "appendRequest") return this.#shard.step(message);
+    const checksum = previousChecksumOf(payload);
+    if (records.length === 0) return this.#receiveAppend(message, checksum);
     // Drop the entries as if they were lost in transit. The leader resends them.
     if (this.#abstains(message.commit, records.length)) return;
-    this.#shard.step({ ...message, entries: decodeRecords(records) });
+    this.#receiveAppend({ ...message, entries: decodeRecords(records) }, checksum);
+  }
+
+  #receiveAppend(message: AppendRequest, checksum: number): void {
+    const shard = this.#shard;
+    if (shard.isClosed) return;
+    try {
+      this.#logCheck.receiving(message);
+      const index = this.#logCheck.conflictIn(message, checksum);
+      if (index > 0) return this.#rejectConflict(message, index);
+    } catch (error) {
+      return shard.failOnCorruption(error);
+    }
+    shard.step(message);
+  }
+
+  /** @throws {DivergedLogError} Unless the leader can be stopped before it commits the entry. */
+  #rejectConflict({ from: replica, term, commit }: AppendRequest, index: number): void {
+    const { id, store } = this.#shard;
+    // A leader that contradicts its own entries was resumed from a memory snapshot.
+    const isResumed = this.#logCheck.sourceOf(store.term(index)!) === replica;
+    if (!isResumed || commit >= index) throw new DivergedLogError(id, index);
+    this.#host.send(nodeOf(replica), [encodeTermRegression(id, { replica, term })]);
+  }
+
+  #receiveCommit(from: NodeId, notice: ReplicaNotice<"committed">): void {
+    const { id, leader, leading, replica } = this.#shard;
+    const { term, lastIndex } = this.#raft;
+    if (leading && notice.source === replica && notice.term === term && notice.index > lastIndex) {
+      return this.#shard.failOnCorruption(new ForgottenEntriesError(id, notice.index, lastIndex));
+    }
+    // Once there is a leader, a commit that it lacks can no longer be saved by an election.
+    if (leader === 0 || leader === from) this.#raft.reportCommit(notice);
+  }
+
+  #receiveNotice(from: NodeId, notice: ReplicaNotice | undefined): void {
+    if (notice === undefined || this.#shard.isClosed) return;
+    if ("replica" in notice && nodeOf(notice.replica) !== from) {
+      throw new MalformedFrameError(`Node ${from} sent a notice for replica ${notice.replica}`);
+    }
+    switch (notice.kind) {
+      case "committed":
+        return this.#receiveCommit(from, notice);
+      case "diverged":
+        return this.#shard.incidents.record("lostEntries", notice.replica, notice.index);
+      case "compare":
+        return this.comparison.onRequest(from, notice);
+      case "hash":
+        return this.comparison.onResponse(from, notice);
+    }
   }
 
   /**

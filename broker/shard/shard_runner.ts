@@ -28,6 +28,9 @@ const SHED_LEADERSHIP_MS = 1_000;
 /** How often cluster-wide facts are recorded in the logs. */
 const CLUSTER_FACTS_MS = 1_000;
 
+/** How often a changed commit index is written, without a sync. */
+const NOTE_COMMIT_MS = 100;
+
 /** An event on the connections to a peer. */
 export type PeerEvent =
   /**
@@ -125,6 +128,10 @@ export class ShardRunner {
     });
     rounds.every(CLUSTER_FACTS_MS, () => {
       for (const shard of this.list()) shard.clusterFacts.proposeChanges();
+      for (const shard of this.list()) shard.peers.comparison.check();
+    });
+    rounds.every(NOTE_COMMIT_MS, () => {
+      for (const shard of this.list()) shard.noteCommit();
     });
     rounds.every(SHED_LEADERSHIP_MS, () => this.#shedLeadership());
     rounds.every(JOIN_MS, () => this.#joining.check());
@@ -169,14 +176,19 @@ export class ShardRunner {
   onPeerEvent(event: PeerEvent, node: NodeId): void {
     if (event === "connected") this.#reminders.remind(node);
     for (const { leaderSearch, peers } of this.list()) {
-      if (event === "connected") leaderSearch.connected();
-      else peers[event](node);
+      if (event === "connected") {
+        peers.shareCommit(node);
+        leaderSearch.connected();
+      } else {
+        peers[event](node);
+      }
     }
   }
 
   /** Checks a peer's node state for signs of a rolled-back disk: see `reminders.ts`. */
   onNodeState(from: NodeId, nodeState: PeerState): void {
     this.#reminders.onNodeState(from, nodeState, this.list());
+    for (const { peers } of this.list()) peers.shareCommit(from);
   }
 
   /** Deletes spare segments to free disk space. */

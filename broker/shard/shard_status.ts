@@ -34,6 +34,8 @@ export function statusOf(
   const { largestQueues } = shard.backpressure;
   const { role, term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
   const { damagedFiles } = shard.repair;
+  const { missingIndex } = shard;
+  const incidents = shard.incidents.list();
   return {
     id: shard.id,
     role: isSole(configuration, shard.replica) ? role : "learner",
@@ -52,6 +54,8 @@ export function statusOf(
     ...(jobMemory && { jobMemory }),
     ...(largestQueues.length > 0 && { largestQueues }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
+    ...(missingIndex > 0 && { missingIndex }),
+    ...(incidents.length > 0 && { incidents }),
   };
 }
 

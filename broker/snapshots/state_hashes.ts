@@ -11,7 +11,7 @@
 import type { ShardMachine } from "../../queue/mod.ts";
 import { crc32c } from "../../storage/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
-import { sleep } from "../../runtime/waiting.ts";
+import { Slices } from "../common/slices.ts";
 import { encodeMachine } from "./machine_codec.ts";
 
 /** Called with the hash, or `undefined` if this node will not compute it. */
@@ -30,9 +30,6 @@ const MARKS_MAX = 8;
 /** How long to wait for a mark. */
 const WAIT_MS_MAX = 60_000;
 
-/** The bytes hashed between two yields. */
-const PIECE_BYTES = 1 << 20;
-
 interface Waiting {
   readonly done: HashCallback[];
   readonly timer: TimerId;
@@ -44,6 +41,7 @@ export class StateHashes {
   readonly #waiting = new Map<number, Waiting>();
   /** The number of states being hashed. */
   #busy = 0;
+  #isClosed = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -53,7 +51,7 @@ export class StateHashes {
   request(mark: number, done: HashCallback): void {
     const known = this.#waiting.get(mark);
     if (known !== undefined) return void known.done.push(done);
-    if (this.#waiting.size + this.#busy >= MARKS_MAX) return done(undefined);
+    if (this.#isClosed || this.#waiting.size + this.#busy >= MARKS_MAX) return done(undefined);
     const timer = this.#clock.setTimeout(() => this.#cancel(mark), WAIT_MS_MAX);
     this.#waiting.set(mark, { done: [done], timer });
   }
@@ -68,11 +66,12 @@ export class StateHashes {
     const parts = encodeMachine(machine.capture().parts());
     void this.#hash(parts).then((hash) => {
       this.#busy--;
-      for (const done of waiting.done) done({ index, term, hash });
+      for (const done of waiting.done) done(hash === undefined ? hash : { index, term, hash });
     });
   }
 
   close(): void {
+    this.#isClosed = true;
     for (const mark of [...this.#waiting.keys()]) this.#cancel(mark);
   }
 
@@ -85,17 +84,16 @@ export class StateHashes {
   }
 
   /** The state's checksum and length, which is enough to detect a diverged replica. */
-  async #hash(parts: Iterable<Uint8Array>): Promise<string> {
+  async #hash(parts: Iterable<Uint8Array>): Promise<string | undefined> {
     let crc = 0;
     let bytes = 0;
-    let sincePause = 0;
+    const slices = new Slices(this.#clock);
     for (const part of parts) {
       crc = crc32c(part, crc);
       bytes += part.length;
-      sincePause += part.length;
-      if (sincePause < PIECE_BYTES) continue;
-      sincePause = 0;
-      await sleep(this.#clock, 0);
+      const pause = slices.step();
+      if (pause !== undefined) await pause;
+      if (this.#isClosed) return undefined;
     }
     return `${crc.toString(16).padStart(8, "0")}-${bytes.toString(16)}`;
   }

@@ -611,8 +611,8 @@ export class Cluster {
   }
 
   /** Discards all state, because the cluster was replaced by one without the old data. */
-  resetForNewCluster(): void {
-    const error = new FlowMQError("The cluster was replaced by a new one without the old data", {
+  resetForNewCluster(reason = "The cluster was replaced by a new one without the old data"): void {
+    const error = new FlowMQError(reason, {
       code: ErrorCode.partitionNotFound,
       maybeApplied: true,
     });

@@ -126,8 +126,9 @@ export class Session {
   readonly #backoff: Backoff;
   #id = 0;
   #term = 0;
-  /** The highest log index seen in a response, used to detect a replaced cluster. */
+  /** The newest log entry seen in a response, used to detect a replaced or rolled-back cluster. */
   #newestIndex = 0;
+  #newestTerm = 0;
   #connection: Connection | undefined;
   /** While attached: ends the attachment with an error. */
   #interrupt: ((error: FlowMQError) => void) | undefined;
@@ -199,9 +200,11 @@ export class Session {
     return this.#positions.find((one) => one.partitionId === partitionId)?.nextSequence ?? 0;
   }
 
-  /** Records a log index from a response, so that a later attach can detect a replaced cluster. */
-  noteIndex(index: number): void {
-    if (index > this.#newestIndex) this.#newestIndex = index;
+  /** Records a confirmed log entry, so that a later attach can detect that the cluster lost it. */
+  noteIndex(index: number, term: number): void {
+    if (index <= this.#newestIndex) return;
+    this.#newestIndex = index;
+    this.#newestTerm = term;
   }
 
   /** Saves a departing producer's next sequence number for the partition's next producer. */
@@ -330,6 +333,7 @@ export class Session {
       deadline.signal.throwIfAborted();
     } catch (error) {
       for (const member of [...this.#members]) member.down();
+      if (asFlowMQError(error).code === ErrorCode.partitionNotFound) this.#confirmedEntryLost();
       throw error;
     } finally {
       this.#attaching = undefined;
@@ -345,10 +349,11 @@ export class Session {
   async #openOrAttach({ connection, deadline }: Attempt): Promise<void> {
     const id = this.#id;
     const newestIndex = this.#newestIndex;
+    const claim = newestIndex > 0 && { confirmed: { term: this.#newestTerm, index: newestIndex } };
     // Log indexes never decrease, so a lower index means that the cluster was replaced.
-    const isSameCluster = (index: number): boolean => {
+    const isSameCluster = (index: number, term: number): boolean => {
       if (index < newestIndex) this.#cluster.resetForNewCluster();
-      this.noteIndex(index);
+      this.noteIndex(index, term);
       return !this.#closing.signal.aborted;
     };
     if (id !== 0) {
@@ -356,9 +361,10 @@ export class Session {
         kind: "attachSession",
         sessionId: id,
         ...(this.onLost && { ifAlive: true }),
+        ...claim,
       } as const;
       await connection.request(request, this.shard, ({ term, index }) => {
-        if (!deadline.signal.aborted && isSameCluster(index)) this.#term = term;
+        if (!deadline.signal.aborted && isSameCluster(index, term)) this.#term = term;
       });
       return;
     }
@@ -367,13 +373,21 @@ export class Session {
       timeoutMs: this.#cluster.settings.sessionTimeoutMs,
       clientName: this.#cluster.settings.name,
       ...(this.#producer === undefined ? {} : { producer: this.#producer }),
+      ...claim,
     } as const;
     await connection.request(request, this.shard, (opened) => {
-      if (deadline.signal.aborted || !isSameCluster(opened.index)) return;
+      if (deadline.signal.aborted || !isSameCluster(opened.index, opened.term)) return;
       this.#id = opened.sessionId;
       this.#term = opened.term;
       this.#positions = opened.producers ?? [];
     });
+  }
+
+  #confirmedEntryLost(): void {
+    this.#newestIndex = 0;
+    this.#cluster.resetForNewCluster(
+      `Shard ${this.shard} has lost data that it had confirmed, probably because a disk was rolled back`,
+    );
   }
 
   /** Lets the members use the connection until it fails. Always throws. */

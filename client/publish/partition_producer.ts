@@ -312,7 +312,11 @@ export class PartitionProducer implements SessionMember {
   }
 
   clusterReplaced(error: FlowMQError): void {
-    this.#handlePartitionLost(error, Infinity);
+    this.#handlePartitionLost(
+      error,
+      Infinity,
+      error.message[0]!.toLowerCase() + error.message.slice(1),
+    );
   }
 
   /** Sets the first sequence number. Call it only before anything is sent. */
@@ -337,7 +341,7 @@ export class PartitionProducer implements SessionMember {
     } else if (!published.duplicate) {
       // A duplicate's index may belong to another shard's log, if the partition has moved here
       // since.
-      this.session.noteIndex(published.index);
+      this.session.noteIndex(published.index, published.term);
     }
     if (!batch.isAbandoned) {
       this.#events.released(batch.messages.bytes);
@@ -683,7 +687,11 @@ export class PartitionProducer implements SessionMember {
    * Handles a deleted partition. Earlier batches may have been stored and even consumed. The
    * in-flight attempts from index `rejectedFrom` on were rejected.
    */
-  #handlePartitionLost(cause: FlowMQError, rejectedFrom: number): void {
+  #handlePartitionLost(
+    cause: FlowMQError,
+    rejectedFrom: number,
+    detail = "it was deleted while the message was in flight",
+  ): void {
     const sent = this.#window.takeSent();
     const inDoubt = sent.filter(({ attemptsInDoubt, isInFlight }, i) =>
       attemptsInDoubt > Number(isInFlight && i >= rejectedFrom)
@@ -695,7 +703,6 @@ export class PartitionProducer implements SessionMember {
     );
     this.#isHeld = true;
     this.#events.partitionLost(this);
-    const detail = "it was deleted while the message was in flight";
     const error = new QueueNotFoundError(this.partition.queue, {
       maybeApplied: true,
       cause,

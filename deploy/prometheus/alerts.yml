@@ -249,6 +249,20 @@ groups:
           summary: "A recovery has left two clusters"
           description: "flowmq cluster status shows both, and how to resolve it."
 
+      - alert: FlowMQDataLoss
+        expr: max by (job, kind) (flowmq_replica_incidents{kind!="clientClaim"}) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Confirmed data was lost, or replicas differ"
+          description: "Keep all data directories. flowmq cluster status shows the shard and the nodes."
+
+      - alert: FlowMQDataLossReported
+        expr: max by (job) (flowmq_replica_incidents{kind="clientClaim"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A client reports that confirmed data was lost"
+          description: "Check whether a disk was restored from a snapshot. The node's log names the client."
+
       - alert: FlowMQCertificateEnds
         expr: (flowmq_certificate_end_timestamp_seconds - time()) / 86400 < 14
         labels: { severity: warning }

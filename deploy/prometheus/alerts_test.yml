@@ -403,6 +403,19 @@ tests:
           - { labels: '{alertname="FlowMQBackupStale"}', value: 1 }
           - { labels: '{alertname="FlowMQClusterSplit"}', value: 1 }
 
+  - name: replicas differ, and a client reports a loss
+    interval: 1m
+    input_series:
+      - { series: 'up{job="flowmq"}', values: "1x5" }
+      - { series: 'flowmq_replica_incidents{job="flowmq", kind="stateDiffers"}', values: "1x5" }
+      - { series: 'flowmq_replica_incidents{job="flowmq", kind="clientClaim"}', values: "1x5" }
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQDataLoss"}', value: 1 }
+          - { labels: '{alertname="FlowMQDataLossReported"}', value: 1 }
+
   - name: a node hangs, and only one peer has noticed
     interval: 1m
     input_series:

@@ -51,6 +51,16 @@ export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasure
     ),
     gauge("upgrade_held", "Whether --hold-upgrade defers an upgrade", status.holdsUpgrade === true),
     gauge("cluster_split", "Whether a recovery has left two clusters", status.split !== undefined),
+    labeled(
+      "replica_incidents",
+      "gauge",
+      "Unresolved signs of lost data or diverged replicas that this node has recorded, by kind",
+      ["lostEntries", "stateDiffers", "clientClaim"].map((kind) => ({
+        value: status.shards.flatMap(({ incidents = [] }) => incidents)
+          .filter((incident) => incident.kind === kind).length,
+        labels: { kind },
+      })),
+    ),
     gauge(
       "restores_in_progress",
       "Restores from a backup that have not finished",

@@ -186,6 +186,8 @@ export const FEATURES = {
   topicByteLimits: 4,
   /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
   segmentIndexes: 4,
+  /** Replicas check each other (`replica_notices.ts`), and the state records when terms began. */
+  replicaChecks: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

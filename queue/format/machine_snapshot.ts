@@ -208,6 +208,8 @@ export interface SubscriptionsPart {
 
 /** The index of the last command applied in a Raft term. */
 export interface TermEnd {
+  /** The log time of the term's first command. Since feature level 4. */
+  readonly startedAtMs?: number;
   readonly term: number;
   readonly lastIndex: number;
 }

@@ -244,7 +244,9 @@ export class ShardMachine {
     const reply = this.#execute(meta, command);
     if (tables.catalog?.topics.unused.size) deleteUnusedTopics(tables, tables.catalog);
     tables.dispatch();
-    if (hasFeature(tables.level, "termHistory")) tables.terms.applied(meta);
+    if (hasFeature(tables.level, "termHistory")) {
+      tables.terms.applied(meta, hasFeature(tables.level, "replicaChecks"));
+    }
     return reply;
   }
 

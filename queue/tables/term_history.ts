@@ -13,12 +13,16 @@ const TERMS_MAX = 64;
 
 export class TermHistory {
   /** Oldest first. */
-  #ends: { readonly term: number; lastIndex: number }[] = [];
+  #ends: (TermEnd & { lastIndex: number })[] = [];
 
-  applied({ term, index }: CommandMeta): void {
+  applied({ term, index, timestampMs }: CommandMeta, recordsStart = false): void {
     const newest = this.#ends.at(-1);
-    if (newest?.term === term) newest.lastIndex = index;
-    else if (this.#ends.push({ term, lastIndex: index }) > TERMS_MAX) this.#ends.shift();
+    if (newest?.term === term) {
+      newest.lastIndex = index;
+      return;
+    }
+    const end = { term, lastIndex: index, ...(recordsStart && { startedAtMs: timestampMs }) };
+    if (this.#ends.push(end) > TERMS_MAX) this.#ends.shift();
   }
 
   /** Whether `later` is certain to lack the last command of this history, although it has gone past its index. */
@@ -26,7 +30,10 @@ export class TermHistory {
     const own = this.#ends.at(-1);
     if (own === undefined || (later.#ends.at(-1)?.lastIndex ?? 0) < own.lastIndex) return false;
     const other = later.#ends.findLast(({ term }) => term <= own.term);
-    return other !== undefined && other.lastIndex < own.lastIndex;
+    if (other === undefined) return false;
+    // After a rollback, a second leader can reuse a term, but it begins at another time.
+    return other.lastIndex < own.lastIndex ||
+      other.term === own.term && other.startedAtMs !== own.startedAtMs;
   }
 
   capture(): TermEnd[] {

@@ -103,3 +103,11 @@ export interface LogStorage {
    */
   changeIndexes(low: number): readonly number[];
 }
+
+/** Evidence of a commit: the entry at `index` is committed, and its term is at most `term`. */
+export interface CommitPoint {
+  readonly index: number;
+  readonly term: number;
+}
+
+export const NO_COMMIT: CommitPoint = { index: 0, term: 0 };

@@ -36,7 +36,7 @@ import { verifyLog } from "./verify_log.ts";
 
 const directoryNames = new Set(["lock", "meta", "admin-request", "audit.log"]);
 
-const shardNames = new Set(["configuration", "hard-state-a", "hard-state-b"]);
+const shardNames = new Set(["configuration", "hard-state-a", "hard-state-b", "incidents"]);
 
 /**
  * Decodes the state in a snapshot, and returns the indexes of the log entries that it references.

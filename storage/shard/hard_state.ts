@@ -8,6 +8,10 @@
  * response depended on the torn one. Corruption in one file leaves the other. The highest readable
  * generation wins, and every start rewrites it in place.
  *
+ * Between two generations, the commit index and the commit floor are written ahead to the slot of
+ * the next one, without a sync. That slot repeats the durable term and vote, so a crash may keep,
+ * tear or lose it.
+ *
  * ```text
  *  0  u8×4 magic "FMHS"
  *  4  u32  format version, 1
@@ -16,14 +20,15 @@
  * 24  u64  vote, 0 for none
  * 32  u64  commit index: a hint, durable as of the last change of term, vote or members
  * 40  u32  shard
- * 44  u8×16 reserved, 0
+ * 44  u64  commit floor (`raft/commit_floor.ts`): its index, or 0
+ * 52  u64  its term
  * 60  u32  CRC-32C of bytes 0 to 59
  * ```
  *
  * @module
  */
 
-import type { HardState } from "../../raft/state/types.ts";
+import type { CommitPoint, HardState } from "../../raft/state/types.ts";
 import { CorruptFileError, DataDirectoryMismatchError, DiskFullError } from "../files/errors.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
 import {
@@ -49,6 +54,7 @@ export const slotDistance = 4096;
 export interface Slot extends HardState {
   readonly generation: number;
   readonly shard: number;
+  readonly floor: CommitPoint;
 }
 
 /** A shard's pair of hard state files. */
@@ -59,6 +65,9 @@ export class HardStateFiles {
   readonly #whenFull: DiskFullHandler;
   #generation: number;
   #current: HardState;
+  #floor: CommitPoint = { index: 0, term: 0 };
+  /** The commit index in the newest slot, synced or not. */
+  #writtenCommit: number;
   /** A file that lacked the newest generation when opened, because it was torn or corrupt. */
   readonly repaired: string | undefined;
 
@@ -77,6 +86,7 @@ export class HardStateFiles {
     this.#whenFull = whenFull;
     this.#generation = generation;
     this.#current = current;
+    this.#writtenCommit = current.commit;
     this.repaired = repaired;
   }
 
@@ -122,6 +132,7 @@ export class HardStateFiles {
       current,
       repaired,
     );
+    if (found !== undefined) state.#floor = found.floor;
     try {
       // Allocate both slots now, so that an election cannot fail for lack of disk space.
       if (found === undefined) state.#write(new Uint8Array(slotDistance + slotBytes), 0);
@@ -139,6 +150,26 @@ export class HardStateFiles {
 
   get current(): HardState {
     return this.#current;
+  }
+
+  get floor(): CommitPoint {
+    return this.#floor;
+  }
+
+  /**
+   * Writes a commit index and floor ahead, if they have changed. No `write()` may be in progress.
+   *
+   * @throws {StorageFailedError} when the file system fails, except for a full disk.
+   */
+  writeAhead(commit: number, floor: CommitPoint): void {
+    if (commit <= this.#writtenCommit && floor.index === this.#floor.index) return;
+    this.#floor = floor;
+    try {
+      const state = { ...this.#current, commit: Math.max(commit, this.#writtenCommit) };
+      this.#writeSlot(state, this.#generation + 1);
+    } catch (error) {
+      if (!(error instanceof DiskFullError)) throw error;
+    }
   }
 
   /**
@@ -167,11 +198,11 @@ export class HardStateFiles {
     for (const handle of this.#handles) handle.close();
   }
 
-  /** Writes the slot of this generation in both files. */
-  #writeSlot(state: HardState): void {
-    const generation = this.#generation;
-    const slot = encodeSlot({ ...state, generation, shard: this.#shard });
+  /** Writes the slot of a generation in both files. */
+  #writeSlot(state: HardState, generation = this.#generation): void {
+    const slot = encodeSlot({ ...state, generation, shard: this.#shard, floor: this.#floor });
     this.#write(slot, generation % 2 * slotDistance);
+    this.#writtenCommit = state.commit;
   }
 
   #write(bytes: Uint8Array, position: number): void {
@@ -259,6 +290,8 @@ function encodeSlot(slot: Slot): Uint8Array {
     writeU64(bytes, 24, slot.vote);
     writeU64(bytes, 32, slot.commit);
     writeU32(bytes, 40, slot.shard);
+    writeU64(bytes, 44, slot.floor.index);
+    writeU64(bytes, 52, slot.floor.term);
   });
 }
 
@@ -275,5 +308,6 @@ export function decodeSlot(bytes: Uint8Array, path: string): Slot | undefined {
     vote: readU64(bytes, 24),
     commit: readU64(bytes, 32),
     shard: readU32(bytes, 40),
+    floor: { index: readU64(bytes, 44), term: readU64(bytes, 52) },
   };
 }

@@ -143,3 +143,16 @@ Deno.test("HardStateFiles.write() waits for free space when an overwrite finds t
   disk.remove(paths[0]);
   assertEquals(readHardState(disk.crash(), "d")?.vote, 2);
 });
+
+Deno.test("HardStateFiles keeps a commit that is written ahead, and a power cut keeps the vote", async () => {
+  const floor = { index: 900, term: 2 };
+  for (const end of ["kill", "crash"] as const) {
+    const { disk, state } = await written(2);
+    const { syncs } = disk.counts;
+    for (const commit of [200, 300]) state.writeAhead(commit, floor);
+    assertEquals(disk.counts.syncs, syncs);
+    const found = readHardState(disk[end](), "d")!;
+    assertEquals([found.term, found.vote], [2, 12]);
+    if (end === "kill") assertEquals([found.commit, found.floor], [300, floor]);
+  }
+});

@@ -9,6 +9,7 @@
  */
 
 import type {
+  CommitPoint,
   Configuration,
   Entry,
   HardState,
@@ -21,6 +22,7 @@ import { CorruptFileError, DiskFullError } from "../files/errors.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { afterSends } from "../../runtime/soon.ts";
 import { HardStateFiles, readHardState } from "./hard_state.ts";
+import { IncidentFile } from "./incident_file.ts";
 import { invariant } from "../files/invariant.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import type { RepairWork, RewriteWork } from "../log/log_compactor.ts";
@@ -85,6 +87,7 @@ export class ShardStore implements LogStorage {
    */
   #current: ShardLog;
   readonly #hardStateFiles: HardStateFiles;
+  readonly incidents: IncidentFile;
   #shardFile: ShardFile;
   /** Files of snapshots that could not be read when the store was opened. */
   readonly damagedSnapshots: readonly string[];
@@ -126,6 +129,7 @@ export class ShardStore implements LogStorage {
     this.#current = current;
     this.#hardStateFiles = hardStateFiles;
     this.#hardState = hardStateFiles.current;
+    this.incidents = new IncidentFile(files, directory);
     this.#shardFile = shardFile;
     this.#logNumber = logNumber(shardFile.log);
     this.damagedSnapshots = damagedSnapshots;
@@ -570,6 +574,23 @@ export class ShardStore implements LogStorage {
     return group.promise;
   }
 
+  /** The stored commit floor (`raft/commit_floor.ts`). */
+  get commitFloor(): CommitPoint {
+    return this.#hardStateFiles.floor;
+  }
+
+  /**
+   * Stores the commit index and floor without a sync, so that they survive a crash of the process.
+   * Does nothing while the hard state or a received log is being written.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  noteCommit(commit: number, floor: CommitPoint): void {
+    if (this.#closed || this.#failure !== undefined || this.#installing > 0) return;
+    if ((this.#inFlight?.hardState ?? this.#waiting?.hardState) !== undefined) return;
+    this.#hardStateFiles.writeAhead(Math.min(commit, this.durableIndex), floor);
+  }
+
   /**
    * Whether the hard state needs a write. A changed commit index counts too. Raft asks to persist
    * only that after a membership change, so that a restarted node does not request votes from the
@@ -610,6 +631,7 @@ export class ShardStore implements LogStorage {
     try {
       await this.#reclaiming;
       await this.#writing;
+      await this.incidents.idle;
       if (this.#failure === undefined) {
         if (commit > this.#hardState.commit) this.#hardState = { ...this.#hardState, commit };
         if (this.#hardState.commit !== this.#hardStateFiles.current.commit) {

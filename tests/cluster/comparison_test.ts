@@ -98,3 +98,30 @@ Deno.test("flowmq verify reports a diverged replica and an unresponsive one", as
   assertMatch(stdout, /^ +1 +1 .* DIFFERS, with no majority$/m);
   assertMatch(stdout, /^ +0 +3 .* unknown: /m);
 });
+
+Deno.test("the background comparison reports a diverged replica in cluster status", async () => {
+  const insider = new Insider();
+  await using cluster = await TestCluster.start(3, { observer: insider, limits: { compareMs: 1 } });
+  await cluster.leader();
+  const { machine } = insider.shards.find((shard) => !shard.leading)!;
+  machine.apply({ index: machine.appliedIndex + 0.5, term: 1, timestampMs: 1 }, {
+    kind: "openSession",
+    timeoutMs: 86_400_000,
+    clientName: "a ghost",
+  });
+  await using client = await cluster.connect();
+  await client.createQueue("queue");
+  await cluster.advanceUntil(
+    "an incident",
+    () => insider.shards.some(({ incidents }) => incidents.list().length > 0),
+  );
+  const servers = [...cluster.nodes.values()].map((node) => formatAddress(node.clientAddress));
+  const { code, stdout, stderr } = await flowmq([
+    "cluster",
+    "status",
+    "--server",
+    servers.join(","),
+  ]);
+  assertMatch([stdout, ...stderr].join("\n"), /The replicas of shard 0 on nodes \d and \d differ/);
+  assertEquals(code, ExitCode.failed);
+});

@@ -10,6 +10,7 @@ import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../br
 import { joinCluster } from "../../broker/node/join.ts";
 import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
 import { inspectExcluded, undoRecovery } from "../../broker/recovery/undo_recovery.ts";
+import { INCIDENT_LOG_MESSAGES } from "../../broker/replication/incidents.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import type { AdminRequest } from "../../broker/common/config.ts";
 import type { StorageLimits } from "../../broker/common/config.ts";
@@ -611,10 +612,18 @@ const COUNTED_MESSAGES = new Map([
   ["Joining added shards", "shards: joined later"],
 ]);
 
+const INCIDENT_MESSAGES = new Set<string>(Object.values(INCIDENT_LOG_MESSAGES));
+
 function traceLogger(world: World, node: number): Logger {
   const write = (level: string) => (message: string, fields?: Record<string, unknown>) => {
     const counter = COUNTED_MESSAGES.get(message);
     if (counter !== undefined) world.counters.add(counter);
+    if (INCIDENT_MESSAGES.has(message)) {
+      world.violated(
+        "no false alarm of data loss",
+        `node ${node}: ${message} ${JSON.stringify(fields)}`,
+      );
+    }
     world.trace(() => `node ${node} ${level}: ${message} ${JSON.stringify(fields ?? {})}`);
   };
   return { debug: write("debug"), info: write("info"), warn: write("warn"), error: write("error") };

@@ -30,6 +30,8 @@ export class Clone {
   readonly #cluster: SimulatedCluster;
   readonly #id: number;
   readonly #random: Random;
+  /** A process whose clock drives the disk while no broker runs, for offline commands. */
+  readonly #shell: Process;
   #process: Process | undefined;
 
   /** @param host The address of a new machine, or an existing machine. */
@@ -44,15 +46,19 @@ export class Clone {
     this.#random = random;
     this.machine = typeof host === "string" ? new Machine(cluster.world, host) : host;
     cluster.network.add(this.machine);
-    // A process whose clock drives the disk while no broker runs, for offline commands.
-    const shell = this.machine.spawn("shell", random.fork());
-    this.disk = new SimulatedDisk({
+    this.#shell = this.machine.spawn("shell", random.fork());
+    this.disk = this.#newDisk(backUp(original));
+  }
+
+  #newDisk(files: ReadonlyMap<string, Uint8Array>): SimulatedDisk {
+    const disk = new SimulatedDisk({
       clock: {
-        setTimeout: (callback, ms) => (this.#process ?? shell).clock.setTimeout(callback, ms),
+        setTimeout: (callback, ms) => (this.#process ?? this.#shell).clock.setTimeout(callback, ms),
       },
-      random: random.fork().next,
+      random: this.#random.fork().next,
     });
-    rollBack({ disk: this.disk, replaceDisk() {} } as SimulatedNode, backUp(original));
+    rollBack({ disk, replaceDisk() {} } as SimulatedNode, files);
+    return disk;
   }
 
   get isRunning(): boolean {
@@ -102,6 +108,18 @@ export class Clone {
       this.node = node;
       return node.failed;
     }).then(end, end);
+  }
+
+  /** Stops it gracefully. */
+  async stop(): Promise<void> {
+    await this.node?.stop();
+    this.kill();
+  }
+
+  /** Cuts the power, and replaces the disk's contents with a backup. */
+  restore(files: ReadonlyMap<string, Uint8Array>): void {
+    this.kill();
+    this.disk = this.#newDisk(files);
   }
 
   kill(): void {

@@ -377,6 +377,7 @@ function drawCluster(random: Random): ClusterSettings {
     raft: { tickMs, heartbeatTicks: random.integer(2, 5), electionTicks: random.integer(10, 25) },
     limits: {
       ...drawLimits(random),
+      compareMs: 3_000,
       snapshotBytes: Math.round(random.magnitude(1 << 9, shortLog ? 4 << 10 : 256 << 10)),
       snapshotChunkBytes: Math.round(random.magnitude(32, 16 << 10)),
       scrubIntervalMs: 200 * tickMs,

@@ -78,6 +78,22 @@ export interface FollowerStatus {
   readonly durableIndex: number;
 }
 
+/** A sign that a shard has lost confirmed data, or that its replicas differ. */
+export interface ReplicaIncident {
+  /**
+   * `lostEntries`: `nodeId` has committed entries that the cluster lacks. `stateDiffers`: its state
+   * differs from that of the reporting node. `clientClaim`: a client reported to `nodeId` that a
+   * confirmed entry is missing, which the cluster cannot verify.
+   */
+  readonly kind: string;
+  /** The node id. */
+  readonly nodeId: number;
+  /** The log index at which it was noticed. */
+  readonly index: number;
+  /** When it was noticed, in milliseconds since 1970. */
+  readonly atMs: number;
+}
+
 /** A shard replica on the responding node. */
 export interface ShardStatus {
   /** The shard id. */
@@ -119,6 +135,10 @@ export interface ShardStatus {
   readonly largestQueues?: readonly QueueMemory[];
   /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
   readonly damagedFiles?: readonly string[];
+  /** While there is no leader: a committed index that this replica lacks. Since 0.5.0. */
+  readonly missingIndex?: number;
+  /** The unresolved incidents that this replica has recorded, if any. Since 0.5.0. */
+  readonly incidents?: readonly ReplicaIncident[];
 }
 
 /** The responding node's connection to another node. */
@@ -245,6 +265,13 @@ export const jobMemory: Reader<JobMemory> = record({
   "customIds?": jobMemoryPool,
 });
 
+const incident: Reader<ReplicaIncident> = record({
+  kind: text,
+  nodeId: uint,
+  index: uint,
+  atMs: uint,
+});
+
 const shardStatus: Reader<ShardStatus> = record({
   id: uint,
   role: text,
@@ -262,6 +289,8 @@ const shardStatus: Reader<ShardStatus> = record({
   "jobMemory?": jobMemory,
   "largestQueues?": [queueMemory],
   "damagedFiles?": [text],
+  "missingIndex?": uint,
+  "incidents?": [incident],
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

@@ -9,14 +9,21 @@ import { jobSettings } from "./job_messages.ts";
 
 const heldDelivery: Reader<readonly [offset: number, deliveryCount: number]> = pair(uint, uint);
 
+/**
+ * The newest log entry that the shard has confirmed to the session. If the shard lacks it, the
+ * response is `partitionNotFound`. Since 0.5.0.
+ */
+const confirmed = { term: uint, index: uint } as const;
+
 export const sessionRequests = {
   openSession: [10, {
     timeoutMs: uint,
     clientName: text,
     /** The producer name, if any. */
     "producer?": text,
+    "confirmed?": confirmed,
   }, "sessionOpened"],
-  attachSession: [11, { sessionId: uint, "ifAlive?": boolean }, "done"],
+  attachSession: [11, { sessionId: uint, "ifAlive?": boolean, "confirmed?": confirmed }, "done"],
   closeSession: [12, { sessionId: uint }, "done"],
   attachConsumer: [22, {
     sessionId: uint,

@@ -87,6 +87,8 @@ export const PeerFrameType = {
   /** Requests log entries to repair a corrupt segment (`repair_messages.ts`). */
   entriesRequest: 24,
   entriesResponse: 25,
+  /** Evidence about a shard's replicas (`replica_notices.ts`). Unknown below feature level 4. */
+  notice: 22,
 } as const;
 
 const hello = {

@@ -2,7 +2,7 @@
  * The encoding of Raft messages between nodes. The shard is in the frame's header.
  *
  * ```text
- *  0 u8 kind | 1 u8 flag | 2 u8 × 6 reserved, 0
+ *  0 u8 kind | 1 u8 flag | 2 u8 × 2 reserved, 0 | 4 u32 checksum, or 0
  *  8 u64 from | 16 u64 to | 24 u64 term | 32 u64 a | 40 u64 b | 48 u64 c | 56 tail
  *
  *  kind                  flag            a              b             c        tail
@@ -18,6 +18,9 @@
  *                                                                 configuration, its bytes, snapshot
  *  10 timeoutNow
  * ```
+ *
+ * Since 0.5.0, an append request may have the checksum of the entry at `previousIndex`
+ * (`log_check.ts` in `broker/`). Older versions ignore it.
  *
  * Kinds 11 to 14 are ignored. Version 0.1.0 may send 11 and 13 right after losing leadership, and
  * expects no response.
@@ -78,13 +81,19 @@ const oldKindMax = 14;
  *
  * @param message The `entries` of an append request are ignored.
  */
-export function encodeRaftMessage(shard: number, message: Message, recordsBytes = 0): Uint8Array {
+export function encodeRaftMessage(
+  shard: number,
+  message: Message,
+  recordsBytes = 0,
+  previousChecksum = 0,
+): Uint8Array {
   const tail = encodeTail(message);
   const tailBytes = tail === undefined ? 0 : tail.length;
   const frame = newBytes(frameHeaderBytes + headBytes + tailBytes);
   const payloadBytes = headBytes + tailBytes + recordsBytes;
   writeFrameHeader(frame, 0, PeerFrameType.raft, shard, 0, payloadBytes);
   frame[frameHeaderBytes] = RaftKindCode[message.kind];
+  writeU32(frame, frameHeaderBytes + 4, previousChecksum);
   writeU64(frame, frameHeaderBytes + 8, message.from);
   writeU64(frame, frameHeaderBytes + 16, message.to);
   writeU64(frame, frameHeaderBytes + 24, message.term);
@@ -160,6 +169,11 @@ export function decodeRaftMessage(payload: Uint8Array): ReceivedRaftMessage | un
     return { message: readMessage(payload, kind, noBytes), records: tail };
   }
   return { message: readMessage(payload, kind, tail), records: noBytes };
+}
+
+/** The checksum in a Raft message that has been decoded; 0 if it has none. */
+export function previousChecksumOf(payload: Uint8Array): number {
+  return readU32(payload, 4);
 }
 
 const noBytes = new Uint8Array(0);

@@ -16,12 +16,15 @@ export function replicaOf({ disk }: SimulatedNode, shard: number): number | unde
 }
 
 /** All files below a directory of a disk, by path. */
-export function backUp({ disk }: SimulatedNode, directory = "data"): Map<string, Uint8Array> {
+export function backUp(
+  { disk }: Pick<SimulatedNode, "disk">,
+  directory = "data",
+): Map<string, Uint8Array> {
   const files = new Map<string, Uint8Array>();
   for (const { name, isDirectory } of disk.list(directory)) {
     const path = joinPath(directory, name);
     if (isDirectory) {
-      for (const [inner, bytes] of backUp({ disk } as SimulatedNode, path)) files.set(inner, bytes);
+      for (const [inner, bytes] of backUp({ disk }, path)) files.set(inner, bytes);
     } else {
       files.set(path, disk.readFile(path));
     }
