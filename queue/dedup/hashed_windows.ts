@@ -243,7 +243,7 @@ function isRemoved(removed: Uint8Array | undefined, row: number): boolean {
   return removed !== undefined && (removed[row >> 3]! >> (row & 7) & 1) === 1;
 }
 
-/** Packs the rows anew, so that the parts match on every replica. */
+/** Repacks the rows, so that the parts match on every replica. */
 function* partsOf(entries: Iterable<HashedWindow>): Generator<FingerprintSnapshot> {
   let rows: WindowRows | undefined;
   for (const one of entries) {

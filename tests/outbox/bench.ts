@@ -2,8 +2,8 @@
  * Measures the outbox relay against one FlowMQ node and each database, all on this machine:
  * `deno task bench:outbox`. Bodies have 100 bytes.
  *
- * With `--sustain SECONDS`, it instead keeps the table of PostgreSQL filled for that long while a
- * consumer empties the queue, on a node with `--memory-limit` (1GiB).
+ * With `--rows N`, it measures only the sustained rate from PostgreSQL, tuned as in the manual.
+ * 18000000 rows are ten minutes at 30,000 per second. The node's `--memory-limit` defaults to 1GiB.
  *
  * @module
  */
@@ -12,7 +12,13 @@ import { parseArgs } from "@std/cli/parse-args";
 import { type Client, connect } from "../../mod.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { nodeMemory, program } from "../dedup/node_memory.ts";
-import { insert, insertNumbers, openSqlite, type TestDatabase } from "./databases.ts";
+import {
+  documentedSql,
+  insert,
+  insertNumbers,
+  openSqlite,
+  type TestDatabase,
+} from "./databases.ts";
 import { openPostgres } from "./postgres.ts";
 
 const ROWS = 100_000;
@@ -63,35 +69,33 @@ async function latency(client: Client, db: TestDatabase): Promise<string> {
   return `p50 ${at(0.5)} ms, p99 ${at(0.99)} ms`;
 }
 
-/** Prints the rate of each tenth of the run. The inserts share the machine with the relay. */
-async function sustain(cluster: LocalCluster, db: TestDatabase, seconds: number): Promise<void> {
+/** Prints the rate for each tenth of a backlog. It is inserted first, so as not to take CPU time. */
+async function sustain(cluster: LocalCluster, db: TestDatabase, rows: number): Promise<void> {
   await using client = await connect(cluster.servers[0]!);
-  const stop = new AbortController();
-  const { signal } = stop;
-  let [inserted, consumed, reported] = [0, 0, 0];
-  const fill = async () => {
-    await insertNumbers(db, "sustained", [1, ROWS / 10], { body: `'${body}'` });
-    inserted += ROWS / 10;
-  };
-  while (inserted < ROWS) await fill();
-  await client.createQueue("sustained");
-  const worker = client.queue("sustained").work(() => void consumed++, {
-    signal,
-    concurrency: 2_000,
-  });
-  const relay = client.relay({ dialect: db.dialect, query: db.query, signal });
-  for (let tenth = 1; tenth <= 10; tenth++) {
-    const startMs = performance.now();
-    while (performance.now() - startMs < 100 * seconds) {
-      if (inserted - consumed < ROWS) await fill();
-      else await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-    const rate = Math.round((consumed - reported) / (performance.now() - startMs) * 1_000);
-    reported = consumed;
-    console.log(`${tenth * seconds / 10} s: ${rate} rows/s, ${await nodeMemory(cluster)}`);
+  const queue = "sustained";
+  await client.createQueue(queue);
+  await db.run(documentedSql("autovacuum"));
+  for (let first = 1; first <= rows; first += ROWS) {
+    await insertNumbers(db, queue, [first, Math.min(first + ROWS - 1, rows)], {
+      body: `'${body}'`,
+    });
   }
-  stop.abort();
-  await Promise.all([worker, relay]);
+  let [deleted, reported, startMs] = [0, 0, performance.now()];
+  const { published } = await client.relay({
+    dialect: db.dialect,
+    drain: true,
+    batchSize: 10_000,
+    async query(sql, values) {
+      const result = await db.query(sql, values) as { rows: unknown[] };
+      if (sql.startsWith("DELETE")) deleted += result.rows.length;
+      if (deleted - reported < rows / 10) return result;
+      const rate = Math.round((deleted - reported) / (performance.now() - startMs) * 1_000);
+      console.log(`${deleted} rows: ${rate} rows/s, ${await nodeMemory(cluster)}`);
+      [reported, startMs] = [deleted, performance.now()];
+      return result;
+    },
+  });
+  if (published !== rows) throw new Error(`Published ${published} of ${rows} rows`);
 }
 
 async function burst(cluster: LocalCluster, postgres: TestDatabase): Promise<void> {
@@ -111,11 +115,11 @@ async function burst(cluster: LocalCluster, postgres: TestDatabase): Promise<voi
 }
 
 const flags = parseArgs(Deno.args, {
-  string: ["sustain", "memory-limit"],
+  string: ["rows", "memory-limit"],
   default: { "memory-limit": "1GiB" },
 });
 const serveArguments = [`--memory-limit=${flags["memory-limit"]}`];
 await using cluster = await LocalCluster.start({ nodes: 1, program, serveArguments });
 await using postgres = await openPostgres();
-if (flags.sustain === undefined) await burst(cluster, postgres);
-else await sustain(cluster, postgres, Number(flags.sustain));
+if (flags.rows === undefined) await burst(cluster, postgres);
+else await sustain(cluster, postgres, Number(flags.rows));
