@@ -63,7 +63,7 @@ import type { RaftTimings, ShardLimits } from "../common/config.ts";
 import { Deadlines } from "./deadlines.ts";
 import { FlowMeter } from "./flow_meter.ts";
 import { LeaderSearch } from "./leader_search.ts";
-import { liveSetOf } from "../snapshots/live_set.ts";
+import { loadLiveSet } from "../snapshots/live_set.ts";
 import { LogTime } from "../time/log_time.ts";
 import { openMachine } from "../snapshots/machine_codec.ts";
 import { DivergedLogError } from "../replication/divergence.ts";
@@ -167,7 +167,7 @@ export class Shard implements RunningShard {
     this.#time = new LogTime(clock, host.clusterClock);
     this.#deadlines = new Deadlines(this);
     this.#machine = openMachine(id, store.readState(), limits.machine);
-    if (store.storedSnapshot !== undefined) store.setLive(liveSetOf(this.#machine));
+    loadLiveSet(this, clock)?.then(() => this.#reclaim(), fail);
     this.#raft = openRaft(store, timings, limits, host.random);
     this.raftClock = new RaftClock(this.#raft, timings, host);
     this.leaderSearch = new LeaderSearch(this, this.#raft, host);

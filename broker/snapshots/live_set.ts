@@ -6,8 +6,12 @@
  */
 
 import { LiveEntries, type ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
-import { IndexSet } from "../../storage/mod.ts";
-import type { Slices } from "../common/slices.ts";
+import { IndexSet, type ShardStore } from "../../storage/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { Slices } from "../common/slices.ts";
+
+/** The live set of a larger snapshot would delay startup noticeably. */
+const AT_ONCE_BYTES_MAX = 1 << 20;
 
 /** Builds the live set from the parts of a snapshot while they are written. */
 export class LiveSetBuilder {
@@ -38,6 +42,34 @@ export function liveSetOf(machine: ShardMachine): IndexSet {
   for (const _ of builder.watch(machine.capture().parts())) while (builder.step());
   while (builder.step());
   return builder.set;
+}
+
+/**
+ * Gives the store the live set of the snapshot that `machine` was just restored from. For a large
+ * one this happens in the background, and a promise is returned. Until it resolves, the store
+ * neither rewrites segments nor sends the snapshot.
+ *
+ * @throws {CorruptFileError} If the log lacks an entry of the set.
+ */
+export function loadLiveSet(
+  shard: { readonly store: ShardStore; readonly machine: ShardMachine; readonly isClosed: boolean },
+  clock: Clock,
+): Promise<void> | undefined {
+  const { store, machine } = shard;
+  const snapshot = store.storedSnapshot;
+  if (snapshot === undefined) return undefined;
+  if (snapshot.bytes <= AT_ONCE_BYTES_MAX) return void store.setLive(liveSetOf(machine));
+  const isNeeded = () => !shard.isClosed && store.storedSnapshot === snapshot;
+  const capture = machine.capture();
+  function* parts(): Generator<SnapshotPart> {
+    for (const part of capture.parts()) {
+      if (!isNeeded()) return;
+      yield part;
+    }
+  }
+  return gatherLiveSet(parts(), new Slices(clock)).then((live) => {
+    if (isNeeded()) store.setLive(live);
+  });
 }
 
 /** Computes the live set of captured parts in time slices. */

@@ -137,3 +137,43 @@ Deno.test("a single node reports a corrupt segment, keeps it, and serves other q
   await client.queue("jobs").purge();
   await cluster.advanceUntil("it is gone", () => rig.shard(1).repair.damagedFiles.length === 0);
 });
+
+Deno.test("the entries that a large snapshot needs are computed after startup", async () => {
+  await using rig = await Rig.start(1);
+  const { cluster } = rig;
+  await using client = await cluster.connect();
+  await client.createQueue("keyed", { order: "key" });
+  while (rig.shard(1).store.storedSnapshot!.bytes <= 1 << 20) {
+    const keys = Array.from({ length: 5_000 }, () => crypto.randomUUID());
+    await client.queue("keyed").publishBatch(keys.map((key) => ({ body: key.repeat(4), key })));
+  }
+  await client.close();
+  await rig.corrupt(() => undefined);
+  const { store } = rig.shard(1);
+  // Entry 1 holds no message, but counts as live until the set is known.
+  await cluster.advanceUntil("the live set is known", () => !store.isLive(1));
+  await using again = await cluster.connect();
+  assertEquals(await cluster.advanceDuring(drain(again, "jobs")), texts);
+});
+
+Deno.test("a follower catches up although the leader's copy of an entry is corrupt", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const leader = await cluster.leader();
+  const late = leader % 3 + 1;
+  await cluster.stopNode(late);
+  await using client = await cluster.connect(leader);
+  const { store } = rig.shard(leader);
+  const first = store.lastIndex() + 1;
+  for (const text of texts) await client.queue("later").publish(text);
+  const covered = () => store.coveredSegments.find(({ firstIndex }) => firstIndex > first);
+  await cluster.advanceUntil("a snapshot covers the entries", () => covered() !== undefined);
+  store.evictThrough(store.lastIndex());
+  cluster.disk(leader).flipBit(covered()!.path, 200, 0);
+  const lastIndex = store.lastIndex();
+  await cluster.startNode(late);
+  await cluster.advanceUntil("the follower has caught up", () => {
+    return rig.shard(late).status().appliedIndex >= lastIndex;
+  });
+  assertEquals([rig.shard(leader).repair.repaired, rig.shard(leader).leading], [1, true]);
+});

@@ -218,10 +218,15 @@ Deno.test("flowmq log verify passes after a graceful stop, and detects every mod
       file.seekSync(at, Deno.SeekMode.Start);
       file.writeSync(Uint8Array.of(bytes[at]! ^ 16));
       const { code, objects: [report] } = await jsonOf("log", "verify", directory);
-      assertEquals([code, report.damaged], [ExitCode.failed, 1], path);
       assertEquals(report.findings[0].path, path);
-      const { stdout } = await flowmq(["log", "verify", directory]);
-      assertMatch(stdout, /: 1 damaged place\ndamage {2}\//);
+      if (path.endsWith(".idx")) {
+        // An index file is only a cache.
+        assertEquals([code, report.findings[0].kind], [ExitCode.ok, "remark"], path);
+      } else {
+        assertEquals([code, report.damaged], [ExitCode.failed, 1], path);
+        const { stdout } = await flowmq(["log", "verify", directory]);
+        assertMatch(stdout, /: 1 damaged place\ndamage {2}\//);
+      }
       file.seekSync(at, Deno.SeekMode.Start);
       file.writeSync(Uint8Array.of(bytes[at]!));
     }

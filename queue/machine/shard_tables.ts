@@ -60,6 +60,12 @@ import { JobBudget } from "../features/job_budget.ts";
 import { JobBatchIndex } from "./job_batch_index.ts";
 import { MemoryLedger } from "../memory/memory_ledger.ts";
 
+/**
+ * Checking a partition takes longer and needs more memory than restoring it, so a restore checks
+ * only this much. A snapshot has a checksum.
+ */
+const RESTORE_CHECKED_BYTES_MAX = 4 << 20;
+
 export class ShardTables {
   readonly shard: number;
   readonly limits: MachineLimits;
@@ -373,11 +379,15 @@ export class ShardTables {
       this.#watchOrQuiesce(partition);
       this.watchChanges(partition);
     }
-    this.checkInvariants();
+    this.checkInvariants(RESTORE_CHECKED_BYTES_MAX);
   }
 
-  /** Checks each table, and the tables against each other. */
-  checkInvariants(): void {
+  /**
+   * Checks each table, and the tables against each other.
+   *
+   * @param bytesMax Partitions are checked internally only while their total memory is below this.
+   */
+  checkInvariants(bytesMax = Infinity): void {
     invariant(this.#touched.length === 0, "No dispatch is pending between commands");
     this.access.checkInvariants();
     this.sessions.checkInvariants();
@@ -398,8 +408,10 @@ export class ShardTables {
     }
     this.#watch.checkInvariants(this.partitions.busy);
     let consumers = 0;
+    let checkedBytes = 0;
     for (const partition of this.partitions.busy) {
-      partition.checkInvariants();
+      checkedBytes += partition.memoryBytes;
+      if (checkedBytes < bytesMax) partition.checkInvariants();
       invariant(
         this.#draining.has(partition) === (partition.growth?.mustDrain ?? false),
         "Draining partitions are indexed",

@@ -23,7 +23,7 @@ import { readHardState } from "../shard/hard_state.ts";
 import { isJournal, readJournal } from "../log/journal_recovery.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
-import { isIndexName } from "../segments/segment_index.ts";
+import { isIndexName, isIntactIndex } from "../segments/segment_index.ts";
 import { readShardFile, type ShardFile } from "../shard/shard_file.ts";
 import {
   checkSnapshotFile,
@@ -142,6 +142,7 @@ class ShardVerifier {
     const log = verifyLog(this.#files, logDirectory, this.#shard, this.#salt);
     this.#findings.push(...log.findings);
     const snapshots = this.#verifySnapshots(logDirectory);
+    this.#verifyIndexFiles(logDirectory);
     this.#reportStrayFiles(shardFile, logDirectory);
     const { extent, archived, records } = log;
     if (extent === undefined) return { findings: this.#findings, records };
@@ -203,6 +204,17 @@ class ShardVerifier {
       return { stored, live: this.#readState(this.#shard, state) };
     } catch (error) {
       throw new CorruptFileError(path, `its state is invalid: ${(error as Error).message}`);
+    }
+  }
+
+  /** An index file is never synced, so a power failure can tear it. That is not damage. */
+  #verifyIndexFiles(directory: string): void {
+    for (const { name } of this.#files.list(directory)) {
+      if (!isIndexName(name)) continue;
+      const path = joinPath(directory, name);
+      if (isIntactIndex(this.#files.readFile(path), path)) continue;
+      const reason = "the index file is invalid; the next start rebuilds it";
+      this.#findings.push({ kind: "remark", path, reason });
     }
   }
 

@@ -101,8 +101,7 @@ export function readSegmentIndex(
   const path = indexPathOf(segmentPath);
   if (!files.exists(path)) return undefined;
   const bytes = files.readFile(path);
-  const isValid = fileVersion(bytes, magic, Infinity, path) === version &&
-    readU32(bytes, 44) === crc32c(bytes.subarray(fileHeaderBytes)) &&
+  const isValid = isIntactIndex(bytes, path) &&
     readU32(bytes, 12) === headerChecksumOf(segment) && readU64(bytes, 16) === segment.size();
   if (!isValid) return undefined;
   const terms: TermRun[] = [];
@@ -116,6 +115,12 @@ export function readSegmentIndex(
   }
   const [size, lastIndex, lastTerm] = [readU64(bytes, 16), readU64(bytes, 24), readU64(bytes, 32)];
   return { bytes: size, lastIndex, lastTerm, terms, positions };
+}
+
+/** Whether the bytes of an index file match their checksums. */
+export function isIntactIndex(bytes: Uint8Array, path: string): boolean {
+  return fileVersion(bytes, magic, Infinity, path) === version &&
+    readU32(bytes, 44) === crc32c(bytes.subarray(fileHeaderBytes));
 }
 
 function headerChecksumOf(segment: FileHandle): number {

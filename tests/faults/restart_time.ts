@@ -6,6 +6,8 @@
  * deno task bench:restart --keyed 3000000   # small messages, each with its own key
  * ```
  *
+ * For a smaller backlog, scale `--snapshot-bytes` down too.
+ *
  * Needs Linux, and the space for the backlog in `TMPDIR`.
  *
  * @module
@@ -20,6 +22,7 @@ const BODY_BYTES = 60_000;
 
 async function fill(cluster: LocalCluster, gigabytes: number, keyed: number): Promise<void> {
   await using client = await connect(cluster.servers);
+  await client.createQueue("backlog", { order: keyed > 0 ? "key" : "fifo" });
   const queue = client.queue("backlog");
   const body = crypto.getRandomValues(new Uint8Array(BODY_BYTES));
   for (let bytes = 0; bytes < gigabytes * 1e9; bytes += 100 * BODY_BYTES) {
@@ -50,10 +53,11 @@ function dropCache(directory: string): void {
   }
 }
 
-const flags = parseArgs(Deno.args, { string: ["gigabytes", "keyed", "runs"] });
+const flags = parseArgs(Deno.args, { string: ["gigabytes", "keyed", "runs", "snapshot-bytes"] });
 const keyed = Number(flags.keyed ?? 0);
 const gigabytes = Number(flags.gigabytes ?? (keyed > 0 ? 0 : 2));
-await using cluster = await LocalCluster.start({ nodes: 1, program });
+const serveArguments = [`--snapshot-bytes=${flags["snapshot-bytes"] ?? "64MiB"}`];
+await using cluster = await LocalCluster.start({ nodes: 1, program, serveArguments });
 await fill(cluster, gigabytes, keyed);
 const node = cluster.node(1);
 for (let run = 0; run < Number(flags.runs ?? 3); run++) {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assertEquals, assertGreater } from "@std/assert";
+import { assertEquals, assertGreater, assertMatch } from "@std/assert";
 import { corruptUnderLoad, fillUntilSnapshot, type Flip } from "./bit_rot.ts";
 import { processTest } from "./process_test_case.ts";
 
@@ -22,7 +22,9 @@ processTest(
       ["meta", "configuration", "hard state", "segment", "snapshot"],
     );
     // The hard state (term and vote) is stored twice, so its corruption needs no new replica.
-    assertEquals(flips.map(({ replaced }) => replaced).slice(0, 4), [true, true, false, true]);
+    assertEquals(flips.map(({ replaced }) => replaced).slice(0, 3), [true, true, false]);
+    // A segment is repaired in place if startup does not read it.
+    assertMatch(flips[3]!.said, /Discarded a corrupt replica|Found a corrupt segment/);
     assertGreater(history.totals.confirmed, 200);
   },
 );
