@@ -84,6 +84,20 @@ async function pause(run: Run, client: Client): Promise<void> {
   await run.calls.make("resume", [queue.name], () => queue.resume());
 }
 
+/** Sets a policy for a while. It supplies no setting that lets a queue discard messages. */
+async function restrict({ random, calls }: Run, client: Client): Promise<void> {
+  const policy = {
+    pattern: random.pick(["*", ...QUEUES]),
+    limits: random.pick([{}, { partitions: 2 }, { partitions: 1, backoffMaxMs: 1_000 }]),
+    maxQueues: random.pick([0, 1, QUEUES.length]),
+  };
+  await calls.make("policies.set", [policy], () => client.policies.set("random", policy));
+  await calls.sleep(random.magnitude(10, 1_000));
+  // Dead letters may wait for the deletion, so it must succeed.
+  const remove = () => calls.make("policies.delete", [], () => client.policies.delete("random"));
+  while (!(await remove()).ok) await calls.sleep(100);
+}
+
 async function purge(run: Run, client: Client): Promise<void> {
   const { calls, ledger } = run;
   const queue = client.queue(run.anyQueue());
@@ -237,6 +251,7 @@ export const MANAGING: readonly Operation[] = [
   { weight: 1, share: 0.3, perform: recreate },
   { weight: 2, share: 0.5, perform: move },
   { weight: 1, share: 0.3, perform: pause },
+  { weight: 1, share: 0.3, perform: restrict },
   { weight: 1, share: 0.3, perform: purge },
   { weight: 3, share: 0.6, perform: redrive },
   { weight: 2, share: 0.4, perform: replay },

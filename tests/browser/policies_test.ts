@@ -1,0 +1,42 @@
+/** The page of policies. */
+
+import { assertEquals, assertObjectMatch } from "@std/assert";
+import { connect } from "../../mod.ts";
+import { seriousFindings } from "./accessibility.ts";
+import { TestBrowser } from "./browser.ts";
+import { startDashboardCluster } from "./dashboard_cluster.ts";
+
+Deno.test("a policy is created, edited and deleted, and names the queues that exceed it", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { cluster, url } = await startDashboardCluster({ nodes: 1 });
+  stack.use(cluster);
+  const client = stack.use(await connect(cluster.servers));
+  await client.createQueue("shop.old");
+  const browser = stack.use(await TestBrowser.open());
+  const page = await browser.page(url(1));
+  const click = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
+
+  await page.getByRole("link", { name: "Policies" }).click();
+  await click("New policy");
+  await page.getByRole("textbox", { name: "Name" }).fill("shop");
+  await page.getByRole("textbox", { name: "Pattern" }).fill("shop.*");
+  await page.getByRole("textbox", { name: "Defaults" }).fill("order=key, fairKeys=true");
+  await page.getByRole("textbox", { name: "Limits" }).fill("maxMessages=10");
+  await click("Save policy");
+  await page.getByRole("link", { name: "shop.old" }).waitFor();
+  assertEquals(await seriousFindings(page), []);
+
+  await click("Edit");
+  await page.getByRole("spinbutton").fill("5");
+  await click("Save policy");
+  await page.getByRole("cell", { name: "1 of 5" }).waitFor();
+  assertObjectMatch(await client.policies.info("shop"), {
+    defaults: { order: "key", fairKeys: true },
+    limits: { maxMessages: 10 },
+  });
+
+  await click("Delete");
+  await click("Delete");
+  await page.getByText("No policies.").waitFor();
+  assertEquals(browser.problems, []);
+});
