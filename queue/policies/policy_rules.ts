@@ -46,6 +46,7 @@ const UNLIMITED_AT_ZERO: ReadonlySet<LimitName> = new Set([
   "maxBytes",
   "maxDeliveries",
   "maxConcurrency",
+  "maxResults",
   "messageBytesMax",
   "ttlMs",
   "removeUnusedMs",
