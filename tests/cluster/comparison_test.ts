@@ -3,7 +3,7 @@ import { formatAddress } from "../../runtime/address.ts";
 import type { Shard, ShardObserver } from "../../broker/mod.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
-import { TestCluster } from "./test_cluster.ts";
+import { TestClient, TestCluster } from "./test_cluster.ts";
 
 /** Captures the shards of every node of an in-process cluster. */
 class Insider implements ShardObserver {
@@ -124,4 +124,26 @@ Deno.test("the background comparison reports a diverged replica in cluster statu
   ]);
   assertMatch([stdout, ...stderr].join("\n"), /The replicas of shard 0 on nodes \d and \d differ/);
   assertEquals(code, ExitCode.failed);
+});
+
+Deno.test("false claims of lost data cause one warning, and affect no other client", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.queue("queue").publish("before");
+  using liar = await TestClient.connect(cluster.address(1));
+  for (const confirmed of [{ term: 1, index: 2 ** 50 }, { term: 99, index: 1 }]) {
+    const reply = await liar.request({ kind: "attachSession", sessionId: 1, confirmed });
+    assertEquals(reply.kind === "error" && reply.name, "partitionNotFound");
+  }
+  await client.queue("queue").publish("after");
+  const [shard] = cluster.nodes.get(1)!.status().shards;
+  assertEquals(shard!.incidents!.map(({ kind }) => kind), ["clientClaim"]);
+  const { code, stdout, stderr } = await flowmq([
+    "cluster",
+    "status",
+    "--server",
+    cluster.server(),
+  ]);
+  assertMatch([stdout, ...stderr].join("\n"), /a client reported that shard 0 has lost/);
+  assertEquals(code, ExitCode.ok);
 });

@@ -11,6 +11,7 @@ import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
 import { inspectSurvivor } from "../../../broker/recovery/survivor.ts";
 import { DivergedNodeError } from "../../../broker/replication/divergence.ts";
 import { isJoint } from "../../../raft/mod.ts";
+import { decodeFrame, encodeRaftMessage, encodeReplicaNotice } from "../../../wire/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone } from "../identity_faults.ts";
 import { Random } from "../world/random.ts";
@@ -177,6 +178,28 @@ Deno.test("a disk rollback to an earlier term is detected from the term", async 
   await waitForNewVote(stage, rolledBack!);
   await stage.end();
 });
+
+// The simulator cannot rewind a process, so these tests inject the frame that would expose it.
+for (const sign of ["contradicts its own entry", "lacks an entry that it has committed"]) {
+  Deno.test(`a leader resumed from a memory snapshot is replaced when it ${sign}`, async () => {
+    const { stage } = await startStage(14);
+    await stage.until(() => stage.cluster.converged);
+    const { leader, followers: [follower] } = stage;
+    const shardOf = ({ id }: SimulatedNode) => stage.cluster.raftChecker.shards(0)[id - 1]!;
+    const { term, lastIndex: index } = shardOf(leader).status();
+    leader.isForgetful = true;
+    if (sign === "contradicts its own entry") {
+      const head = { kind: "appendRequest", from: leader.id, to: follower!.id, term } as const;
+      const append = { ...head, previousIndex: index, previousTerm: term, commit: 0, entries: [] };
+      shardOf(follower!).peers.receive(leader.id, decodeFrame(encodeRaftMessage(0, append, 0, 1)));
+    } else {
+      const notice = { kind: "committed", index: index + 1, term, source: leader.id } as const;
+      shardOf(leader).peers.receive(follower!.id, decodeFrame(encodeReplicaNotice(0, notice)));
+    }
+    await waitForNewVote(stage, leader);
+    await stage.end();
+  });
+}
 
 for (const [by, laterCount] of [["appends", 1], ["a snapshot", 200]] as const) {
   Deno.test(`a node stops and keeps its data when ${by} would overwrite what it has committed`, async () => {
