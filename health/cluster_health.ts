@@ -43,6 +43,7 @@ export interface NodeView {
  * - `catching up`: it lacks part of a shard's log, has yet to apply many entries, or is still a
  *   learner;
  * - `cut off`: it responds to the caller, but not to a shard's leader;
+ * - `halted`: a bug has halted one of its replicas;
  * - `no leader`: it responds, but no shard has a leader;
  * - `starting`: it is not serving yet;
  * - `no answer`: it does not respond to the caller. It may be healthy, with the responding nodes
@@ -53,6 +54,7 @@ export type NodeState =
   | "up"
   | "catching up"
   | "cut off"
+  | "halted"
   | "no leader"
   | "starting"
   | "no answer"
@@ -171,6 +173,7 @@ function stateOf({ id, status, isConnected }: NodeView, leaders: readonly Leader
     return isSilent ? "down" : "no answer";
   }
   if (status.waitsFor !== undefined) return "starting";
+  if (status.shards.some(({ failedEntry }) => failedEntry !== undefined)) return "halted";
   if (leaders.length === 0) return "no leader";
   const parts = leaders.map((leader) => stateInShard(leader, status));
   return parts.find((part) => part === "cut off") ?? parts.find((part) => part !== "up") ?? "up";

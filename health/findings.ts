@@ -9,6 +9,7 @@ import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
 import { dataLossFindings, type LossFinding } from "./data_loss.ts";
+import { haltProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 import { memoryProblems } from "./memory.ts";
@@ -19,6 +20,7 @@ export interface Finding {
     | "split"
     | LossFinding["kind"]
     | "bootstrap"
+    | "halted"
     | "noLeader"
     | "noQuorum"
     | "unreachable"
@@ -47,17 +49,27 @@ const CLOCK_TOLERANCE_MS = 1_000;
 
 /** Lists the problems of a cluster, the critical ones first. */
 export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
-  const { nodes, gaps, leaderless, missing } = health;
+  const { nodes, gaps, missing } = health;
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  // An election or a recovery would not help a halted shard.
+  const leaderless = health.leaderless.filter((shard) =>
+    !statuses.some(({ shards }) => shards[shard]?.failedEntry && shards[shard].isHalted)
+  );
   const all = [
     ...splitFindings(nodes),
-    ...dataLossFindings(nodes.flatMap(({ status }) => status ?? [])),
-    ...missing.length === 0 ? [...leaderFindings(leaderless), ...quorumFindings(health)] : [
-      critical(
-        "bootstrap",
-        "A new cluster bootstraps once all its initial members are running: " +
-          `start ${formatNodeIds(missing)}.`,
-      ),
-    ],
+    ...dataLossFindings(statuses),
+    ...haltProblems(statuses).map(({ isUnavailable, message }) =>
+      (isUnavailable ? critical : warning)("halted", message)
+    ),
+    ...missing.length === 0
+      ? [...leaderFindings(leaderless), ...quorumFindings({ ...health, leaderless })]
+      : [
+        critical(
+          "bootstrap",
+          "A new cluster bootstraps once all its initial members are running: " +
+            `start ${formatNodeIds(missing)}.`,
+        ),
+      ],
     ...nodes.filter(({ id }) => !missing.includes(id)).flatMap((one) => stateFindings(one, health)),
     ...gaps.map(({ nodes: pair }) =>
       warning("disconnected", `${capitalize(formatNodeIds(pair))} are not connected to each other.`)
@@ -164,6 +176,7 @@ function stateFindings(node: NodeHealth, { leaderless }: ClusterHealth): Finding
     case "starting":
       return [warning("catchingUp", `Node ${id} is ${state}.`)];
     case "up":
+    case "halted":
     case "no leader":
       return [];
   }

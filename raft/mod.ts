@@ -65,6 +65,7 @@ export * from "./state/ready.ts";
 export type { RaftConfig } from "./state/config.ts";
 export {
   bootstrapConfiguration,
+  changedConfiguration,
   type ConfigChange,
   type ConfigChangeStep,
   decodeConfigChange,

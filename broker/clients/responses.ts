@@ -96,6 +96,12 @@ export function rejectStarting(
   rejectRequest(link, frame, "noLeader", message);
 }
 
+export function rejectHalted(link: ClientLink, frame: Frame): void {
+  const message = `Shard ${frame.shard} is halted by a bug in FlowMQ, and needs a repair. ` +
+    "See: flowmq cluster status";
+  rejectRequest(link, frame, "shardHalted", message);
+}
+
 export function rejectTooMany(link: ClientLink, frame: Frame, count: number): void {
   const message = `Too many partitions in one request: ${count} (the limit is ${STATS_COUNT_MAX})`;
   rejectRequest(link, frame, "invalidArgument", message);

@@ -22,7 +22,10 @@ export class ClusterView {
   readonly clusterClock: ClusterClock;
   readonly levels: FeatureLevels;
   readonly capacity: ClusterCapacity;
-  readonly #ports = new Map<NodeId, Pick<PeerState, "clientPorts" | "httpPort">>();
+  readonly #announced = new Map<
+    NodeId,
+    Pick<PeerState, "clientPorts" | "httpPort" | "haltedShards">
+  >();
 
   /**
    * @param isConnected Whether another node can be reached.
@@ -53,7 +56,7 @@ export class ClusterView {
     this.capacity.record(from, isDiskLow, diskRoomBytes);
     this.capacity.recordMemory(from, nodeState.isMemoryLow, nodeState.stateBytesMax);
     this.levels.record(from, nodeState);
-    this.#ports.set(from, nodeState);
+    this.#announced.set(from, nodeState);
     // Newer versions are polled for their clock instead, so that the age of the reading is known.
     if (supportedLevelOf(nodeState) < 2) {
       this.clusterClock.recordOffsets(from, { clockMs: clockMs - this.clusterClock.clockMs });
@@ -62,16 +65,21 @@ export class ClusterView {
 
   /** The client ports of a peer's threads, if it has several. */
   clientPorts(node: NodeId): readonly number[] | undefined {
-    return this.#ports.get(node)?.clientPorts;
+    return this.#announced.get(node)?.clientPorts;
   }
 
   httpPort(node: NodeId): number | undefined {
-    return this.#ports.get(node)?.httpPort;
+    return this.#announced.get(node)?.httpPort;
+  }
+
+  /** Whether a connected peer has announced that its replica of a shard is halted. */
+  isHalted(node: NodeId, shard: number): boolean {
+    return this.#announced.get(node)?.haltedShards?.includes(shard) === true;
   }
 
   /** Forgets a disconnected peer's state, which may differ after a restart. */
   lost(from: NodeId): void {
-    this.#ports.delete(from);
+    this.#announced.delete(from);
     this.levels.lost(from);
     this.clusterClock.lost(from);
   }

@@ -68,6 +68,8 @@ export interface ShardHost {
    * previous one.
    */
   leaderMoved(shard: number, leader: NodeId): void;
+  /** Called when a replica has halted, to announce it to the peers. */
+  halted?(): void;
   /** Wakes the node if it is idle, because a shard has work. */
   busy(): void;
   /** Called when another node requests membership for its new, empty replica of a shard. */

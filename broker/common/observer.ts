@@ -25,6 +25,8 @@ export interface ShardObserver {
    * entry.
    */
   applied(shard: RunningShard, entry: Entry, reply: Reply | undefined): void;
+  /** The state machine has thrown, and the replica is about to halt. */
+  halted?(shard: RunningShard, error: Error): void;
   /** The state machine, which is still at `index`, is about to be written as a snapshot. */
   snapshotTaken?(shard: RunningShard, index: number): void;
   /** The log was compacted, and now starts at `firstIndex`. */

@@ -53,3 +53,11 @@ export function newReplica(node: NodeId, nowMs: number, after: ReplicaId = 0): R
   const generation = Math.max(1, Math.floor(nowMs - EPOCH_MS), newest + 1);
   return generation * GENERATION_UNIT + node;
 }
+
+/**
+ * Returns a replica's ID after `flowmq log skip`: a slightly later generation, derived from the
+ * checksum of the repaired state. Every node can compute it for all members.
+ */
+export function repairedReplica(replica: ReplicaId, checksum: number): ReplicaId {
+  return replica + (1 + checksum % 2 ** 20) * GENERATION_UNIT;
+}

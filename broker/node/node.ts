@@ -248,7 +248,8 @@ class Node implements RunningNode {
         stateCounters: counters,
         relayed: (thread, frame) => this.#threadRelays!.receive(thread, frame),
         send: (to, parts) => peers.sendRaft(to, parts),
-        changed: ({ id, leader, isQuiesced }) => {
+        changed: ({ id, leader, isQuiesced, failedEntry }) => {
+          if (failedEntry !== undefined) announce();
           if (leader !== 0) leaderMoved(id, leader);
           if (!isQuiesced) this.#thread.rounds.wake();
         },
@@ -290,6 +291,7 @@ class Node implements RunningNode {
       nodeState: () => this.#nodeState,
       stateCounters: counters,
       capacityChanged: announce,
+      halted: announce,
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,
       otherThreadsBackpressure: () =>
         threads?.list().find((shard) => shard.congested)?.whenUncongested(),
@@ -564,7 +566,11 @@ class Node implements RunningNode {
 
   /** The node state that all threads announce to peers. */
   get #nodeState(): LocalNodeState {
+    const haltedShards = this.#ownShards.list().filter((one) => one.failedEntry).map(({ id }) =>
+      id
+    );
     return {
+      ...(haltedShards.length > 0 && { haltedShards }),
       ...this.#bootstrap.state,
       ...(this.#members.list && { members: this.#members.list }),
       reached: this.#peers.network.reached,

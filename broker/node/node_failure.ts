@@ -66,7 +66,10 @@ export class NodeFailure {
   fail(error: Error, shard?: ReplicaName): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#host.log.error("Fatal error; the node is stopping", { error: error.message });
+    this.#host.log.error("Fatal error; the node is stopping", {
+      shard: shard?.id,
+      error: error.message,
+    });
     if (shard !== undefined && error.name === DivergedLogError.NAME) {
       const failure = new DivergedNodeError(this.#host.directory.path, shard.id);
       const report = () => this.#report(failure);

@@ -77,6 +77,7 @@ export class NodeReport {
         id,
         leader: shard?.leader ?? 0,
         term: shard?.term ?? 0,
+        ...(shard !== undefined && this.isHalted(shard) && { leader: 0, isHalted: true }),
       })),
     };
   }
@@ -166,6 +167,20 @@ export class NodeReport {
   shardStatus(id: number): ShardStatus {
     const shard = this.#shardAt(id);
     if (shard === undefined) return { id, ...UNOPENED };
-    return shard instanceof ShardProxy ? shard.status() : statusOf(shard);
+    const status = shard instanceof ShardProxy ? shard.status() : statusOf(shard);
+    return this.isHalted(shard) ? { ...status, isHalted: true } : status;
+  }
+
+  /** Whether a shard has halted replicas, and too few others are reachable for a quorum. */
+  isHalted(shard: Shard | ShardProxy): boolean {
+    const { config: { nodeId }, members, thread: { clusterView } } = this.#context;
+    const hasHalted = (node: NodeId): boolean =>
+      node === nodeId ? shard.failedEntry !== undefined : clusterView.isHalted(node, shard.id);
+    if (!members.ids.some(hasHalted)) return false;
+    const { voterSets = [] } = shard instanceof ShardProxy ? shard.status() : statusOf(shard);
+    return voterSets.some((voters) => {
+      const running = voters.filter((node) => !hasHalted(node) && this.#isConnected(node));
+      return 2 * running.length <= voters.length;
+    });
   }
 }

@@ -9,6 +9,7 @@ import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
 import {
+  rejectHalted,
   rejectNoShard,
   rejectNotLeader,
   rejectRequest,
@@ -56,10 +57,11 @@ export class NodeRequests {
     // The connection has already authenticated the client.
     const denial = permission[0] === "login"
       ? undefined
-      : this.#host.thread.runner.get(0)?.authorizer.denial(link, request, permission);
+      : this.#host.thread.userShard?.authorizer.denial(link, request, permission);
     if (denial !== undefined) return rejectRequest(link, frame, denial.name, denial.message);
     if (serveReplica === undefined) return this.#serve(link, frame, request as RequestOf<NodeKind>);
     if (shard === undefined) return this.#rejectNoShard(link, frame);
+    if (shard.failedEntry !== undefined) return rejectHalted(link, frame);
     if (shard instanceof ShardProxy) return this.#toThread(link, frame, shard);
     serveReplica(link, frame, shard, request);
   }
@@ -84,6 +86,10 @@ export class NodeRequests {
       return this.#rejectNoShard(link, frame);
     }
     if (shard instanceof ShardProxy && shard.leading) return this.#toThread(link, frame, shard);
+    // The reconcilers of other shards wait for a halted shard as for one without a leader.
+    if (link.isNode !== true && !isInternal(frame) && this.report.isHalted(shard)) {
+      return rejectHalted(link, frame);
+    }
     shard.unquiesce();
     const { leader } = shard;
     const isRelayed = leader !== 0 && !link.relayed &&
@@ -106,7 +112,7 @@ export class NodeRequests {
   /** This node's status, without the names of queues that the client cannot see. */
   #statusFor(link: ClientLink): NodeStatus {
     const status = this.report.status(link);
-    const authorizer = this.#host.thread.runner.get(0)?.authorizer;
+    const authorizer = this.#host.thread.userShard?.authorizer;
     const canSee = (queue: string) => authorizer?.canSee(link, queue) === true;
     const shards = status.shards.map((shard) => ({
       ...shard,

@@ -14,6 +14,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import { inspectShard, readMeta, ReadOnlyView, shardsIn } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
+import type { FailedEntry } from "../../wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 
 /** A survivor's replica of one shard. */
@@ -26,6 +27,8 @@ export interface SurvivingShard {
   readonly atMs: number;
   /** The number of waiting or leased messages. */
   readonly messages: number;
+  /** An entry that makes the state machine throw. A recovery discards it and all later ones. */
+  readonly failedEntry?: FailedEntry;
 }
 
 export interface Survivor {
@@ -136,6 +139,7 @@ export function replayShards(
       index,
       atMs: machine.timestampMs + machine.calendarAheadMs,
       messages: ready + leased + delayed + dead,
+      ...(replay.failure && { failedEntry: replay.failure.entry }),
     });
     if (shard !== 0) continue;
     members = machine.members;

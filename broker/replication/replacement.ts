@@ -13,7 +13,10 @@ export class StaleReplicaError extends Error {
   override readonly name = "StaleReplicaError";
 
   constructor(replica: ReplicaId, later: ReplicaId) {
-    super(`Replica ${replica} was replaced by ${later}: the disk of this node was rolled back`);
+    super(
+      `Replica ${replica} was replaced by ${later}: the disk of this node was rolled back, ` +
+        "or flowmq log skip was run on the other nodes",
+    );
   }
 }
 

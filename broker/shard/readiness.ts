@@ -27,6 +27,8 @@ interface StartedShard {
   readonly leading: boolean;
   readonly hasBegunTerm: boolean;
   readonly leader: NodeId;
+  /** Set if the replica is halted. */
+  readonly failedEntry?: object | undefined;
   status(): { readonly commitIndex: number; readonly appliedIndex: number };
 }
 
@@ -39,7 +41,7 @@ export interface StartedNode {
 }
 
 /**
- * Waits until each shard is served, by this node or another one. Returns early if the node is
+ * Waits until each shard is halted, or served by this node or another one. Returns early if the node is
  * stopping, or if it has peers and makes no progress for {@linkcode STALL_TIMEOUT_MS}.
  */
 export async function whenServing(
@@ -47,7 +49,7 @@ export async function whenServing(
 ): Promise<void> {
   let before = "";
   let changedMs = clock.monotonic();
-  while (!isStopping() && !shards.every(isServed)) {
+  while (!isStopping() && !shards.every((shard) => shard.failedEntry || isServed(shard))) {
     const nowMs = clock.monotonic();
     const progress = shards.map((shard) => `${shard.leader} ${shard.status().appliedIndex}`).join();
     if (progress !== before) changedMs = nowMs;
@@ -59,6 +61,7 @@ export async function whenServing(
 
 /** Whether a shard has a leader, and the local replica has caught up. */
 export function isServed(shard: StartedShard): boolean {
+  if (shard.failedEntry !== undefined) return false;
   if (shard.leading) return shard.hasBegunTerm;
   const { commitIndex, appliedIndex } = shard.status();
   return shard.leader !== 0 && commitIndex - appliedIndex < LAG_MAX;

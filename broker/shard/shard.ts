@@ -16,6 +16,9 @@
  * 4. once the write is durable, notify the core, and send the votes and acknowledgments that
  *    waited.
  *
+ * An exception in the state machine halts this replica, and the node keeps running
+ * (`docs/design/halted-shards.md`). Any other exception stops the node.
+ *
  * Related modules:
  *
  * - `proposals.ts`: commands that are not yet applied;
@@ -53,6 +56,7 @@ import {
   decodeCommand,
   type EncodableCommand,
   encodeCommand,
+  type FailedEntry,
 } from "../../wire/mod.ts";
 import { afterSends, soon } from "../../runtime/soon.ts";
 import { asError } from "../../runtime/thrown.ts";
@@ -88,6 +92,8 @@ import { SnapshotManager } from "../snapshots/snapshot_manager.ts";
 import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
+import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
+import { haltedState } from "../replication/halted_state.ts";
 import { Backpressure } from "../cluster/backpressure.ts";
 
 /** A turn yields after applying this many commands, or after this long. */
@@ -144,6 +150,7 @@ export class Shard implements RunningShard {
    */
   #committed: readonly Entry[] = NO_ENTRIES;
   #closed = false;
+  #failedEntry: FailedEntry | undefined;
   #leader: NodeId = 0;
   #leading = false;
   #hasBegunTerm = false;
@@ -228,6 +235,11 @@ export class Shard implements RunningShard {
 
   get isClosed(): boolean {
     return this.#closed;
+  }
+
+  /** The entry at which this replica has halted. A halted replica is also closed. */
+  get failedEntry(): FailedEntry | undefined {
+    return this.#failedEntry;
   }
 
   status(): RaftStatus {
@@ -354,11 +366,12 @@ export class Shard implements RunningShard {
 
   /** Whether the shard is quiesced: it has no work until a request arrives or a deadline passes. */
   get isQuiesced(): boolean {
-    return this.#raft.isQuiesced && this.idleMs > 0;
+    return this.#failedEntry !== undefined || this.#raft.isQuiesced && this.idleMs > 0;
   }
 
   /** How long ticks can be skipped unless an event arrives. */
   get idleMs(): number {
+    if (this.#failedEntry !== undefined) return Infinity;
     if (!this.#proposals.isEmpty || this.#leading && !this.#hasBegunTerm) return 0;
     const { nowMs, raftClock: { idleMs } } = this;
     const deadlineMs = this.#deadlines.nextMs(nowMs + idleMs) ?? Infinity;
@@ -442,8 +455,14 @@ export class Shard implements RunningShard {
   async close(): Promise<void> {
     this.noteCommit();
     this.#closed = true;
-    this.leaderSearch.stop();
     this.installer.close();
+    this.#endTasks();
+    await this.store.close(this.#raft.commitHint).catch((error) => this.#fail(error));
+  }
+
+  /** Cancels timers and background tasks, and releases all waiting requests. */
+  #endTasks(): void {
+    this.leaderSearch.stop();
     this.scrubber.close();
     this.repair.exchange.close();
     this.hashes.close();
@@ -451,7 +470,6 @@ export class Shard implements RunningShard {
     this.#failPending();
     this.access.check();
     this.#proposals.notifyUncongested(true);
-    await this.store.close(this.#raft.commitHint).catch((error) => this.#fail(error));
   }
 
   #reclaim(): void {
@@ -519,6 +537,35 @@ export class Shard implements RunningShard {
     } else stopNode();
   }
 
+  /** Stops this replica as if its node had crashed, and discards the undefined state. */
+  #halt(error: ApplyError): void {
+    const { entry, queue, cause } = error;
+    const { index, term, command, partitionId: partition } = entry;
+    this.#closed = true;
+    this.#host.log.error("Shard halted by a bug; see flowmq cluster status", {
+      ...{ shard: this.id, index, term, command, partition, queue },
+      ...{ error: cause.message, stack: cause.stack },
+    });
+    try {
+      this.#host.observer?.halted?.(this, error);
+      this.#machine = haltedState(this.#machine, this.store, entry);
+      this.#failedEntry = entry;
+      this.#onLeadershipChange({ leader: 0, role: "follower" });
+      this.stopWork();
+      // Clears the congestion, which would pause the clients of all shards.
+      this.#proposals.beginTurn();
+      this.#endTasks();
+      this.#host.halted?.();
+    } catch (failure) {
+      this.#fail(failure);
+    }
+  }
+
+  /** Records the leader of the other replicas while halted, so that the node can relay to it. */
+  followWhileHalted(leader: NodeId): void {
+    this.#onLeadershipChange({ leader, role: "follower" });
+  }
+
   wake(): void {
     if (this.#scheduled || this.#closed) return;
     this.#scheduled = true;
@@ -561,7 +608,8 @@ export class Shard implements RunningShard {
       this.clients.deliveries.flush();
       if (this.#hasBackgroundWork) soon(this.#runBackgroundChecks);
     } catch (error) {
-      this.#fail(error);
+      if (error instanceof ApplyError) this.#halt(error);
+      else this.#fail(error);
     }
     this.#coarseMs = -1;
     this.#proposals.notifyUncongested();
@@ -657,7 +705,7 @@ export class Shard implements RunningShard {
     // Only the leader needs a command's effects, but a test observer also compares what each
     // replica would deliver.
     const isWatched = this.#leading || observer !== undefined;
-    const reply = this.#machine.apply({ index, term, timestampMs }, command, isWatched);
+    const reply = applyCommand(this.#machine, { index, term, timestampMs }, command, isWatched);
     // Publishes and acks make up most of the log. Reconcilers can ignore them unless the outbox has
     // messages.
     const isPlain = command.kind === "publish" || command.kind === "settle" ||
@@ -676,7 +724,7 @@ export class Shard implements RunningShard {
 
   // Leadership.
 
-  #onLeadershipChange({ leader: replica, role }: Leadership): void {
+  #onLeadershipChange({ leader: replica, role }: Omit<Leadership, "term">): void {
     const { log } = this.#host;
     const leader = nodeOf(replica);
     const led = this.#leading;

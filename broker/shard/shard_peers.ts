@@ -141,6 +141,10 @@ export class ShardPeers {
    * @throws {MalformedFrameError} If it is not a valid shard frame.
    */
   receive(from: NodeId, { type, payload }: Frame): void {
+    if (this.#shard.failedEntry !== undefined) {
+      if (type === PeerFrameType.raft) this.#receiveWhileHalted(from, payload);
+      return;
+    }
     switch (type) {
       case PeerFrameType.raft:
         return this.#receiveRaft(from, payload);
@@ -200,7 +204,14 @@ export class ShardPeers {
     this.#sender.lost(from);
     this.#receiver.lost(from);
     this.#shard.repair.exchange.lost(from);
-    this.#shard.leaderSearch.disconnected(from);
+    this.stopped(from);
+  }
+
+  /** Call when a peer's replica is unreachable or halted. Starts an election if it was the leader. */
+  stopped(node: NodeId): void {
+    const shard = this.#shard;
+    if (shard.failedEntry === undefined) shard.leaderSearch.disconnected(node);
+    else if (shard.leader === node) shard.followWhileHalted(0);
   }
 
   /**
@@ -245,11 +256,23 @@ export class ShardPeers {
     });
   }
 
+  #receiveWhileHalted(from: NodeId, payload: Uint8Array): void {
+    const kind = decodeRaftMessage(payload)?.message.kind;
+    if (kind === "heartbeat" || kind === "appendRequest") this.#shard.followWhileHalted(from);
+  }
+
   #receiveRaft(from: NodeId, payload: Uint8Array): void {
     const received = decodeRaftMessage(payload);
     if (received === undefined) return;
     const { message, records } = received;
-    if (!this.#isForUs(from, message)) return;
+    if (!this.#isForUs(from, message)) {
+      // `flowmq log skip` renames all replicas, so one that missed it uses their former IDs. Only
+      // a leader proves that a majority has made the repair.
+      if (message.kind === "preVoteRequest" && this.#shard.hasBegunTerm) {
+        this.#notifyIfStale(from, message.from);
+      }
+      return;
+    }
     if (message.kind === "installSnapshot") {
       throw new MalformedFrameError("Received a snapshot message without its state");
     }

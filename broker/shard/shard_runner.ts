@@ -189,6 +189,7 @@ export class ShardRunner {
   onNodeState(from: NodeId, nodeState: PeerState): void {
     this.#reminders.onNodeState(from, nodeState, this.list());
     for (const { peers } of this.list()) peers.shareCommit(from);
+    for (const id of nodeState.haltedShards ?? []) this.get(id)?.peers.stopped(from);
   }
 
   /** Deletes spare segments to free disk space. */

@@ -32,10 +32,12 @@ export function statusOf(
 ): ShardStatus {
   const status = shard.status();
   const { largestQueues } = shard.backpressure;
-  const { role, term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
   const { damagedFiles } = shard.repair;
   const { missingIndex } = shard;
   const incidents = shard.incidents.list();
+  const { term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
+  const { failedEntry } = shard;
+  const role = failedEntry === undefined ? status.role : "follower";
   return {
     id: shard.id,
     role: isSole(configuration, shard.replica) ? role : "learner",
@@ -56,6 +58,7 @@ export function statusOf(
     ...(damagedFiles.length > 0 && { damagedFiles }),
     ...(missingIndex > 0 && { missingIndex }),
     ...(incidents.length > 0 && { incidents }),
+    ...(failedEntry && { failedEntry }),
   };
 }
 

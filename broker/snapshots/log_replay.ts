@@ -2,7 +2,8 @@
  * Replays a shard's log offline, for tools.
  *
  * Only the cluster knows which entries are committed, so all are applied. The last few may be
- * uncommitted, and may be replaced by the next leader.
+ * uncommitted, and may be replaced by the next leader. If an entry makes the state machine throw,
+ * the replay stops applying before it.
  *
  * @module
  */
@@ -18,36 +19,66 @@ import {
 } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import { commandTimestampMs, decodeCommand, MalformedFrameError } from "../../wire/mod.ts";
+import { applyCommand, ApplyError } from "./apply_failure.ts";
 import { openMachine } from "./machine_codec.ts";
 
 /** A log entry, and the state machine's reply to it. */
 export interface ReplayedEntry extends LocatedEntry {
   /** `undefined` for a configuration change, and for the first entry of a term. */
   readonly command: Command | undefined;
-  /** `undefined` if the snapshot already covers the entry. */
+  /** `undefined` if the snapshot already covers the entry, or if it is unapplied. */
   readonly reply: Reply | undefined;
+  /** Whether the replay stopped at or before this entry. */
+  readonly isUnapplied: boolean;
+}
+
+/** A state from which a replay starts, instead of the snapshot on disk. */
+export interface ReplayBase {
+  readonly index: number;
+  open(): ShardMachine;
 }
 
 /** A single-use replay of one log. */
 export class LogReplay {
   /** The snapshot that the replay starts from. */
   readonly snapshot: StoredSnapshot | undefined;
-  /** The state after the last yielded entry. */
-  readonly machine: ShardMachine;
   readonly #files: FileSystem;
   readonly #directory: string;
+  readonly #base: ReplayBase | undefined;
+  #machine: ShardMachine;
+  #stopIndex: number;
+  #failure: ApplyError | undefined;
 
   /**
    * Reads the snapshot, if there is one.
    *
+   * @param stopIndex The first entry that is not applied.
    * @throws {CorruptFileError} If a file is corrupt.
    */
-  constructor(files: FileSystem, directory: string, shard: number) {
+  constructor(
+    files: FileSystem,
+    directory: string,
+    shard: number,
+    stopIndex = Infinity,
+    base?: ReplayBase,
+  ) {
     this.#files = files;
     this.#directory = directory;
-    const found = readShardSnapshot(files, directory);
+    this.#stopIndex = stopIndex;
+    this.#base = base;
+    const found = base === undefined ? readShardSnapshot(files, directory) : undefined;
     this.snapshot = found?.stored;
-    this.machine = openMachine(shard, found?.state);
+    this.#machine = base?.open() ?? openMachine(shard, found?.state);
+  }
+
+  /** The state after the last applied entry. Replaced if an entry fails. */
+  get machine(): ShardMachine {
+    return this.#machine;
+  }
+
+  /** The exception that stopped the replay, if any. */
+  get failure(): ApplyError | undefined {
+    return this.#failure;
   }
 
   /**
@@ -57,18 +88,28 @@ export class LogReplay {
    * @throws {CorruptFileError} At a corrupt header.
    */
   *entries(): Generator<ReplayedEntry, void> {
-    const known = this.snapshot?.index ?? 0;
+    const known = (this.#base ?? this.snapshot)?.index ?? 0;
     for (const located of readShardRecords(this.#files, this.#directory)) {
-      const { index, term, kind, data } = located.entry;
-      if (kind !== EntryKind.command || data.length === 0) {
-        yield { ...located, command: undefined, reply: undefined };
-        continue;
-      }
-      const command = decode(located);
-      const reply = index <= known
-        ? undefined
-        : this.machine.apply({ index, term, timestampMs: commandTimestampMs(data) }, command);
-      yield { ...located, command, reply };
+      const { index, kind, data } = located.entry;
+      const command = kind === EntryKind.command && data.length > 0 ? decode(located) : undefined;
+      const isDue = command !== undefined && index > known && index < this.#stopIndex;
+      const reply = isDue ? this.#apply(located, command) : undefined;
+      yield { ...located, command, reply, isUnapplied: index >= this.#stopIndex };
+    }
+  }
+
+  #apply({ entry: { index, term, data } }: LocatedEntry, command: Command): Reply | undefined {
+    const meta = { index, term, timestampMs: commandTimestampMs(data) };
+    try {
+      return applyCommand(this.#machine, meta, command);
+    } catch (error) {
+      if (!(error instanceof ApplyError)) throw error;
+      // The state is undefined now, so build it again.
+      const again = new LogReplay(this.#files, this.#directory, error.shard, index, this.#base);
+      this.#machine = again.finish();
+      this.#failure = again.failure ?? error;
+      this.#stopIndex = index;
+      return undefined;
     }
   }
 

@@ -56,6 +56,7 @@ export interface ThreadHost extends
     | "directory"
     | "log"
     | "leaderMoved"
+    | "halted"
     | "replaced"
     | "fail"
   > {
@@ -248,10 +249,19 @@ export class NodeThread {
     });
   }
 
-  /** A shard that has the users. Shards that are still being added do not. */
+  /**
+   * A shard that has the users. Shards that are still being added do not. A halted replica misses
+   * later changes, so it is used only if no other is as recent.
+   */
   get userShard(): Shard | undefined {
-    for (const shard of this.runner.list()) if (shard.id < this.#host.shardCount()) return shard;
-    return undefined;
+    let halted: Shard | undefined;
+    for (const shard of this.runner.list()) {
+      if (shard.id >= this.#host.shardCount()) continue;
+      if (halted && shard.machine.access.revision < halted.machine.access.revision) continue;
+      if (shard.failedEntry === undefined) return shard;
+      halted = shard;
+    }
+    return halted;
   }
 
   /** Relays clients to and from other nodes, or other threads of this one. */

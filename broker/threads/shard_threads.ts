@@ -77,6 +77,10 @@ export class ShardProxy {
     return this.#latest.isQuiesced;
   }
 
+  get failedEntry(): ShardStatus["failedEntry"] {
+    return this.#latest.status.failedEntry;
+  }
+
   get congested(): boolean {
     return this.#latest.isCongested;
   }

@@ -13,6 +13,7 @@ import { CommandError } from "../terminal/failures.ts";
 import { textFlag } from "../flags/flags.ts";
 import { oneLine, pad } from "../terminal/format.ts";
 import type { LoggedMessage } from "../node/logged_messages.ts";
+import { replayFailureText } from "../node/replay_failure.ts";
 import { safeLine } from "../terminal/safe_text.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 
@@ -95,6 +96,9 @@ async function dump(
         const width = isTerminal ? columns : Infinity;
         await out.line(json ? jsonLine(message, shard) : textLine(message, width));
       }
+      if (messages.failure !== undefined) {
+        terminal.stderr.line(`Warning: ${replayFailureText(messages.failure)}`);
+      }
       isKnown ||= messages.queues.has(queue!);
     }
   } catch (error) {
@@ -119,6 +123,7 @@ export const logDump = defineCommand({
     "Reads the files without writing or locking, so the node may be running or stopped. " +
     "Messages are printed in log order, shard by shard.",
     "The state of a message is ready, leased, delayed, acked, duplicate (a retried publish), " +
+    "unapplied (in or after an entry that halted the shard), " +
     "refused (rejected by the queue) or gone (acked, or its queue deleted, so long ago that " +
     "no details remain). Messages that are no longer in the log are not shown. In a cluster, " +
     "the last entries may not be committed yet.",

@@ -8,6 +8,7 @@ import { nodeOf, type ReplicaId } from "../../broker/common/replica_id.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import type { DataView } from "../node/data_view.ts";
+import { replayFailureText } from "../node/replay_failure.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatBytes, formatCount, formatMany, formatTable, right } from "../terminal/format.ts";
 import type { SegmentContents, ShardContents } from "../node/shard_contents.ts";
@@ -40,6 +41,7 @@ function jsonLine({ meta, holder }: DataView, contents: ShardContents): string {
     leased: contents.leased,
     segments: segments.map((segment) => ({ ...segment, deadBytes: deadBytesOf(segment) })),
     tornTails,
+    failure: contents.failure ?? null,
   });
 }
 
@@ -82,6 +84,9 @@ function summaryLines(contents: ShardContents, paint: Paint): string[] {
         `${formatBytes(snapshot.bytes)}, needs the log from entry ${
           formatCount(snapshot.neededIndex)
         }`,
+    ...contents.failure === undefined
+      ? []
+      : [`  ${paint.red("halted")}: ${replayFailureText(contents.failure)}`],
     ...contents.tornTails.map(({ path, offset, index, bytes, reason }) =>
       `  ${paint.yellow("torn")}: ${path}, byte ${offset}, index ${index}: ${reason}; ` +
       `${formatMany(bytes, "byte")} will be truncated at the next start`

@@ -8,6 +8,7 @@ import type { Finding } from "../../storage/mod.ts";
 import { printOutput } from "../terminal/command_output.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
+import { replayFailureText } from "../node/replay_failure.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatBytes, formatMany } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
@@ -30,7 +31,8 @@ export const logVerify = defineCommand({
     "Reads every byte and changes nothing. Checks the meta file, the configuration, both " +
     "copies of the term and vote, every log segment, every snapshot with the entries it " +
     "needs, and the journal. Lists all damage with its file, byte offset and log index.",
-    "The exit code is 1 if anything is damaged, and 0 otherwise. Normal effects of a crash, " +
+    "If nothing is damaged, it also replays the logs, and reports an entry that halts its shard.",
+    "The exit code is 1 if anything is damaged or an entry fails, and 0 otherwise. Normal effects of a crash, " +
     "such as a torn write at the end of the newest segment, are only remarks: the next start " +
     "repairs them. A running node looks as if it had just been killed.",
     "Damage to the last records that a killed process wrote is indistinguishable from a torn " +
@@ -46,8 +48,14 @@ export const logVerify = defineCommand({
 
   async run({ flags, positionals }, terminal): Promise<ExitCode> {
     terminal.exitOnInterrupt();
-    const { decodeMachine, describeOwner, liveSetOf, openDataView, verifyDataDirectory } =
-      await import("../node/lazy_imports.ts");
+    const {
+      decodeMachine,
+      describeOwner,
+      liveSetOf,
+      openDataView,
+      replayFailure,
+      verifyDataDirectory,
+    } = await import("../node/lazy_imports.ts");
     using view = openDataView(positionals[0]!, { ignoreDamage: true });
     const { files, directory, holder } = view;
     const { meta, shards, records, findings: found } = verifyDataDirectory(
@@ -57,8 +65,13 @@ export const logVerify = defineCommand({
     );
     const findings = [...found, ...files.findings];
     const damaged = findings.filter(({ kind }) => kind === "damage").length;
+    const failures = damaged > 0
+      ? []
+      : shards.flatMap((shard) => replayFailure(files, `${directory}/shard-${shard}`, shard) ?? []);
     const { paint } = terminal.stdout;
-    const verdict = damaged === 0
+    const verdict = failures.length > 0
+      ? paint.red(`no damage, but ${formatMany(failures.length, "halted shard")}`)
+      : damaged === 0
       ? paint.green("no damage")
       : paint.red(formatMany(damaged, "damaged place"));
     const answer = {
@@ -73,14 +86,16 @@ export const logVerify = defineCommand({
         records,
         damaged,
         findings,
+        failures,
       },
       text: [
         `${directory}: ${describeOwner({ ...view, meta })}: ` +
         `${formatMany(shards.length, "shard")}, ${formatMany(files.fileCount, "file")}, ` +
         `${formatMany(records, "record")}, ${formatBytes(files.bytes)}: ${verdict}`,
         ...findings.map((finding) => findingLine(finding, paint)),
+        ...failures.map((failure) => `${paint.red("halted")}  ${replayFailureText(failure)}`),
       ],
-      exitCode: damaged === 0 ? ExitCode.ok : ExitCode.failed,
+      exitCode: damaged + failures.length === 0 ? ExitCode.ok : ExitCode.failed,
     };
     return printOutput(answer, flags.json, terminal);
   },

@@ -32,6 +32,7 @@ import { importQueue } from "./queue/import.ts";
 import { jobCancel } from "./queue/job_cancel.ts";
 import { logDump } from "./log_dump.ts";
 import { logInspect } from "./log_inspect.ts";
+import { logSkip } from "./log_skip.ts";
 import { logVerify } from "./log_verify.ts";
 import { msgGet } from "./queue/msg_get.ts";
 import { msgHistory } from "./queue/msg_history.ts";
@@ -100,7 +101,16 @@ export const commandSections: readonly HelpSection[] = [
   },
   {
     title: "Back up and recover",
-    commands: [exportQueue, importQueue, backup, backupCheck, restore, clusterRecover, clusterFork],
+    commands: [
+      exportQueue,
+      importQueue,
+      backup,
+      backupCheck,
+      restore,
+      clusterRecover,
+      clusterFork,
+      logSkip,
+    ],
   },
   {
     title: "Security",

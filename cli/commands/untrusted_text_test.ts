@@ -183,6 +183,8 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tellBoth("log inspect", dataDirectory);
       await tellBoth("log dump", dataDirectory);
       await tellBoth("log verify", dataDirectory);
+      const entry = ["--shard", "0", "--index", "3", "--term", "1"];
+      await tellBoth("log skip", dataDirectory, ...entry, "--force", "--dry-run");
       await tellBoth("config print", "--data", dataDirectory);
 
       await tellBoth("user add", nasty, "--allow", "admin");

@@ -25,6 +25,7 @@ const unrelated = keysByCommand({
   "batch members": "queue after limit",
   "batch wait": "maxWait",
   "cluster upgrade finish": "lost",
+  "log skip": "force",
 });
 
 /**

@@ -17,6 +17,7 @@ const OLDEST_VERSION = LEVEL_VERSIONS[0]!;
 const reasons: Partial<Record<NodeHealth["state"], string>> = {
   "catching up": "is catching up: wait until it is up to date",
   "starting": "is starting: wait until it is ready",
+  "halted": "has a halted shard: see flowmq cluster status",
   "no leader": "has no leader: see flowmq cluster status",
   "cut off": "responds, but is not in the quorum: see flowmq cluster status",
   "no answer": "is unreachable from here: start it, or query another node with -s HOST:PORT",

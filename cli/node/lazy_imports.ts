@@ -19,4 +19,5 @@ export { verifyDataDirectory } from "../../storage/mod.ts";
 export { describeOwner, openDataView } from "./data_view.ts";
 export { LoggedMessages } from "./logged_messages.ts";
 export { joinNode, readNodeMeta, serveNode } from "./serve_node.ts";
-export { shardContents } from "./shard_contents.ts";
+export { previewSkip, skipEntry } from "../../broker/recovery/skip_entry.ts";
+export { replayFailure, shardContents } from "./shard_contents.ts";

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
 import { LogReplay, type ReplayedEntry } from "../../broker/snapshots/log_replay.ts";
 import {
   batchesIn,
@@ -29,9 +30,10 @@ import {
  * - `gone`: its queue was deleted, or it reached a terminal state before the snapshot, which no
  *   longer lists it;
  * - `duplicate`: a repeat of an earlier publish;
- * - `refused`: rejected by the queue.
+ * - `refused`: rejected by the queue;
+ * - `unapplied`: in or after an entry that made the state machine throw.
  */
-export type MessageOutcome = LiveState | "acked" | "gone" | "duplicate" | "refused";
+export type MessageOutcome = LiveState | "acked" | "gone" | "duplicate" | "refused" | "unapplied";
 
 export interface LoggedMessage extends Message {
   /** The queue name, or `null` if the part of the log that names it was compacted. */
@@ -67,13 +69,15 @@ interface PartitionName {
  */
 interface Placement {
   readonly firstOffset: number | undefined;
-  readonly fate: "stored" | "gone" | "duplicate" | "refused";
+  readonly fate: "stored" | "gone" | "duplicate" | "refused" | "unapplied";
 }
 
 const gone: Placement = { firstOffset: undefined, fate: "gone" };
 
 /** Reads the messages of one shard. */
 export class LoggedMessages {
+  /** The exception that stopped the replay. Set by `read()`. */
+  failure: ApplyError | undefined;
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #shard: number;
@@ -95,8 +99,10 @@ export class LoggedMessages {
    * final states, then for the messages. A body is valid only until the next message is read.
    */
   *read(queue?: string): Generator<LoggedMessage, void> {
-    const end = this.#replay().finish();
-    const replay = this.#replay();
+    const first = this.#replay();
+    const end = first.finish();
+    this.failure = first.failure;
+    const replay = this.#replay(first.failure?.entry.index);
     this.#recordNames(replay.machine);
     const before = new SnapshotBatches(replay.machine);
     for (const replayed of replay.entries()) {
@@ -114,8 +120,8 @@ export class LoggedMessages {
     }
   }
 
-  #replay(): LogReplay {
-    return new LogReplay(this.#files, this.#directory, this.#shard);
+  #replay(stopIndex?: number): LogReplay {
+    return new LogReplay(this.#files, this.#directory, this.#shard, stopIndex);
   }
 
   /** Records the names of the partitions in the snapshot. */
@@ -143,6 +149,7 @@ function additionOf(
       return { partitionId, count, ...placementOf(replayed, partitionId, before) };
     }
     case "settleAndPublish":
+      if (replayed.isUnapplied) return undefined;
       return directRepliesOf(replayed, command, machine, before);
     default:
       return undefined;
@@ -176,10 +183,11 @@ function directRepliesOf(
 }
 
 function placementOf(
-  { entry, reply }: ReplayedEntry,
+  { entry, reply, isUnapplied }: ReplayedEntry,
   partitionId: number,
   before: SnapshotBatches,
 ): Placement {
+  if (isUnapplied) return { firstOffset: undefined, fate: "unapplied" };
   if (reply === undefined) return before.placementOf(partitionId, entry.index);
   if (reply.kind === "transferred") {
     const { firstOffset } = reply;

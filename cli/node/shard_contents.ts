@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
 import { LogReplay } from "../../broker/snapshots/log_replay.ts";
 import { liveSetOf } from "../../broker/snapshots/live_set.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
@@ -36,6 +37,8 @@ export interface ShardContents extends Omit<ShardSummary, "segments"> {
   /** The numbers of ready and leased messages at the end of the log. */
   readonly ready: number;
   readonly leased: number;
+  /** The exception that stopped the replay. The counts are those before its entry. */
+  readonly failure: ApplyError | undefined;
 }
 
 interface Count {
@@ -48,12 +51,14 @@ interface Count {
 /** Reads a whole shard. Throws if a file is damaged or missing. */
 export function shardContents(files: FileSystem, directory: string, shard: number): ShardContents {
   const summary = inspectShard(files, directory);
-  const machine = new LogReplay(files, directory, shard).finish();
+  const replay = new LogReplay(files, directory, shard);
+  const machine = replay.finish();
   const counts = countRecords(files, directory, liveSetOf(machine));
   const stats = [...machine.partitions().map((partition) => partition.stats())];
   return {
     ...summary,
     shard,
+    failure: replay.failure,
     segments: summary.segments.map(({ path, firstIndex, lastIndex, bytes, sparse }) => {
       const count = counts.get(path);
       return {
@@ -91,4 +96,15 @@ function countRecords(
     if (live.has(index)) count.liveBytes += end - start;
   }
   return counts;
+}
+
+/** Replays a whole shard, and returns the exception that an entry causes, if any. */
+export function replayFailure(
+  files: FileSystem,
+  directory: string,
+  shard: number,
+): ApplyError | undefined {
+  const replay = new LogReplay(files, directory, shard);
+  replay.finish();
+  return replay.failure;
 }

@@ -40,6 +40,7 @@ export interface ErrorDescription {
 const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, advice?: string]>> = {
   [ErrorCode.notLeader]: [ExitCode.unreachable],
   [ErrorCode.noLeader]: [ExitCode.unreachable],
+  [ErrorCode.shardHalted]: [ExitCode.unreachable],
   [ErrorCode.leadershipLost]: [ExitCode.unreachable],
   [ErrorCode.overloaded]: [ExitCode.unreachable],
   [ErrorCode.shuttingDown]: [ExitCode.unreachable],

@@ -333,7 +333,8 @@ export class Cluster {
   async #find(shard: number): Promise<Connection | undefined> {
     if (this.leaders.of(shard) === 0) await this.#refresh(this.#leaderlessNode);
     const leader = this.leaders.of(shard);
-    if (leader === 0) return undefined;
+    // Any node rejects a request for a halted shard, which is better than waiting for a leader.
+    if (leader === 0) return this.leaders.isHalted(shard) ? this.#anyConnection() : undefined;
     const address = this.#nodeAddress.get(leader);
     if (address !== undefined && !this.#isAvoided(address)) {
       const atThread = await this.#threads.find(leader, parseServer(address), shard);

@@ -16,6 +16,8 @@ interface LeaderEntry {
    * ignored.
    */
   term: number;
+  /** Whether the last cluster map reported the shard as halted. */
+  isHalted: boolean;
 }
 
 export class Leaders {
@@ -32,6 +34,10 @@ export class Leaders {
     return this.#entries.get(shard)?.leader ?? 0;
   }
 
+  isHalted(shard: number): boolean {
+    return this.#entries.get(shard)?.isHalted ?? false;
+  }
+
   /** The shards that a node leads. */
   ledBy(nodeId: number): number[] {
     return [...this.#entries].filter(([, { leader }]) => leader === nodeId).map(([shard]) => shard);
@@ -46,8 +52,9 @@ export class Leaders {
 
   /** Updates the leaders from a cluster map. */
   applyMap(shards: ClusterMetadata["shards"]): void {
-    for (const { id, leader, term } of shards) {
+    for (const { id, leader, term, isHalted = false } of shards) {
       const entry = this.#entry(id);
+      entry.isHalted = isHalted;
       // A node that knows no leader adds no information, however high its term.
       if (leader === 0 || term < entry.term) continue;
       entry.leader = leader;
@@ -69,7 +76,7 @@ export class Leaders {
   #entry(shard: number): LeaderEntry {
     let entry = this.#entries.get(shard);
     if (entry === undefined) {
-      entry = { leader: 0, lastLeader: 0, term: 0 };
+      entry = { leader: 0, lastLeader: 0, term: 0, isHalted: false };
       this.#entries.set(shard, entry);
     }
     return entry;

@@ -60,6 +60,13 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           description: "/readyz?verbose on the node and flowmq cluster status show the cause."
 
+      - alert: FlowMQShardHalted
+        expr: max by (job, shard) (flowmq_shard_halted) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "A bug has halted a replica of shard {{ $labels.shard }}"
+          description: "flowmq cluster status shows the entry, and whether the shard needs a repair."
+
       - alert: FlowMQShardWithoutLeader
         expr: max by (job, shard) (flowmq_shard_has_leader) == 0
         for: 1m

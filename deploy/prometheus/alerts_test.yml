@@ -193,6 +193,17 @@ tests:
           - { labels: '{alertname="FlowMQNodeDown"}', value: 1 }
           - { labels: '{alertname="FlowMQNodeNotReady"}', value: 1 }
 
+  - name: a replica halts
+    interval: 1m
+    input_series:
+      - series: 'flowmq_shard_halted{job="flowmq", instance="a", shard="1"}'
+        values: "0 1x5"
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count by (alertname) (ALERTS{alertname="FlowMQShardHalted", alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQShardHalted"}', value: 1 }
+
   - name: one connection fails
     interval: 1m
     input_series:

@@ -89,6 +89,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   limitReached: 429,
   notLeader: 503,
   noLeader: 503,
+  shardHalted: 503,
   leadershipLost: 503,
   overloaded: 503,
   shuttingDown: 503,

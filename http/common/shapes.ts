@@ -464,7 +464,7 @@ const liveNodeStats = annotate({
   leads: annotate(uint, "The number of shards that it leads."),
   "state?": annotate(
     openEnum<NodeState>(),
-    "up, catching up, cut off, no leader, starting, no answer or down",
+    "up, catching up, cut off, halted, no leader, starting, no answer or down",
   ),
   "membership?": membership,
   "isDrained?": boolean,

@@ -160,6 +160,12 @@ function shardMetrics(
       ofEach(({ leader }) => leader !== 0),
     ),
     labeled(
+      "shard_halted",
+      "gauge",
+      "Whether a bug has halted this node's replica of the shard",
+      ofEach(({ failedEntry }) => failedEntry !== undefined),
+    ),
+    labeled(
       "shard_is_leader",
       "gauge",
       "Whether this node leads the shard",

@@ -37,8 +37,11 @@ export function readiness(status: NodeStatus): Check[] {
   }
   const isReachable = (id: number) =>
     peers.find((peer) => peer.nodeId === id)?.isConnected !== false;
-  const checks = shards.map(({ id, role, leader }): Check => {
+  const checks = shards.map(({ id, role, leader, failedEntry, isHalted }): Check => {
     const shard = `shard ${id}`;
+    // All nodes halt alike, and a load balancer would then cut off the other shards too.
+    if (isHalted) return { text: `${shard} is halted` };
+    if (failedEntry !== undefined) return { text: `${shard} is halted on this node` };
     if (leader === 0) return { isWell: false, text: `${shard} has no leader` };
     const led = leader === nodeId
       ? `${shard} is led by this node`
@@ -47,7 +50,7 @@ export function readiness(status: NodeStatus): Check[] {
     if (role !== "learner") return { isWell: true, text: led };
     return { isWell: false, text: `${led}, and this node is still catching up as a learner` };
   });
-  if (takesPart === false && allChecksPass(checks)) {
+  if (takesPart === false && checks.every(({ isWell }) => isWell)) {
     checks.push({ isWell: false, text: "the node is still catching up" });
   }
   // A disconnected peer does not fail readiness, but is listed for diagnosis.

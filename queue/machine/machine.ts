@@ -8,7 +8,7 @@
  * being applied; everything due by then happens before the command itself.
  *
  * A command never makes the machine throw. An invalid command is rejected, identically on every
- * replica. Only a bug throws, and that must stop the process.
+ * replica. Only a bug throws, and that must halt the replica.
  *
  * @module
  */
@@ -232,6 +232,7 @@ export class ShardMachine {
   apply(meta: CommandMeta, command: Command, hasClients = true): Reply {
     const tables = this.#tables;
     invariant(meta.index > tables.appliedIndex, "Commands are applied in log order");
+    tables.activePartitionId = 0;
     tables.effects.clear();
     tables.effects.hasClients = hasClients;
     tables.appliedIndex = meta.index;
@@ -241,6 +242,7 @@ export class ShardMachine {
     if (command.kind === "beginTerm") beginTerm(tables);
     tables.advanceTime();
     expireSessions(tables);
+    tables.activePartitionId = 0;
     const reply = this.#execute(meta, command);
     if (tables.catalog?.topics.unused.size) deleteUnusedTopics(tables, tables.catalog);
     tables.dispatch();
@@ -575,6 +577,29 @@ export class ShardMachine {
         return machine;
       },
     };
+  }
+
+  /** After `apply` has thrown: the partition that it was processing, or 0. */
+  get activePartitionId(): number {
+    return this.#tables.activePartitionId;
+  }
+
+  /** A new machine with only the users, the members, the shard count and the feature level. */
+  withoutQueues(): ShardMachine {
+    const machine = new ShardMachine({ shard: this.shard, limits: this.limits });
+    machine.#tables.copyClusterState(this.#tables);
+    return machine;
+  }
+
+  /**
+   * Replaces an active partition with an empty one that has the same identity, counters and next
+   * offset, so the catalog needs no change. This is not a command: it is for offline repairs, whose
+   * result is stored as a snapshot.
+   */
+  dropPartition(id: number): void {
+    const partition = this.#tables.partition(id);
+    invariant(partition !== undefined, "A dropped partition is active");
+    this.#tables.dropPartition(partition);
   }
 
   /** Checks all invariants that hold between commands. */

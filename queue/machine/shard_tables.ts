@@ -114,6 +114,8 @@ export class ShardTables {
   calendarAheadMs = 0;
   /** When the last full and partial backups were completed. Only in shard 0. */
   lastBackups: LastBackups | undefined;
+  /** The partition that is being processed, or 0. Not replicated: it only locates an exception. */
+  activePartitionId = 0;
 
   readonly #watch = new DeadlineWatch((id) => this.partitions.findBusy(id));
   readonly #touched: Partition[] = [];
@@ -148,6 +150,7 @@ export class ShardTables {
    * if it is still idle.
    */
   partition(id: number): Partition | undefined {
+    this.activePartitionId = id;
     const busy = this.partitions.findBusy(id);
     if (busy !== undefined) return busy;
     const partition = this.partitions.wake(id);
@@ -262,6 +265,52 @@ export class ShardTables {
     this.retired.set(partitionId, { partitionId, queueId, queueName });
   }
 
+  /** See {@linkcode ShardMachine.dropPartition}. */
+  dropPartition(partition: Partition): void {
+    const { identity, nextOffset } = partition;
+    const { ready, delayed, leased, purged, dead, expired, dropped, repeated } = partition.stats();
+    const header = partition.view().capture().next().value as PartitionPart;
+    const { bytesPublished, redelivered, delivered = 0, skipped, gaps } = header;
+    const { drainTo, inheritedFrom } = header;
+    const marks = this.transferMarks.of(identity.id);
+    for (const consumer of partition.consumers) {
+      this.sessions.get(consumer.sessionId)!.removeConsumer(consumer);
+    }
+    this.removePartition(partition);
+    this.partitions.putIdle({
+      kind: "partition",
+      ...identity,
+      ...{ nextOffset, freshOffset: nextOffset, bytesPublished, redelivered, delivered },
+      ...{ purged: purged + ready + delayed + leased, dead, expired, dropped, repeated },
+      ...(skipped !== undefined && { skipped }),
+      ...(gaps !== undefined && { gaps }),
+      ...(drainTo !== undefined && { drainTo }),
+      ...(inheritedFrom !== undefined && { inheritedFrom }),
+    });
+    // Without the marks, a retried transfer would be stored a second time.
+    for (const { sourceShard, id } of marks) this.transferMarks.set(identity.id, sourceShard, id);
+    const empty = this.partition(identity.id)!;
+    this.watchChanges(empty);
+    this.touch(empty);
+    this.dispatch();
+  }
+
+  /** Copies the state that is not about queues. The tables must be empty. */
+  copyClusterState(from: ShardTables): void {
+    this.appliedIndex = from.appliedIndex;
+    this.nowMs = from.nowMs;
+    this.level = from.level;
+    this.calendarAheadMs = from.calendarAheadMs;
+    this.lastBackups = from.lastBackups;
+    const { numbers } = from.access;
+    if (numbers !== undefined) this.access.restoreNumbers(numbers);
+    for (const user of from.access.capture()) this.access.restore(user);
+    const shards = from.shardNumbers?.capture();
+    if (shards !== undefined) this.shardNumbers!.restore(shards);
+    const members = from.members?.list;
+    if (members !== undefined) this.members!.restore(members);
+  }
+
   removePartition(partition: Partition): void {
     const { id } = partition.identity;
     this.partitions.delete(partition);
@@ -293,6 +342,7 @@ export class ShardTables {
       partition.touched = false;
       // The command that touched the partition may also have deleted it.
       if (!partition.isBusy) continue;
+      this.activePartitionId = partition.identity.id;
       partition.dispatcher.dispatch(this.nowMs, this.effects);
       if (partition.dropUndelivered()) partition.dispatcher.dispatch(this.nowMs, this.effects);
       this.#watchOrQuiesce(partition);
@@ -306,6 +356,7 @@ export class ShardTables {
     for (let left = this.limits.dueAtOnce; left > 0;) {
       const partition = this.#watch.due(this.nowMs);
       if (partition === undefined) return;
+      this.activePartitionId = partition.identity.id;
       left -= partition.advanceTime(this.nowMs, left, hasFeature(this.level, "boundedExpiry"));
       this.touch(partition);
     }

@@ -36,7 +36,13 @@ import { verifyLog } from "./verify_log.ts";
 
 const directoryNames = new Set(["lock", "meta", "admin-request", "audit.log"]);
 
-const shardNames = new Set(["configuration", "hard-state-a", "hard-state-b", "incidents"]);
+const shardNames = new Set([
+  "configuration",
+  "hard-state-a",
+  "hard-state-b",
+  "incidents",
+  "renaming",
+]);
 
 /**
  * Decodes the state in a snapshot, and returns the indexes of the log entries that it references.
@@ -79,7 +85,8 @@ export function verifyDataDirectory(
   const salt = meta === undefined ? 0 : saltOf(meta);
   for (const { name, isDirectory } of files.list(directory)) {
     const isKnown = isDirectory
-      ? shardNumber(name) !== undefined || allowedDirectories.has(name)
+      ? shardNumber(name) !== undefined || allowedDirectories.has(name) ||
+        /^skipped-\d+-\d+$/.test(name)
       : directoryNames.has(name);
     if (isKnown) continue;
     const path = joinPath(directory, name);

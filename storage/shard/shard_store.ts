@@ -52,6 +52,7 @@ import {
   type SnapshotInProgress,
 } from "./shard_log.ts";
 import { type ShardSnapshotMetadata, snapshotIndex, type StoredSnapshot } from "./snapshot_file.ts";
+import { finishRenaming, isRenaming } from "./replaced_state.ts";
 import { findSnapshots } from "./snapshot_files.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import { StagedShard } from "./staged_shard.ts";
@@ -194,6 +195,7 @@ export class ShardStore implements LogStorage {
         return whenFull(error);
       },
     };
+    if (isRenaming(files, directory)) await finishRenaming(files, directory);
     const known = readShardFile(files, directory);
     if (known === undefined) await prepare(files, directory);
     await removeLeftovers(files, directory, known?.log);

@@ -48,6 +48,17 @@ export async function makeSoleMember(
   await writeShardFile(files, directory, { ...shardFile, replica });
   const logDirectory = joinPath(directory, shardFile.log ?? "");
   const metadata = { ...state, configuration: soleVoter(replica) };
+  await writeSnapshot(files, logDirectory, shard, metadata, pieces);
+}
+
+/** Writes and publishes a snapshot of a shard that is not open. */
+export async function writeSnapshot(
+  files: FileSystem,
+  logDirectory: string,
+  shard: number,
+  metadata: ShardSnapshotMetadata,
+  pieces: Iterable<Uint8Array>,
+): Promise<void> {
   const writer = new SnapshotFileWriter(files, logDirectory, shard, metadata);
   try {
     for (const piece of pieces) writer.write(piece);

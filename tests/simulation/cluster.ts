@@ -63,6 +63,8 @@ export interface ClusterSettings {
    * follow a front end that publishes one body to several queues. @default {true}
    */
   readonly hasQueueModel?: boolean;
+  /** Whether the test plants an exception in the state machine. @default {false} */
+  readonly allowsHalts?: boolean;
   /** Opens further ports each time a node has started. */
   readonly onStarted?: (node: RunningNode, runtime: NodeRuntime, log: Logger) => void;
 }
@@ -519,9 +521,13 @@ export class SimulatedCluster {
   observer(node: number): ShardObserver {
     const { raftChecker, queueChecker, boundsChecker, timeChecker, world, nodes } = this;
     const pagedReadChecker = this.#pagedReadChecker;
-    const { hasQueueModel = true } = this.settings;
+    const { hasQueueModel = true, allowsHalts = false } = this.settings;
     const trace = world.raftTrace && new RaftTrace(() => world.nowMs, world.raftTrace);
     return {
+      halted(_shard, error) {
+        // Stops the node, which fails the simulation.
+        if (!allowsHalts) throw error.cause;
+      },
       opened(shard: Shard) {
         trace?.opened(shard);
         pagedReadChecker.opened(nodes[node - 1]!, shard);

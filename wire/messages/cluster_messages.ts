@@ -47,6 +47,8 @@ export interface ShardInfo {
   readonly leader: number;
   /** The highest known Raft term. */
   readonly term: number;
+  /** Whether the shard has no quorum because a bug has halted replicas. Since 0.5.0. */
+  readonly isHalted?: boolean;
 }
 
 /** The cluster topology. */
@@ -139,6 +141,22 @@ export interface ShardStatus {
   readonly missingIndex?: number;
   /** The unresolved incidents that this replica has recorded, if any. Since 0.5.0. */
   readonly incidents?: readonly ReplicaIncident[];
+  /** The entry at which a bug has halted this replica. Since 0.5.0. */
+  readonly failedEntry?: FailedEntry;
+  /** Whether the shard has no quorum because replicas are halted. Since 0.5.0. */
+  readonly isHalted?: boolean;
+}
+
+/** A log entry that made the state machine throw an exception. */
+export interface FailedEntry {
+  /** The index of the entry. */
+  readonly index: number;
+  /** The Raft term of the entry. */
+  readonly term: number;
+  /** The kind of its command, such as `publish`. */
+  readonly command: string;
+  /** The partition that was being processed, if any. The command may be for another one. */
+  readonly partitionId?: number;
 }
 
 /** The responding node's connection to another node. */
@@ -234,7 +252,12 @@ export const nodeInfo: Reader<NodeInfo> = record({
   "httpPort?": uint,
 });
 
-const shard: Reader<ShardInfo> = record({ id: uint, leader: uint, term: uint });
+const shard: Reader<ShardInfo> = record({
+  id: uint,
+  leader: uint,
+  term: uint,
+  "isHalted?": boolean,
+});
 
 const follower: Reader<FollowerStatus> = record({
   nodeId: uint,
@@ -291,6 +314,8 @@ const shardStatus: Reader<ShardStatus> = record({
   "damagedFiles?": [text],
   "missingIndex?": uint,
   "incidents?": [incident],
+  "failedEntry?": record({ index: uint, term: uint, command: text, "partitionId?": uint }),
+  "isHalted?": boolean,
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

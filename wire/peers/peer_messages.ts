@@ -184,6 +184,8 @@ const nodeState = {
    * `broker/`). Since 0.4.0.
    */
   "activeAtMs?": uint,
+  /** Since 0.5.0: the shards whose replicas on this node are halted. */
+  "haltedShards?": [uint],
 } as const;
 
 /** The state that a node announces (`bootstrap.ts` in `broker/`). */

@@ -19,6 +19,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { formatNodeIds } from "../../../text/node_names.ts";
+import { skipCommand } from "../../../health/halted_shards.ts";
 import { audited } from "./offline_audit.ts";
 
 const flags = {
@@ -303,7 +304,26 @@ function table({ texts, plan }: Recovery): string[] {
     })
   );
   const titles = ["shard", "node", "last entry", ...right("term", "index", "messages"), ""];
-  return formatTable(titles, rows);
+  return [...formatTable(titles, rows), ...failedEntryLines({ texts, plan }, false)];
+}
+
+/** Warns of the entries that a recovery discards, because one of them makes the replay fail. */
+function failedEntryLines(
+  { texts, plan }: Pick<Recovery, "texts" | "plan">,
+  isDone: boolean,
+): string[] {
+  return [...texts.keys()].flatMap(({ node, shards }) =>
+    shards.flatMap(({ shard, index, failedEntry: entry }) => {
+      if (entry === undefined || plan.sources[shard] !== node) return [];
+      const problem = `Warning: entry ${entry.index} of shard ${shard} (${entry.command}) hits a ` +
+        `bug on node ${node}, so the replay stopped before it.`;
+      const range = `entries ${entry.index} to ${index}`;
+      return isDone
+        ? `${problem} The recovery discarded ${range}.`
+        : `${problem} A recovery discards ${range}. ` +
+          `To keep the later ones, first run there: ${skipCommand(shard, entry)}`;
+    })
+  );
 }
 
 /** Returns the command to run on the machine that holds the `own` survivors. */
@@ -413,6 +433,7 @@ function result(recovery: Recovery): CommandOutput {
         own.join(", ")
       }, and gets the others from other survivors.`;
   });
+  text.push(...failedEntryLines(recovery, true));
   if (recovery.elsewhere.length > 0) {
     const planId = plan.members.uid.slice(-8);
     text.push(

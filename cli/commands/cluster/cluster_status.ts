@@ -42,7 +42,13 @@ const dayMs = 86_400_000;
 const adminExpiryWarningDays = 30;
 
 /** Nodes in these states count as up, even if degraded. */
-const upStates: ReadonlySet<NodeState> = new Set(["up", "catching up", "no leader", "starting"]);
+const upStates: ReadonlySet<NodeState> = new Set([
+  "up",
+  "catching up",
+  "halted",
+  "no leader",
+  "starting",
+]);
 
 /** Returns the highest commit index that any node reports, by shard. Lag is measured against it. */
 function commitIndexes({ nodes }: ClusterHealth): Map<number, number> {
@@ -151,7 +157,7 @@ function paintState(state: NodeState, paint: Paint): string {
   if (state === "up") return paint.green(state);
   // The JSON output keeps the released value.
   if (state === "no answer") return paint.yellow("unreachable");
-  return state === "down" || state === "cut off" ? paint.red(state) : paint.yellow(state);
+  return ["down", "cut off", "halted"].includes(state) ? paint.red(state) : paint.yellow(state);
 }
 
 function paintFreeSpace({ diskFreeBytes, isDiskLow }: NodeStatus, paint: Paint): string {
@@ -271,6 +277,8 @@ function summary(clusterId: string, health: ClusterHealth, paint: Paint): string
   const isBootstrapped = missing.length === 0;
   const state = !isBootstrapped
     ? paint.red("waiting to bootstrap")
+    : idsOf(nodes, "halted").length > 0
+    ? paint.red(`a shard is halted on node ${idsOf(nodes, "halted").join(", ")}`)
     : leaderless.length > 0 && marginOf(electorate) < 0
     ? paint.red(`no quorum: ${electorate.needed} nodes are needed`)
     : leaderless.length > 0

@@ -1,0 +1,325 @@
+/** Halted shards and their repair, with exceptions that the tests plant. */
+
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { findingsOf } from "../../health/findings.ts";
+import { healthOf } from "../../health/cluster_health.ts";
+import { allChecksPass, readiness } from "../../http/health/readiness.ts";
+import { type Client, FlowMQError, type Queue } from "../../mod.ts";
+import type { FileSystem } from "../../runtime/file_system.ts";
+import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
+import { TestCluster } from "../../tests/cluster/test_cluster.ts";
+import { ErrorCode, type ShardStatus } from "../../wire/mod.ts";
+import type { NodeConfig } from "../common/config.ts";
+import { type LogFields, silentLogger } from "../common/logger.ts";
+import type { RunningShard } from "../common/running_shard.ts";
+import { previewSkip, skipEntry, type SkipResult } from "./skip_entry.ts";
+import type { SkipRequest } from "./skip_plan.ts";
+import { RecoveryError } from "./survivor.ts";
+
+/** A cluster with the queue `bad` in one of its two shards, and `good` in the other. */
+class Stage implements AsyncDisposable {
+  readonly errors: LogFields[] = [];
+  /** The replicas of the shard of `bad`, by node. */
+  readonly replicas = new Map<number, RunningShard>();
+  cluster!: TestCluster;
+  client!: Client;
+  bad!: Queue;
+  good!: Queue;
+  readonly shard: number;
+
+  constructor(shard: number) {
+    this.shard = shard;
+  }
+
+  static async start(nodes: number, shard = 1, settings: Partial<NodeConfig> = {}): Promise<Stage> {
+    const stage = new Stage(shard);
+    const ignore = () => {};
+    const opened = (one: RunningShard) => {
+      if (one.id === shard) stage.replicas.set(one.replica % 4_096, one);
+    };
+    stage.cluster = await TestCluster.start(nodes, {
+      shards: 2,
+      log: { ...silentLogger, error: (_, fields = {}) => stage.errors.push(fields) },
+      observer: { opened, ready: ignore, durable: ignore, applied: ignore },
+      ...settings,
+    });
+    const client = stage.client = await stage.cluster.connect();
+    for (let i = 0; stage.bad === undefined || stage.good === undefined; i++) {
+      const queue = client.queue(`queue-${i}`);
+      await queue.publish("secret body");
+      if ((await queue.info()).partitions[0]!.shard === shard) stage.bad ??= queue;
+      else stage.good ??= queue;
+    }
+    return stage;
+  }
+
+  status(node: number): ShardStatus {
+    return this.cluster.nodes.get(node)!.status().shards[this.shard]!;
+  }
+
+  /** Waits until every running node reports the shard as halted. Returns the failed entry. */
+  async halted(): Promise<SkipRequest & { partitionId?: number }> {
+    const all = () => Array.from(this.cluster.nodes.keys(), (node) => this.status(node));
+    await this.cluster.advanceUntil("halted", () => all().every(({ isHalted }) => isHalted));
+    return { shard: this.shard, ...all().find((one) => one.failedEntry)!.failedEntry! };
+  }
+
+  /** Purges `bad`, and waits for the halt. */
+  async purge(): Promise<SkipRequest> {
+    const purged: Promise<FlowMQError> = assertRejects(() => this.bad.purge(), FlowMQError);
+    const error = await this.cluster.advanceDuring(purged);
+    assertEquals([error.code, error.maybeApplied], [ErrorCode.shardHalted, true]);
+    return await this.halted();
+  }
+
+  skip(node: number, request: SkipRequest, files?: FileSystem): Promise<SkipResult> {
+    const runtime = { files: files ?? this.cluster.disk(node), random: Math.random, processId: 1 };
+    const format = ({ body }: { body: Uint8Array }) => new TextDecoder().decode(body);
+    return skipEntry(runtime, { directory: "/data", node }, request, format);
+  }
+
+  async repair(node: number, request: SkipRequest): Promise<SkipResult> {
+    await this.cluster.stopNode(node);
+    const result = await this.skip(node, request);
+    await this.cluster.startNode(node);
+    return result;
+  }
+
+  copy(node: number, { copy }: SkipResult, name: string): string {
+    return new TextDecoder().decode(this.cluster.disk(node).readFile(`${copy}/${name}`));
+  }
+
+  findings(): string[] {
+    const views = Array.from(this.cluster.nodes, ([id, node]) => {
+      const reach = { isConnected: true, isReachable: true, refusal: undefined };
+      return { id, address: null, status: node.status(), ...reach };
+    });
+    return findingsOf(healthOf(views), 0).map(({ severity, kind }) => `${severity} ${kind}`);
+  }
+
+  /** Waits until the cluster is healthy and its replicas are equal. Returns the state of `bad`. */
+  async recovered(): Promise<{ ready: number; delayed: number; nextOffset: number }> {
+    await this.cluster.advanceUntil("healthy", () => this.findings().length === 0);
+    await using client = await this.cluster.connect();
+    const { offset } = await client.queue(this.bad.name).publish("after");
+    const { ready, delayed } = await client.queue(this.bad.name).info();
+    const replicas = [...this.replicas.values()];
+    await this.cluster.advanceUntil("equal replicas", () => {
+      return new Set(replicas.map(({ machine }) => machine.stateHash())).size === 1;
+    });
+    return { ready, delayed, nextOffset: offset + 1 };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.client.close({ timeoutMs: 0 });
+    await this.cluster[Symbol.asyncDispose]();
+  }
+}
+
+Deno.test("an exception halts one shard on all nodes, also after a restart, and the other keeps working", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster, bad, good } = stage;
+  using _ = plantCommandBug(purges(bad.name));
+  const { index } = await stage.purge();
+
+  const { stack, ...logged } = stage.errors[0]!;
+  assertEquals(
+    [logged.shard, logged.index, logged.command, logged.queue, logged.error],
+    [1, index, "purgePartition", bad.name, "planted bug"],
+  );
+  assertStringIncludes(String(stack), "planted_bug.ts");
+  assert(!JSON.stringify(stage.errors).includes("secret body"));
+
+  for (const node of [1, 2, 3]) {
+    await cluster.stopNode(node);
+    await (await cluster.startNode(node)).whenServing();
+    await stage.halted();
+  }
+  for (const node of [1, 2, 3]) {
+    await using client = await cluster.connect(node);
+    await cluster.advanceDuring(client.queue(good.name).publish("more"));
+    const error = await assertRejects(() => client.queue(bad.name).publish("x"), FlowMQError);
+    assertEquals(error.code, ErrorCode.shardHalted);
+    assertStringIncludes(error.message, "Shard 1 is halted");
+    assert(allChecksPass(readiness(cluster.nodes.get(node)!.status())));
+  }
+  assertEquals(stage.findings(), ["critical halted"]);
+});
+
+Deno.test("a halted shard 0 keeps authentication on, and known queues of other shards working", async () => {
+  await using stage = await Stage.start(1, 0);
+  const { cluster, client, good } = stage;
+  const { token } = await client.users.add("admin", ["admin"]);
+  await using admin = await cluster.connect(1, "admin", { token: token! });
+  const queue = admin.queue(good.name);
+  await queue.publish("before");
+  using _ = plantCommandBug((command) => command.kind === "setUser" && command.name === "half");
+  await assertRejects(() => admin.users.add("half", ["admin"]), FlowMQError);
+  await stage.halted();
+
+  assertEquals(stage.replicas.get(1)!.machine.access.list().map(({ name }) => name), ["admin"]);
+  assertEquals(cluster.nodes.get(1)!.isOpen, false);
+  await queue.publish("after");
+  const error = await assertRejects(() => admin.queues(), FlowMQError);
+  assertEquals(error.code, ErrorCode.shardHalted);
+});
+
+Deno.test("an exception on the leader alone causes only a failover, and a restart clears it", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster, bad } = stage;
+  const { leader } = stage.status(1);
+  const { machine: faulty } = stage.replicas.get(leader)!;
+  using _ = plantCommandBug((command, machine) => command.kind === "publish" && machine === faulty);
+  await cluster.advanceDuring(bad.publish("second"));
+  assertEquals(stage.status(leader).failedEntry?.command, "publish");
+  assertEquals(stage.findings(), ["warning halted"]);
+  await cluster.advanceUntil("it knows the leader", () => stage.status(leader).leader !== 0);
+  assert(allChecksPass(readiness(cluster.nodes.get(leader)!.status())));
+
+  await cluster.stopNode(leader);
+  await cluster.startNode(leader);
+  assertEquals((await stage.recovered()).ready, 3);
+});
+
+Deno.test("a rolling repair skips the entry on all nodes, also below the newest feature level", async () => {
+  await using stage = await Stage.start(3, 1, { holdsUpgrade: true, heldLevel: 3 });
+  using _ = plantCommandBug(purges(stage.bad.name));
+  const request = await stage.purge();
+
+  const first = await stage.repair(1, request);
+  assertEquals(first.skipped, { command: "purgePartition", queue: stage.bad.name, messages: 0 });
+  await stage.cluster.advance(1_000);
+  assertEquals(stage.status(1).leader, 0, "one repaired node is no majority");
+  for (const node of [2, 3]) {
+    assertEquals((await stage.repair(node, request)).repairId, first.repairId);
+  }
+  assertEquals((await stage.recovered()).ready, 2);
+  assertEquals(stage.status(1).featureLevel, 3);
+
+  assertEquals((await stage.repair(1, request)).wasDone, true);
+  await stage.cluster.recreateNode(2);
+  assertEquals((await stage.recovered()).ready, 3);
+});
+
+Deno.test("a node that was down cannot skip the entry, and copies the repaired shard", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster } = stage;
+  await cluster.stopNode(3);
+  await cluster.advanceDuring(stage.bad.publish("second"));
+  using _ = plantCommandBug(purges(stage.bad.name));
+  const request = await stage.purge();
+  for (const node of [1, 2]) await stage.repair(node, request);
+  await assertRejects(() => stage.skip(3, request), RecoveryError, "this node was behind");
+
+  const { failed } = await cluster.startNode(3);
+  assertStringIncludes((await cluster.advanceDuring(failed)).message, "flowmq log skip");
+  await cluster.stopNode(3);
+  await cluster.startNode(3);
+  assertEquals((await stage.recovered()).ready, 3);
+});
+
+Deno.test("a forgotten node that applied the entry without an exception does not diverge", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster } = stage;
+  const lucky = stage.status(1).leader;
+  const { machine: healthy } = stage.replicas.get(lucky)!;
+  const others = [1, 2, 3].filter((node) => node !== lucky);
+  const isPurge = purges(stage.bad.name);
+  let request: SkipRequest;
+  {
+    using _ = plantCommandBug((command, one) => isPurge(command, one) && one !== healthy);
+    assertEquals(await stage.bad.purge(), 1);
+    request = await stage.halted();
+  }
+  const { failed } = cluster.nodes.get(lucky)!;
+  await cluster.stopNode(others[0]!);
+  await assertRejects(() => stage.skip(others[0]!, request), RecoveryError, "without an error");
+  await cluster.stopNode(others[1]!);
+  for (const node of others) await stage.skip(node, { ...request, force: true });
+  for (const node of others) await cluster.startNode(node);
+
+  assertEquals((await cluster.advanceDuring(failed)).name, "ReplicaLostError");
+  await cluster.stopNode(lucky);
+  await cluster.startNode(lucky);
+  assertEquals((await stage.recovered()).ready, 2);
+});
+
+Deno.test("nodes that were repaired with different flags do not form a quorum", async () => {
+  await using stage = await Stage.start(3);
+  using _ = plantCommandBug(purges(stage.bad.name));
+  await stage.purge();
+  const { partitionId, ...request } = await stage.halted();
+  await stage.cluster.stopNode(3);
+  await stage.repair(1, request);
+  await stage.repair(2, { ...request, dropPartition: partitionId });
+  await stage.cluster.advance(3_000);
+  assertEquals([stage.status(1).leader, stage.status(2).leader], [0, 0]);
+  await assertRejects(() => stage.repair(2, request), RecoveryError, "the same flags");
+});
+
+Deno.test("an exception in a deadline names its partition, and dropping that ends it", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, bad, client } = stage;
+  await client.editQueue(bad.name, { historyMs: 60_000, resultTtlMs: 60_000, maxBytes: 1 << 20 });
+  await bad.publish("keyed", { key: "k", unique: "u" });
+  const consumer = bad.consume({ prefetch: 1 });
+  await consumer[Symbol.asyncIterator]().next();
+  const { partitionId } = (await bad.info()).partitions[0]!;
+  using _ = plantDeadlineBug(bad.name);
+  await bad.publish("later", { delayMs: 200 });
+  const request = await stage.halted();
+  assertEquals(request.partitionId, partitionId);
+  await client.close({ timeoutMs: 0 });
+
+  await stage.repair(1, request);
+  const next = await stage.halted();
+  assert(next.index > request.index, "skipping only moves the exception to the next entry");
+  const result = await stage.repair(1, { ...next, dropPartition: partitionId });
+  const counts = { ready: 1, delayed: 1, leased: 1 };
+  assertEquals(result.dropped, { partitionId, queue: bad.name, partition: 0, ...counts });
+  assertEquals(stage.copy(1, result, "partition.jsonl"), "secret body\nkeyed\nlater\n");
+  assertEquals(await stage.recovered(), { ready: 1, delayed: 0, nextOffset: 4 });
+  stage.replicas.get(1)!.machine.checkInvariants();
+  await using again = await cluster.connect();
+  for await (const delivery of again.queue(bad.name).consume({ drain: true })) {
+    assertEquals(delivery.text(), "after");
+    await delivery.ack();
+  }
+});
+
+Deno.test("a repair that is interrupted at any step can be rerun, and saves the skipped messages", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, bad, client } = stage;
+  using _ = plantCommandBug((command) => command.kind === "publish" && command.count === 2);
+  const published = Promise.allSettled([bad.publish("a"), bad.publish("b")]);
+  const request = await stage.halted();
+  await client.close({ timeoutMs: 0 });
+  await published;
+  await cluster.stopNode(1);
+  const disk = cluster.disk(1);
+  const preview = previewSkip(disk, "/data", request);
+  assertEquals([preview.skipped.messages, preview.wasDone], [2, false]);
+
+  let result: SkipResult | undefined;
+  let runs = 0;
+  while (result === undefined) {
+    let left = runs++;
+    const files = new Proxy(disk, {
+      get(target, name: keyof FileSystem) {
+        const isStep = name === "rename" || name === "syncDirectory" || name === "remove";
+        if (isStep && left-- <= 0) throw new Error("interrupted");
+        const member = target[name];
+        return typeof member === "function" ? member.bind(target) : member;
+      },
+    });
+    result = await stage.skip(1, request, files).catch((error) => {
+      assert(!(error instanceof RecoveryError) && runs < 100, error);
+      return undefined;
+    });
+  }
+  assert(runs > 5);
+  assertEquals(result.repairId, preview.repairId);
+  assertEquals(stage.copy(1, result, "entry.jsonl"), "a\nb\n");
+  await cluster.startNode(1);
+  assertEquals((await stage.recovered()).ready, 2);
+});

@@ -1,0 +1,138 @@
+/**
+ * `flowmq log skip`.
+ *
+ * @module
+ */
+
+import { resolve } from "node:path";
+import type { RemovedMessage, SkipResult } from "../../broker/recovery/skip_entry.ts";
+import type { SkipRequest } from "../../broker/recovery/skip_plan.ts";
+import { defineCommand } from "../flags/command.ts";
+import { jsonFlag } from "../flags/common_arguments.ts";
+import { integerFlag, switchFlag } from "../flags/flags.ts";
+import { exportedLine } from "../messages/exported_message.ts";
+import { ExitCode } from "../terminal/exit_codes.ts";
+import { CommandError, UsageError } from "../terminal/failures.ts";
+import { formatCount, formatMany } from "../terminal/format.ts";
+import { checkOwner, toCommandError } from "./cluster/cluster_recover.ts";
+import { audited } from "./cluster/offline_audit.ts";
+
+export const logSkip = defineCommand({
+  name: "log skip",
+  summary: "Repair a halted shard by skipping a log entry",
+  synonyms: ["skip", "log repair", "shard repair"],
+  description: [
+    "Use this when a bug has halted a shard on a majority of the nodes, and no fixed version is " +
+    "available. flowmq cluster status prints the command.",
+    "On one node at a time: stop the node, run the same command, and start it. The shard " +
+    "resumes once a majority is repaired. Later entries are kept. If the command is " +
+    "interrupted, run it again.",
+    "The removed messages are saved in DIR/skipped-SHARD-INDEX, in the format of flowmq export.",
+  ],
+  positionals: [{ name: "DIR", help: "The data directory of a node." }],
+  flags: {
+    shard: integerFlag({ help: "The halted shard. Required.", minimum: 0 }),
+    index: integerFlag({ help: "The index of the entry that failed. Required.", minimum: 1 }),
+    term: integerFlag({ help: "The Raft term of that entry. Required.", minimum: 1 }),
+    dropPartition: integerFlag({
+      valueName: "ID",
+      help: "Also drop the messages, job records and deduplication keys of this partition.",
+      minimum: 1,
+    }),
+    force: switchFlag({ help: "Skip the entry even if it does not fail on this node." }),
+    dryRun: switchFlag({
+      help: "Show what would be lost, but change nothing. The node may be running.",
+    }),
+    json: jsonFlag,
+  },
+  examples: {
+    "flowmq log skip /var/lib/flowmq --shard 1 --index 420 --term 3 --dry-run":
+      "Show what skipping the entry would lose.",
+    "flowmq log skip /var/lib/flowmq --shard 1 --index 420 --term 3 --drop-partition 7":
+      "Skip the entry, and empty the partition with the ID 7.",
+  },
+
+  async run(
+    { flags: { shard, index, term, dropPartition, force, dryRun }, positionals },
+    terminal,
+  ) {
+    if (shard === undefined || index === undefined || term === undefined) {
+      throw new UsageError("--shard, --index and --term are required: see flowmq cluster status");
+    }
+    terminal.exitOnInterrupt();
+    const request = { shard, index, term, dropPartition, force };
+    const result = await repair(resolve(positionals[0]!), request, dryRun).catch((error) => {
+      throw toCommandError(error);
+    });
+    return {
+      json: { shard, index, term, ...result, nextFailure: result.nextFailure ?? null, dryRun },
+      text: describe(request, result, dryRun),
+    };
+  },
+});
+
+async function repair(path: string, request: SkipRequest, isDryRun: boolean): Promise<SkipResult> {
+  const parts = await import("../node/lazy_imports.ts");
+  let node: number | undefined;
+  {
+    using view = parts.openDataView(path);
+    if (isDryRun) return parts.previewSkip(view.files, view.directory, request);
+    node = view.meta?.nodeId;
+  }
+  if (node === undefined) {
+    throw new CommandError(`${path} has no meta file`, ExitCode.dataDirectory);
+  }
+  checkOwner(path);
+  const owner = { node, directory: path };
+  let result!: SkipResult;
+  await audited("logSkip", owner, { ...request }, async () => {
+    result = await parts.skipEntry(parts.denoNodeRuntime(), owner, request, lineOf);
+  });
+  return result;
+}
+
+/** Exports a message as of its publish time, so that none is omitted as expired. */
+function lineOf(message: RemovedMessage): string {
+  const { publishedAtMs, options: { atMs, delayMs = 0 } } = message;
+  const dueAtMs = message.dueAtMs ?? atMs ?? publishedAtMs + delayMs;
+  return exportedLine({ ...message, dueAtMs, uniqueTime: undefined }, publishedAtMs)!;
+}
+
+function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: boolean): string[] {
+  const { skipped, dropped, laterEntries, nextFailure, repairId, copy, wasDone } = result;
+  const isPreview = isDryRun && !wasDone;
+  const lines = [
+    `${isPreview ? "Would skip" : "Skipped"} entry ${index} of shard ${shard}: ${skipped.command}` +
+    (skipped.queue === null ? "" : ` for queue "${skipped.queue}"`) +
+    `, with ${formatMany(skipped.messages, "message")}.`,
+  ];
+  if (dropped !== undefined) {
+    const { queue, partition, ready, delayed, leased } = dropped;
+    lines.push(
+      `${isPreview ? "Would drop" : "Dropped"} the contents of partition ${partition} of queue ` +
+        `"${queue}": ${formatCount(ready)} ready, ${formatCount(delayed)} delayed and ` +
+        `${formatCount(leased)} leased messages, and its job records, deduplication keys, ` +
+        "history, batches and pending copies.",
+    );
+  }
+  lines.push(`Later entries on this node, which are kept: ${formatCount(laterEntries)}.`);
+  if (nextFailure !== undefined) {
+    const { partitionId } = nextFailure.entry;
+    lines.push(
+      `Warning: the shard ${isPreview ? "would" : "will"} halt again. ${nextFailure.message}`,
+      ...isPreview && partitionId !== undefined && dropped === undefined
+        ? [`Consider adding --drop-partition ${partitionId}.`]
+        : [],
+    );
+  }
+  if (isPreview) return [...lines, `Repair ${repairId}. Dry run: nothing was changed.`];
+  return [
+    ...lines,
+    `A copy is in ${copy}.`,
+    `Repair ${repairId}${
+      wasDone ? " was already made on this node" : " is complete on this node"
+    }.`,
+    "Start it, and repeat on the next node, until flowmq cluster status reports a healthy cluster.",
+    "All nodes must print the same repair ID.",
+  ];
+}

@@ -1,0 +1,13 @@
+/**
+ * Explains a log entry before which an offline tool had to stop.
+ *
+ * @module
+ */
+
+import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
+import { skipCommand } from "../../health/halted_shards.ts";
+
+export function replayFailureText({ message, shard, entry }: ApplyError): string {
+  return `${message}. The replay stopped before that entry. Preview a repair with: ` +
+    `${skipCommand(shard, entry)} --dry-run`;
+}
