@@ -58,7 +58,7 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
     const wake = (isLeader: boolean): void => {
       if (!isLeader) return call.rejectNotLeader();
       const denial = call.denial();
-      if (denial === undefined) respond(call, partitionId, find());
+      if (denial === undefined) call.readLog(() => respond(call, partitionId, find()));
       else call.reject(denial.name, denial.message);
     };
     jobWaiters.add({ link, partitionId, offset: job.offset, wake }, waitMs);

@@ -207,13 +207,18 @@ export class ShardCall {
       shard.access.whenOpen(() => {
         const denial = this.denial();
         if (denial !== undefined) return this.reject(denial.name, denial.message);
-        try {
-          serve();
-        } catch (error) {
-          if (!this.#rejectIfDamaged(error)) throw error;
-        }
+        this.readLog(serve);
       });
     });
+  }
+
+  /** Runs `serve`, and rejects the request if it reads a segment that awaits repair. */
+  readLog(serve: () => void): void {
+    try {
+      serve();
+    } catch (error) {
+      if (!this.#rejectIfDamaged(error)) throw error;
+    }
   }
 
   /** Like `read`, for an asynchronous handler. A failure of `find` is treated as log corruption. */
