@@ -366,6 +366,10 @@ export class FakeServer {
           limits: { ...defaultLimits, messageBytesMax: this.network.messageBytesMax },
           shardCount: this.network.shardCount,
         };
+      case "transit":
+        return { kind: "transitReply", queues: [] };
+      case "incoming":
+        return { kind: "incomingReply", total: 0, messages: [] };
       case "ping":
         return { kind: "pong", ...(this.network.uid ? { uid: this.network.uid } : {}) };
       case "metadata":

@@ -43,6 +43,7 @@ export {
   scanDeadLetters,
 } from "./manage/dead_letters.ts";
 export { explainGone } from "./manage/explanation.ts";
+export { purgeAndCount } from "./manage/purge_queue.ts";
 export { asPublished } from "./manage/incoming.ts";
 export type { LiveReports } from "./manage/live_reports.ts";
 export { clusterNode, memberList } from "./manage/cluster_admin.ts";

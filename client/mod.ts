@@ -154,7 +154,11 @@ export type {
   PeekedRecord,
 } from "../wire/messages/inspect_messages.ts";
 export type { TrendMinute } from "../wire/messages/trend_messages.ts";
-export type { Departure } from "../wire/messages/incoming_messages.ts";
+export type {
+  Departure,
+  TransitBacklog,
+  TransitStatus,
+} from "../wire/messages/incoming_messages.ts";
 export type { KeyCounts } from "../queue/keys/key_counts.ts";
 export type { HappeningName } from "../queue/features/history_events.ts";
 export type { KeyWait, LiveState, SeenState } from "../queue/partition/message_view.ts";

@@ -700,7 +700,8 @@ export class Queue<
   }
 
   /**
-   * Removes all messages that are not leased. With `leased`, it removes leased messages too, and
+   * Removes all messages that are not leased, and those in transit to the queue, such as the
+   * waiting copies of a topic. With `leased`, it removes leased messages too, and
    * settling them later is not an error. Partitions are purged independently, not at the same
    * instant.
    *

@@ -12,6 +12,7 @@ import { dataLossFindings, type LossFinding } from "./data_loss.ts";
 import { haltProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
+import { transitProblems } from "./transit.ts";
 import { memoryProblems } from "./memory.ts";
 
 /** One problem. */
@@ -32,6 +33,7 @@ export interface Finding {
     | "corruptSegment"
     | "jobRecordsFull"
     | "jobRecordsNearlyFull"
+    | "transitBlocked"
     | "clock"
     | "certificate";
   /** `critical`: something is failing now. `warning`: the cluster works, but is at risk. */
@@ -79,6 +81,7 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ...memoryProblems(nodes.flatMap(({ status }) => status ?? []))
       .map(({ kind, message }) => (kind === "memoryFull" ? critical : warning)(kind, message)),
     ...jobMemoryFindings(nodes),
+    ...transitFindings(nodes),
   ];
   return all.sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
 }
@@ -248,6 +251,13 @@ function jobMemoryFindings(nodes: readonly NodeHealth[]): Finding[] {
   return [...shardIds]
     .flatMap((id) => jobMemoryProblems(id, leaderOf(id, statuses)?.shard.jobMemory))
     .map(({ kind, message }) => (kind === "jobRecordsFull" ? critical : warning)(kind, message));
+}
+
+/** Only leaders send transfers, so only they report blocked ones. */
+function transitFindings(nodes: readonly NodeHealth[]): Finding[] {
+  const shards = nodes.flatMap(({ status }) => status?.shards ?? []);
+  return transitProblems(shards.flatMap(({ transit }) => transit ?? []))
+    .map((message) => warning("transitBlocked", message));
 }
 
 function critical(kind: Finding["kind"], message: string): Finding {

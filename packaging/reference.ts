@@ -274,8 +274,12 @@ function limitsPage(): string {
       "Partitions that one session publishes to": formatCount(machine.producersPerSession),
       "Schedules": formatCount(machine.schedulesPerShard),
       "Copies waiting in a topic": formatCount(machine.topicCopies),
-      "Messages in the outbox": formatCount(machine.outboxTransfers),
-      "Dead letters in the outbox, per target": formatCount(machine.outboxDeadLetters),
+      "Messages in the outbox, divided among the queues that have any in transit": formatCount(
+        machine.outboxTransfers / 10,
+      ),
+      "Messages that acks may add to a queue's share of the outbox": formatCount(
+        COMMAND_BOUNDS.settlePublishCountMax,
+      ),
       "Memory for message history, approximately": size(machine.historyBytes),
       "Memory for deduplication windows below feature level 4, approximately": size(
         machine.rememberedBytes,

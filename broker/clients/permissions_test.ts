@@ -180,6 +180,8 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     messageHistory: "consume admin",
     findDedupWindow: "publish admin",
     incoming: "consume admin",
+    transit: everybody,
+    purgeIncoming: "manage admin",
     setUser: "admin",
     setUserWithKey: "admin",
     removeUser: "admin",
@@ -419,6 +421,7 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     messageHistory: callerName,
     findDedupWindow: "admin",
     incoming: callerName,
+    purgeIncoming: callerName,
   });
   const repliersWith = (proof: string) =>
     USERS.filter((user) => {

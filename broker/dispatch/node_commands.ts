@@ -33,7 +33,8 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
   if (command.kind === "transfer" && command.lastId > 0) {
     const { partitionId, count, details } = command;
     const bytes = shard.backpressure.batchBytes(partitionId, count, details?.hasOptions ?? false);
-    const refused = shard.backpressure.memoryShortage(partitionId, bytes)?.message;
+    const refused = shard.backpressure.memoryShortage(partitionId, bytes)?.message ??
+      shard.reconcilers.copyLimits.rejection(partitionId);
     if (refused !== undefined) {
       return link.send(encodeCommandReply(frame.correlationId, { refused }));
     }

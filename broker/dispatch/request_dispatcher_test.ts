@@ -117,6 +117,7 @@ Deno.test("below its feature level, a request is rejected with the error that it
       "listSubscriptions",
       "listTopics",
       "promoteMessage",
+      "purgeIncoming",
       "reportProgress",
       "retirePartition",
       "route",

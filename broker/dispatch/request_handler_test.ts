@@ -37,6 +37,7 @@ function fullQueue(hasBegunTerm: boolean) {
     },
     access: { isOpen: true },
     backpressure: { batchBytes: () => 0, memoryShortage: () => undefined, reserve: () => {} },
+    reconcilers: { copyLimits: { appliesTo: () => false } },
     propose: () => void counts.proposed++,
   } as unknown as Shard;
   const clients = new ShardClients(shard, {} as ShardHost);

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { visibleTransit } from "../reconcilers/transit_reports.ts";
 import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
@@ -117,6 +118,7 @@ export class NodeRequests {
     const shards = status.shards.map((shard) => ({
       ...shard,
       ...shard.jobMemory && { jobMemory: visibleJobMemory(shard.jobMemory, canSee) },
+      ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
       ...shard.largestQueues &&
         { largestQueues: shard.largestQueues.filter(({ name }) => canSee(name)) },
     }));

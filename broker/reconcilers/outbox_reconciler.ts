@@ -77,6 +77,10 @@ type Diverted = Diversion & {
   readonly replyQueue: string | undefined;
 };
 
+/** How long a purge waits for a transfer in flight, and how often it checks. */
+const SUSPEND_WAIT_MS = 1_000;
+const SUSPEND_POLL_MS = 5;
+
 /** The maximum number of queues in the lookup cache. */
 const QUEUES_MAX = 1_000;
 
@@ -88,6 +92,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   readonly #routing = new KeyRouting(this.shard);
   /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
   readonly #countsMax = new WeakMap<TransferLane, number>();
+
+  readonly #inFlight = new Set<TransferTarget>();
+  readonly #suspensions = new Set<{ readonly queue: string; readonly promise: Promise<void> }>();
 
   readonly #scheduler = new LaneScheduler((target) => this.#localPlace(target)?.shard ?? -1);
   /** The lanes that were opened since the last check. */
@@ -106,6 +113,29 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   /** Why transfers to a partition are failing; `undefined` if no attempt has failed. */
   failureTo(target: TransferTarget): string | undefined {
     return this.lastFailure(this.keyOf(target));
+  }
+
+  /** How long transfers to a partition have been failing. */
+  failingMs(target: TransferTarget): number {
+    return this.failedForMs(this.keyOf(target));
+  }
+
+  /**
+   * Stops the transfers to a queue until the returned function is called. It waits briefly for those
+   * in flight, which would otherwise arrive after a purge has removed them.
+   */
+  async suspend(queue: string): Promise<() => void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const suspension = { queue, promise };
+    this.#suspensions.add(suspension);
+    for (let waitedMs = 0; waitedMs < SUSPEND_WAIT_MS; waitedMs += SUSPEND_POLL_MS) {
+      if (!this.#inFlight.values().some((target) => target.queue === queue)) break;
+      await sleep(this.host.clock, SUSPEND_POLL_MS);
+    }
+    return () => {
+      this.#suspensions.delete(suspension);
+      resolve();
+    };
   }
 
   protected override tasks(): Iterable<TransferTarget> {
@@ -132,7 +162,15 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   }
 
   protected override execute(target: TransferTarget, term: AbortSignal): Promise<void> {
-    return this.#scheduler.run(target, () => this.#moveBatch(target, term));
+    return this.#scheduler.run(target, async () => {
+      for (const { queue, promise } of this.#suspensions) if (queue === target.queue) await promise;
+      this.#inFlight.add(target);
+      try {
+        await this.#moveBatch(target, term);
+      } finally {
+        this.#inFlight.delete(target);
+      }
+    });
   }
 
   async #moveBatch(target: TransferTarget, term: AbortSignal): Promise<void> {

@@ -27,6 +27,8 @@ export type Waiter = (isDone: boolean) => void;
 /** The failure state of a task. */
 interface TaskFailure {
   readonly backoff: Backoff | undefined;
+  /** When the first of the consecutive attempts failed, in monotonic time. */
+  readonly sinceMs: number;
   /** When to log a warning. */
   warnAtMs: number;
   reason: string;
@@ -161,6 +163,12 @@ export abstract class Reconciler<T> {
     return this.#failures.get(key)?.reason;
   }
 
+  /** How long every attempt has failed; 0 if the last one did not. */
+  protected failedForMs(key: unknown): number {
+    const failure = this.#failures.get(key);
+    return failure === undefined ? 0 : this.host.clock.monotonic() - failure.sinceMs;
+  }
+
   /** Clears a task's failure state after it has made progress. */
   protected clearFailure(key: unknown): void {
     this.#failures.delete(key);
@@ -197,7 +205,10 @@ export abstract class Reconciler<T> {
     let taskFailure = this.#failures.get(key);
     if (taskFailure === undefined) {
       const backoff = this.retries && new Backoff(this.retries, random);
-      this.#failures.set(key, taskFailure = { backoff, warnAtMs: nowMs + WARN_AFTER_MS, reason });
+      this.#failures.set(
+        key,
+        taskFailure = { backoff, sinceMs: nowMs, warnAtMs: nowMs + WARN_AFTER_MS, reason },
+      );
     }
     taskFailure.reason = reason;
     const isLong = nowMs >= taskFailure.warnAtMs;

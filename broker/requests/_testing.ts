@@ -184,6 +184,8 @@ export function requestsOf(
     findMessage: { kind: "findMessage", partitionId, offset: 0 },
     messageHistory: { kind: "messageHistory", partitionId, offset: 0 },
     findDedupWindow: { kind: "findDedupWindow", partitionId, unique: "a" },
+    transit: { kind: "transit" },
+    purgeIncoming: { kind: "purgeIncoming", queue: name },
     incoming: { kind: "incoming", queue: name, fromId: 0, count: 1 },
     setUser: { kind: "setUser", name: "eve", create: true },
     setUserWithKey: { kind: "setUserWithKey", name: "eve", create: true, addToken: token },

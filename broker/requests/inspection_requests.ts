@@ -1,5 +1,5 @@
 /**
- * Serves the requests that inspect a queue or peek at its messages.
+ * Serves the requests that inspect a queue or peek at its messages, and those about messages in transit.
  *
  * @module
  */
@@ -34,6 +34,13 @@ export const inspectionDeclarations: Declarations<Kind> = {
   findDedupWindow: { permission: ["partition", "publish"], isBulky: false, serve: serveInspection },
   inspect: { permission: ["login"], isBulky: true, serve: inspect },
   incoming: { permission: ["queue", "consume"], isBulky: true, serve: incoming },
+  transit: { permission: ["login"], isBulky: true, serve: transit },
+  purgeIncoming: {
+    permission: ["queue", "manage"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: (call, request) => void purgeIncoming(call, request),
+  },
   trend: { permission: ["login"], isBulky: true, serve: serveTrend },
 };
 
@@ -48,6 +55,26 @@ function incoming(call: ShardCall, request: RequestOf<"incoming">): void {
     const page = await listIncoming(call.shard, request, call.host.clock);
     call.respond({ kind: "incomingReply", ...page });
   });
+}
+
+function transit(call: ShardCall, { source }: RequestOf<"transit">): void {
+  call.read(() => {
+    const { transit } = call.shard.reconcilers;
+    const canSee = (queue: string) => call.canSee(queue);
+    const queues = source === undefined
+      ? transit.backlogs(canSee)
+      : transit.blockersOf(source, canSee);
+    call.respond({ kind: "transitReply", queues });
+  });
+}
+
+async function purgeIncoming(call: ShardCall, request: RequestOf<"purgeIncoming">): Promise<void> {
+  const resume = await call.shard.reconcilers.outbox.suspend(request.queue);
+  if (call.shard.isClosed || call.link.closed) return resume();
+  call.propose(request, ({ reply, term, index }) => {
+    if (reply.kind !== "purged") return call.rejectWithReply(reply);
+    call.respond({ ...reply, term, index });
+  }, resume);
 }
 
 /** Serves a peek or inspect request, limited to the partitions that are visible to the client. */

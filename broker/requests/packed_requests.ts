@@ -31,6 +31,8 @@ import {
   publishSessionId,
   type WireLimits,
 } from "../../wire/mod.ts";
+import { ROW_BYTES } from "../../queue/memory/memory_costs.ts";
+import type { PendingPublish } from "../../queue/machine/admission.ts";
 import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
 import {
   rejectOutcome,
@@ -75,10 +77,21 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   const bytes = backpressure.batchBytes(partitionId, publishCount(frame.payload), hasOptions);
   const shortage = backpressure.memoryShortage(partitionId, bytes);
   if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
+  const { copyLimits } = shard.reconcilers;
+  const copiedBytes = copyLimits.appliesTo(partitionId) ? frame.payload.length : 0;
+  if (copiedBytes > 0) {
+    const message = shard.hasBegunTerm ? copyLimits.rejection(partitionId) : undefined;
+    // A retry of a stored batch gets its original response.
+    if (message !== undefined && shard.machine.isNewBatch(pendingPublish(frame.payload))) {
+      return rejectPublish(link, frame, shard, { kind: "refused", reason: "queueFull", message });
+    }
+    copyLimits.reserve(partitionId, copiedBytes);
+  }
   const startMs = shard.coarseMs;
   backpressure.reserve(bytes);
   shard.propose(frame.payload, (outcome) => {
     backpressure.reserve(-bytes);
+    if (copiedBytes > 0) copyLimits.reserve(partitionId, -copiedBytes);
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     const { reply } = outcome;
     if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
@@ -146,8 +159,11 @@ function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits):
  * has begun, because the state may be stale.
  */
 function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): Reply | undefined {
-  if (!hasBegunTerm) return undefined;
-  return machine.earlyRejection({
+  return hasBegunTerm ? machine.earlyRejection(pendingPublish(command)) : undefined;
+}
+
+function pendingPublish(command: Uint8Array): PendingPublish {
+  return {
     sessionId: publishSessionId(command),
     partitionId: commandPartitionId(command),
     baseSequence: publishBaseSequence(command),
@@ -156,7 +172,7 @@ function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): 
     details: publishDetails(command),
     failsWhenFull: failsWhenFull(command),
     ...hasBatchMembers(command) && { batchMembers: new BatchMemberLabels(command) },
-  });
+  };
 }
 
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {
@@ -191,6 +207,14 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
   const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  // Every target has room for one ack, so only memory bounds the outbox of very many blocked ones.
+  const excess = shard.machine.outbox.size - shard.machine.limits.outboxTransfers;
+  const shortage = excess > 0 &&
+    shard.backpressure.memoryShortage(
+      commandPartitionId(frame.payload),
+      excess * ROW_BYTES.transfer,
+    );
+  if (shortage) return rejectForShortage(link, frame, shard, shortage);
   proposeSettle(link, frame, shard);
 }
 

@@ -152,7 +152,12 @@ function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
   readTopic(call, topic, (entry) => {
     const info = call.shard.machine.topicInfo(entry);
     const blocked = blockedQueues(call, info);
-    const report = blocked.length === 0 ? info : { ...info, blocked };
+    const backpressure = call.shard.reconcilers.copyLimits.rejection(entry.partitions[0]!.id);
+    const report = {
+      ...info,
+      ...blocked.length > 0 && { blocked },
+      ...backpressure !== undefined && { backpressure },
+    };
     call.respond({ kind: "topicReply", topic: report, created: false });
   });
 }

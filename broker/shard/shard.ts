@@ -315,7 +315,8 @@ export class Shard implements RunningShard {
     const { backpressure } = this;
     const bytes = backpressure.batchBytes(partitionId, 1, true);
     return !this.full &&
-      (backpressure.diskShortage ?? backpressure.memoryShortage(partitionId, bytes)) === undefined;
+      (backpressure.diskShortage ?? backpressure.memoryShortage(partitionId, bytes) ??
+          this.reconcilers.copyLimits.rejection(partitionId)) === undefined;
   }
 
   /** Resolves when proposals are accepted again. */

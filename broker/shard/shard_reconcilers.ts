@@ -19,12 +19,16 @@ import { RetirementReconciler } from "../reconcilers/retirement_reconciler.ts";
 import { ScheduleReconciler } from "../reconcilers/schedule_reconciler.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
+import { CopyLimitReconciler } from "../reconcilers/copy_limit_reconciler.ts";
+import { TransitReports } from "../reconcilers/transit_reports.ts";
 import { ShardCountReconciler } from "../reconcilers/shard_count_reconciler.ts";
 import { UnusedQueueReconciler } from "../reconcilers/unused_queue_reconciler.ts";
 
 export class ShardReconcilers {
   readonly all: readonly Reconciler<unknown>[];
   readonly outbox: OutboxReconciler;
+  readonly copyLimits: CopyLimitReconciler;
+  readonly transit: TransitReports;
   readonly moves: MoveReconciler;
   readonly retirements: RetirementReconciler;
   /** Deletes idle queues. Shard 0 only. */
@@ -42,6 +46,8 @@ export class ShardReconcilers {
 
   constructor(shard: Shard, host: ShardHost) {
     this.outbox = new OutboxReconciler(shard, host);
+    this.copyLimits = new CopyLimitReconciler(shard, host);
+    this.transit = new TransitReports(shard, this.outbox, host.clock);
     this.moves = new MoveReconciler(shard, host);
     this.members = new MemberReconciler(shard, host);
     const unused = shard.id === 0 ? new UnusedQueueReconciler(shard, host) : undefined;
@@ -55,6 +61,7 @@ export class ShardReconcilers {
       new ScheduleReconciler(shard, host),
       new RedriveReconciler(shard, host),
       this.outbox,
+      this.copyLimits,
       new JobBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
       this.retirements,

@@ -32,6 +32,7 @@ export function statusOf(
 ): ShardStatus {
   const status = shard.status();
   const { largestQueues } = shard.backpressure;
+  const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
   const { damagedFiles } = shard.repair;
   const { missingIndex } = shard;
   const incidents = shard.incidents.list();
@@ -54,6 +55,7 @@ export function statusOf(
       .filter((set) => set.length > 0).map((set) => set.map(nodeOf)),
     ...(role === "leader" && { followers: followersOf(status) }),
     ...(jobMemory && { jobMemory }),
+    ...(transit && { transit }),
     ...(largestQueues.length > 0 && { largestQueues }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
     ...(missingIndex > 0 && { missingIndex }),

@@ -7,16 +7,17 @@
 import type { Subscription, TopicInfo } from "../../mod.ts";
 import { describeFilter } from "../../text/subscriptions.ts";
 import { writeTags } from "../../text/tags.ts";
-import { formatCount, formatTable, oneLine } from "../terminal/format.ts";
+import { formatBytes, formatCount, formatTable, oneLine } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
 export function describeOptions(
-  { fallback, autoDelete, tags, amqpDeclaration }: TopicInfo,
+  { fallback, autoDelete, maxPendingBytes, tags, amqpDeclaration }: TopicInfo,
 ): string {
   return [
     ...amqpDeclaration === undefined ? [] : [`AMQP ${oneLine(writeTags(amqpDeclaration), 80)}`],
     fallback === undefined ? "drops unmatched messages" : `fallback ${fallback}`,
     ...autoDelete ? ["deleted with its last subscription"] : [],
+    ...maxPendingBytes ? [`at most ${formatBytes(maxPendingBytes)} of pending copies`] : [],
     ...Object.keys(tags).length === 0 ? [] : [`tags ${oneLine(writeTags(tags), 80)}`],
   ].join(", ");
 }

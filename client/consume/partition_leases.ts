@@ -494,6 +494,7 @@ export class PartitionLeases implements DeliverySource, SettlerEvents {
     const details = {
       maybeApplied: batch.attemptsInDoubt > 0,
       cause: batch.rejection ?? this.#attachment.session.lastError,
+      detail: batch.rejection?.message,
     };
     const queue = JSON.stringify(this.partition.queue);
     batch.fail((offset) =>

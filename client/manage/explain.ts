@@ -25,6 +25,8 @@ import {
   type Explanation,
   type ReplicaView,
 } from "./explanation.ts";
+import { describeBacklog } from "../../health/transit.ts";
+import { transitBacklogs } from "./incoming.ts";
 import { findMessage, messagePlace } from "./message_by_id.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
@@ -124,11 +126,19 @@ async function explainQueue(
     // A delayed message may be one of the dead letters, whose due time is meaningless.
     return parked !== undefined && next?.reason === "delayed" ? [parked] : [next, parked];
   }).filter((one) => one !== undefined);
+  const shards = [...new Set(activity.map(({ shard }) => shard))];
+  // The explanation of parked dead letters already names their queue.
+  const isParked = activity.some((one) => explainParked(name, one) !== undefined);
+  const blockers = isParked ? [] : await transitBacklogs(core, options, { queue: name, shards });
   // Failing acks come first, because they are the cause of whatever the partitions report.
   const memory = activity.flatMap(explainJobMemory);
   return [
     ...memory.filter(({ reason }) => reason === "jobRecordsFull"),
     ...explanations.length > 0 ? explanations : [explainEmpty(name)],
+    ...blockers.map((one): Explanation => ({
+      reason: "targetBlocked",
+      sentence: describeBacklog(one),
+    })),
     ...explainMemory(activity),
     ...memory.filter(({ reason }) => reason !== "jobRecordsFull"),
   ];

@@ -41,6 +41,7 @@ import { describeLargest } from "../../health/memory.ts";
  * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
  * - `underWay`: it is being delivered right now;
  * - `noSubscription`, `copiesBlocked`: a topic has no subscriptions, or a queue rejects its copies;
+ * - `targetBlocked`: another queue rejects messages from this one, such as those that its acks publish;
  * - `memoryFull`: publishes wait, because the queue has reached its share of memory;
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
@@ -65,6 +66,7 @@ export type ExplanationReason =
   | "noCredit"
   | "heldBack"
   | "underWay"
+  | "targetBlocked"
   | "memoryFull"
   | "jobRecordsFull"
   | "jobRecordsNearlyFull"

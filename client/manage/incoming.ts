@@ -11,12 +11,14 @@ import {
   type IncomingPage,
   type MessageHeaders,
   parseDeadLetterHeaders,
+  type TransitBacklog,
   withoutDeadLetterHeaders,
 } from "../../wire/mod.ts";
+import { mergeBacklogs } from "../../health/transit.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /**
  * A message in transit to a queue: a dead letter, a message published with an ack, or a replayed
@@ -75,16 +77,10 @@ export async function incomingMessages(
 ): Promise<IncomingReport> {
   checkOptionNames("list incoming messages", given, incomingOptionNames);
   const { limit = 100, diedIn, ...options } = given;
-  const timeoutMs = Math.min(options.timeoutMs ?? core.settings.requestTimeoutMs, SHARD_TIMEOUT_MS);
-  const from = (shard: number) =>
-    incomingFrom(core, { queue, ...(diedIn === undefined ? {} : { diedIn }) }, shard, limit, {
-      ...options,
-      timeoutMs,
-    });
+  const which = { queue, ...(diedIn === undefined ? {} : { diedIn }) };
+  const from = (shard: number) => incomingFrom(core, which, shard, limit, briefly(core, options));
   const found = [await from(0)];
-  // Fetch the current shard list, because shards may have been added since the client connected.
-  const { shards } = await core.cluster.metadata();
-  found.push(...await Promise.all(shards.slice(1).map(({ id }) => from(id))));
+  found.push(...await Promise.all((await shardIds(core)).slice(1).map(from)));
   const slow = found.find(({ isIncomplete }) => isIncomplete);
   const blocked = found.find(({ obstacle, isIncomplete }) => obstacle && !isIncomplete);
   return {
@@ -126,6 +122,62 @@ async function incomingFrom(
     if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
   }
   return { count: page?.total ?? 0, obstacle: page?.obstacle, messages };
+}
+
+/**
+ * Removes the messages in transit to a queue, and returns their number. A shard that does not
+ * respond is skipped before it gets a command, which it could otherwise apply after the purge.
+ */
+export async function purgeIncoming(
+  core: ClientCore,
+  queue: string,
+  options: WaitOptions,
+): Promise<number> {
+  const what = `purge the messages in transit to queue ${JSON.stringify(queue)}`;
+  const counts = await Promise.all((await shardIds(core)).map(async (shard) => {
+    const { count } = await incomingFrom(core, { queue }, shard, 0, briefly(core, options));
+    if (count === 0) return 0;
+    const request = { kind: "purgeIncoming", queue } as const;
+    try {
+      return (await core.shards.request(what, request, options, shard)).count;
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+      return 0;
+    }
+  }));
+  return counts.reduce((sum, count) => sum + count, 0);
+}
+
+/**
+ * Lists the queues for which messages in transit wait, or only those that block a source. Skips
+ * shards that do not respond, and nodes that are too old.
+ */
+export async function transitBacklogs(
+  core: ClientCore,
+  options: WaitOptions,
+  source?: { readonly queue: string; readonly shards: readonly number[] },
+): Promise<TransitBacklog[]> {
+  const request = { kind: "transit", ...source && { source: source.queue } } as const;
+  const what = "list the messages in transit";
+  const found = await Promise.all((source?.shards ?? await shardIds(core)).map(async (shard) => {
+    try {
+      return (await core.shards.request(what, request, briefly(core, options), shard)).queues;
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.unknownRequest, ErrorCode.requestTimeout)) throw error;
+      return [];
+    }
+  }));
+  return mergeBacklogs(found.flat());
+}
+
+/** Fetches the list, because shards may have been added since the client connected. */
+async function shardIds(core: ClientCore): Promise<number[]> {
+  return (await core.cluster.metadata()).shards.map(({ id }) => id);
+}
+
+function briefly(core: ClientCore, options: WaitOptions): WaitOptions {
+  const timeoutMs = Math.min(options.timeoutMs ?? core.settings.requestTimeoutMs, SHARD_TIMEOUT_MS);
+  return { ...waitOf(options), timeoutMs };
 }
 
 /** Separates a message's original headers from its dead-letter metadata. */

@@ -7,6 +7,7 @@
 import { argumentTypeError } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
+import { purgeIncoming } from "./incoming.ts";
 import { checkDestructiveOptions } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 
@@ -20,13 +21,26 @@ export interface PurgeOptions extends WaitOptions {
 export async function purgeQueue(
   core: ClientCore,
   name: string,
-  { leased = false, ...options }: PurgeOptions,
+  options: PurgeOptions,
 ): Promise<number> {
+  const { stored, incoming } = await purgeAndCount(core, name, options);
+  return stored + incoming;
+}
+
+/** The same, with separate counts for the messages in the queue and those in transit to it. */
+export async function purgeAndCount(
+  core: ClientCore,
+  name: string,
+  { leased = false, ...options }: PurgeOptions,
+): Promise<{ readonly stored: number; readonly incoming: number }> {
   checkNoSelection(options);
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
+  const queue = await queues.refresh(name, options, "manage");
+  // These go first, or they would refill the queue. The purge of a topic is rejected below.
+  const incoming = queue.topic === undefined ? await purgeIncoming(core, name, options) : 0;
   const purged = await requestEachShard(
-    await queues.refresh(name, options, "manage"),
+    queue,
     (shard, partitions) =>
       Promise.all(partitions.map(({ id }) => {
         const kind = leased ? "emptyPartition" : "purgePartition";
@@ -34,7 +48,7 @@ export async function purgeQueue(
         return shards.request(what, request, options, shard);
       })),
   );
-  return purged.flat().reduce((sum, { count }) => sum + count, 0);
+  return { stored: purged.flat().reduce((sum, { count }) => sum + count, 0), incoming };
 }
 
 /**

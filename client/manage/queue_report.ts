@@ -19,6 +19,7 @@ import { RequestTimeoutError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import type { ListQueuesOptions } from "../cluster/queue_cache.ts";
+import { transitBacklogs } from "./incoming.ts";
 import { reportPartitions } from "../cluster/partitions.ts";
 
 /** The maximum number of partitions in one stats request. */
@@ -97,6 +98,11 @@ export interface QueueReport {
    * such as the dashboard's.
    */
   readonly oldestAtMs?: number;
+  /**
+   * Messages in transit that wait because the queue is full or slow. Only lists of queues report
+   * them, if there are any. For one queue, use `Queue.incoming()`.
+   */
+  readonly waitingInTransit?: number;
   /** The partitions, sorted by number. */
   readonly partitions: readonly PartitionReport[];
 }
@@ -150,7 +156,15 @@ export async function queueReports(
     page.catch(() => {});
     reports.push(page);
   }
-  return (await Promise.all(reports)).flat();
+  const [pages, backlogs] = await Promise.all([
+    Promise.all(reports),
+    reports.length === 0 ? [] : transitBacklogs(core, options),
+  ]);
+  const waiting = new Map(backlogs.map(({ queue, count }) => [queue, count]));
+  return pages.flat().map((report) => {
+    const waitingInTransit = waiting.get(report.name);
+    return waitingInTransit === undefined ? report : { ...report, waitingInTransit };
+  });
 }
 
 async function reportPage(

@@ -32,6 +32,9 @@ export function explainTopic(topic: TopicInfo): TopicExplanation[] {
       reason: "copiesBlocked",
       sentence: `In topic ${name}, ${line}`,
     }));
+  if (topic.backpressure !== undefined) {
+    blocked.push({ reason: "copiesBlocked", sentence: `Publishes wait. ${topic.backpressure}` });
+  }
   if (blocked.length > 0) return blocked;
   if (subscriptions === 0 && fallback === undefined && pendingCopies === 0) {
     const sentence = `topic ${name} has no subscriptions, so it drops every message`;

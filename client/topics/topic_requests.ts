@@ -59,6 +59,11 @@ export interface EditTopicOptions extends WaitOptions {
   readonly fallback?: string | undefined;
   /** Delete the topic when its last subscription is removed. @default {false} */
   readonly autoDelete?: boolean | undefined;
+  /**
+   * Publishers wait while the copies that have yet to arrive keep this many bytes on disk. With 0,
+   * the limit follows the free disk space. Requires nodes at 0.5.0 or later. @default {0}
+   */
+  readonly maxPendingBytes?: number | undefined;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
   readonly tags?: Tags | undefined;
   /** Sets individual tags, or removes them with `null`. Other tags are unchanged. */
@@ -103,6 +108,7 @@ type TopicRequestKind = "createTopic" | "findTopic" | "deleteTopic" | "listSubsc
 const topicOptionNames: OptionNames<EditTopicOptions> = [
   "fallback",
   "autoDelete",
+  "maxPendingBytes",
   "tags",
   "changeTags",
 ];
@@ -165,6 +171,13 @@ export async function putTopic(
     ...(action === "edit" && { mustExist: true }),
   } as const;
   const reply = await topicRequest(core, action === "edit" ? "change" : "create", request, given);
+  if (given.maxPendingBytes && !given.acceptExisting && !reply.topic.maxPendingBytes) {
+    throw new FlowMQError(
+      `Topic ${JSON.stringify(topic)} was saved without maxPendingBytes, which requires all ` +
+        "nodes to be running FlowMQ 0.5.0 or later",
+      { code: ErrorCode.unknownRequest, maybeApplied: true },
+    );
+  }
   warnOfReservedTags("topic", request.options, reply.topic.tags);
   return reply.topic;
 }

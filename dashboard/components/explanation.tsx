@@ -36,6 +36,7 @@ const SUGGESTED_FIXES: {
   heldBack: seeConsumers,
   keyReturned: () => null,
   queueGrowing: () => null,
+  targetBlocked: () => null,
   memoryFull: seeNodes,
   jobRecordsFull: () => null,
   jobRecordsNearlyFull: () => null,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { formatBytes } from "../../text/sizes.ts";
 import { useRef, useState } from "preact/hooks";
 import type { Route, Topic } from "../../http/common/topic_shapes.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
@@ -84,10 +85,15 @@ function Counts({ topic }: { topic: Topic }) {
             fallback ? <TargetLink key="fallback" target={fallback} /> : "Dropped",
           ],
           ["Auto-delete", autoDelete && "With its last subscription"],
+          [
+            "Limit on pending copies",
+            topic.maxPendingBytes !== undefined && formatBytes(topic.maxPendingBytes),
+          ],
           ...Object.entries(tags).map(([name, value]) => [`Tag ${name}`, value || " "] as const),
         ]}
       />
       <p class="hint">{AMQP_NOTE}</p>
+      {topic.backpressure && <p class="error-text">{topic.backpressure}</p>}
       {topic.blocked?.map(({ queue, obstacle }) => (
         <p key={queue} class="error-text">
           Copies for <TargetLink target={queue} /> are blocked: {obstacle}

@@ -211,6 +211,21 @@ groups:
           summary: "A message has waited {{ $value | humanizeDuration }} for a consumer"
           description: "flowmq queue ls shows the queue, and flowmq explain QUEUE the cause."
 
+      - alert: FlowMQTransitBlocked
+        expr: sum by (job, queue) (flowmq_outbox_blocked_messages) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.queue }} blocks {{ $value }} messages in transit"
+          description: "flowmq cluster status names the cause, and the topics and queues that wait."
+
+      - alert: FlowMQTopicUnmatched
+        expr: max by (job, topic) (increase(flowmq_topic_messages_unmatched_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Topic {{ $labels.topic }} dropped messages that matched no subscription"
+          description: "Add a subscription, or a fallback with flowmq topic edit --fallback."
+
       - alert: FlowMQDeadLetters
         expr: sum by (job) (increase(flowmq_messages_dead_lettered_total[15m])) > 0
         labels: { severity: warning }

@@ -396,6 +396,29 @@ tests:
         expr: count by (policy) (ALERTS{alertname="FlowMQPolicyNearlyFull", alertstate="firing"})
         exp_samples: [{ labels: '{policy="shop"}', value: 1 }]
 
+  - name: a queue blocks messages in transit, and a topic drops messages
+    interval: 1m
+    input_series:
+      - series: 'flowmq_outbox_blocked_messages{job="flowmq", shard="0", queue="mails"}'
+        values: "900x20"
+      - series: 'flowmq_topic_messages_unmatched_total{job="flowmq-queues", topic="orders"}'
+        values: "0+1x20"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: FlowMQTransitBlocked
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flowmq, queue: mails }
+            exp_annotations:
+              summary: mails blocks 900 messages in transit
+              description: flowmq cluster status names the cause, and the topics and queues that wait.
+      - eval_time: 10m
+        alertname: FlowMQTopicUnmatched
+        exp_alerts:
+          - exp_labels: { severity: warning, job: flowmq-queues, topic: orders }
+            exp_annotations:
+              summary: Topic orders dropped messages that matched no subscription
+              description: Add a subscription, or a fallback with flowmq topic edit --fallback.
+
   - name: backups have stopped, and the cluster is split
     interval: 1m
     input_series:

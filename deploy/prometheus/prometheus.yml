@@ -17,9 +17,10 @@ scrape_configs:
     # With TLS, use https in the URLs, add `scheme: https` to both jobs, and add this in the same places:
     # tls_config: { ca_file: /etc/prometheus/flowmq-ca.pem }
 
-  # Per-queue metrics. The Grafana dashboard expects this job's name to start with the name of the job above.
+  # Per-queue and per-topic metrics. The Grafana dashboard expects this job's name to start with the name of the job above.
   - job_name: flowmq-queues
     metrics_path: /metrics/detailed
     params:
       queue: ["orders", "mail.*"]
+      topic: ["*"]
     http_sd_configs: *nodes

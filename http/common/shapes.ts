@@ -322,6 +322,10 @@ export const queue = named(
       "moving",
       "receivers",
     ),
+    "waitingInTransit?": annotate(
+      uint,
+      "Messages in transit that wait because the queue is full or slow. Only in lists of queues.",
+    ),
     partitions: readerOf([partition]),
   }),
 );

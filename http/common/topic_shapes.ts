@@ -14,6 +14,8 @@ import { annotate, fieldsOf, named, readerOf, text, type TypeOf, uint } from "./
 const OPTION_NOTES = {
   fallback: "The queue or topic:NAME for messages that match no subscription.",
   autoDelete: "Whether the topic is deleted when its last subscription is removed.",
+  maxPendingBytes: "Publishers wait while pending copies keep this many bytes on disk. " +
+    "By default, the limit follows the free disk space.",
 } as const;
 
 export const options = fieldsOf(topicOptions, {
@@ -30,6 +32,7 @@ export const topic = named(
     amqpDeclaration: "For an AMQP exchange: its type, flags and arguments.",
     unmatched: "Messages that were dropped because they reached no queue.",
     blocked: "Up to 10 queues that reject copies, and why. Only GET of one topic reports them.",
+    backpressure: "Why publishers wait, if they do. Only GET of one topic reports it.",
     pendingCopies: "Copies that have yet to arrive, for example because their queues are full.",
   }),
 );

@@ -16,6 +16,7 @@ import type { NodeStatus } from "../../wire/mod.ts";
 import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";
+import { transitMetrics } from "./transit_metrics.ts";
 import type { JobMemoryPool } from "../../queue/format/job_memory.ts";
 
 /** The inputs of a node's metrics. */
@@ -86,6 +87,7 @@ export function nodeMetrics(
     ...clusterMetrics(status, shards),
     ...shardMetrics(status, shards),
     ...jobMemoryMetrics(status),
+    ...transitMetrics(status, isRestricted),
     ...scrubMetrics(shards),
     histogram(
       "log_sync_seconds",

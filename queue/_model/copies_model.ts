@@ -75,6 +75,13 @@ export class CopiesModel {
     this.resume(this.lanes, outbox);
   }
 
+  /** Drops the copies for a queue, and returns their number. */
+  drop(queue: string): number {
+    const lost = this.lanes.filter(({ target }) => target.queue === queue);
+    this.lanes = this.lanes.filter((lane) => !lost.includes(lane));
+    return lost.flatMap(({ messages }) => messages).length;
+  }
+
   protected add(message: ModelMessage, target: TransferTarget, outbox: OutboxModel): void {
     const lane = this.lanes.find((one) => isSame(one.target, target));
     if (lane !== undefined) lane.messages.push(message);

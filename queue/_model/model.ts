@@ -331,6 +331,17 @@ export class Model implements ModelShard {
         if (partition === undefined) return refused("partitionNotFound");
         return { kind: "purged", count: partition.purge(command.leased) };
       }
+      case "purgeIncoming": {
+        if (this.level < 4) return refused("overloaded");
+        const { queue } = command;
+        const lost = this.outbox.transfers.filter(({ target, as }) =>
+          target.queue === queue && as !== "member"
+        );
+        this.outbox.done(lost.map(({ id }) => id));
+        const count = this.partitions.reduce((sum, { copies }) => sum + copies.drop(queue), 0);
+        for (const partition of byId(this.partitions)) partition.sendPending([queue]);
+        return { kind: "purged", count: count + lost.length };
+      }
       case "retirePartition": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");

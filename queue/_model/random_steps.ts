@@ -320,7 +320,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.record({
-      kind: fc.constant("answerRequest" as const),
+      kind: fc.constantFrom("answerRequest" as const, "purgeIncoming" as const),
       which: fc.nat(4),
       passMs,
     }),

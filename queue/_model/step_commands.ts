@@ -89,7 +89,7 @@ export type Step =
   | { kind: "transferDone"; count: number; passMs: number }
   | { kind: "divertDeadLetters"; which: number; queues: string[]; passMs: number }
   | { kind: "rerouteTransfers"; which: number; takenId: number; passMs: number }
-  | { kind: "answerRequest"; which: number; passMs: number }
+  | { kind: "answerRequest" | "purgeIncoming"; which: number; passMs: number }
   | {
     kind: "ofSession";
     pickSession: number;
@@ -265,6 +265,10 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         { queue: "next", partition: 0 };
       const ids = transfers.slice(which).map(({ id }) => id);
       return { kind, queue, from, to: from + 1, ids, takenId };
+    }
+    case "purgeIncoming": {
+      const queue = model.outbox.transfers[step.which]?.target.queue ?? "next";
+      return { kind: "purgeIncoming", queue };
     }
     case "answerRequest": {
       const id = model.outbox.transfers[step.which]?.id ?? 1;

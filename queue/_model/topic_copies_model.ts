@@ -50,12 +50,9 @@ export class TopicCopiesModel extends CopiesModel {
     }
   }
 
-  /** Drops the copies for a deleted queue. Returns whether there were any. */
-  drop(queue: string): boolean {
-    const { length } = this.lanes;
-    this.lanes = this.lanes.filter(({ target }) => target.queue !== queue);
+  override drop(queue: string): number {
     this.#turns = this.#turns.filter((other) => other !== queue);
-    return this.lanes.length < length;
+    return super.drop(queue);
   }
 
   #wait(queue: string): void {

@@ -84,7 +84,7 @@ export class TopicsModel {
     this.#remove(({ target }) => target === queue);
     const lost = outbox.transfers.filter(({ target, topic }) => target.queue === queue && topic);
     outbox.done(lost.map(({ id }) => id));
-    const hadCopies = this.#allCopies.map((copies) => copies.drop(queue)).includes(true);
+    const hadCopies = this.#allCopies.map((copies) => copies.drop(queue) > 0).includes(true);
     if (!hadCopies && lost.length === 0) return;
     for (const partition of byId(partitions)) partition.sendPending([]);
   }

@@ -58,7 +58,7 @@ import {
   settingsDifferences,
   sharedSettings,
 } from "../format/settings.ts";
-import { type TopicSettings, topicSettings } from "../format/topic.ts";
+import { type TopicSettings, topicSettingsAt } from "../format/topic.ts";
 import { notAQueue, restoredKindProblem } from "../topics/entry_kinds.ts";
 import { Topics } from "../topics/topics.ts";
 import { FLOOR_MAX, OffsetFloors } from "./offset_floors.ts";
@@ -355,7 +355,7 @@ export class Catalog {
     // depends on it.
     const queue = this.#addQueue(name, wanted, shardCount, {
       paused,
-      ...(topic && { topic: topicSettings(topic) }),
+      ...(topic && { topic: topicSettingsAt(this.#shard.level, topic) }),
       ...from,
       restoration,
     });

@@ -128,6 +128,13 @@ export abstract class Copies {
     return this.lanesTo(queue).values().reduce((sum, { offsets }) => sum + offsets.size, 0);
   }
 
+  /** Discards the pending copies for a queue, and returns their number. */
+  discard(queue: string): number {
+    const { size } = this;
+    for (const lane of this.lanesTo(queue)) this.#change(lane, () => lane.offsets.clear());
+    return size - this.size;
+  }
+
   /** The lowest pending offset in `[from, end)`; `Infinity` for none. */
   nextKept(from: number, end: number): number {
     return this.offsets().next(from, end);
@@ -237,11 +244,6 @@ export abstract class Copies {
   /** Records that the pending copies for a queue were routed before it gained partitions. */
   protected markGrown(queue: string, nextOffset: number): void {
     for (const lane of this.lanesTo(queue)) this.#markOutdated(lane, nextOffset);
-  }
-
-  /** Discards the pending copies for a queue. */
-  protected discard(queue: string): void {
-    for (const lane of this.lanesTo(queue)) this.#change(lane, () => lane.offsets.clear());
   }
 
   /**

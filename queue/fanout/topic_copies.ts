@@ -111,12 +111,9 @@ export class TopicCopies extends Copies {
     this.markGrown(queue, nextOffset);
   }
 
-  /** Drops the copies for a deleted queue. Returns whether there were any. */
-  targetDeleted(queue: string): boolean {
-    const hadCopies = this.lanesTo(queue).size > 0;
-    this.discard(queue);
+  override discard(queue: string): number {
     this.#due.delete(queue);
-    return hadCopies;
+    return super.discard(queue);
   }
 
   /** The order of the lanes is canonical, except that it preserves the turns. */

@@ -148,6 +148,13 @@ export const COMMANDS = {
       leased: "boolean?",
     },
   },
+  /** Remove the messages in transit from this shard to a queue, except members of job batches. */
+  purgeIncoming: {
+    code: 167,
+    from: ["client"],
+    level: FEATURES.transitPurges,
+    fields: { queue: "text" },
+  },
   /**
    * Requeue the messages in a partition's history that were acked at or after `sinceMs`, by an
    * entry up to `untilIndex`. A retry finds none.

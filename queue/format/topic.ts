@@ -8,7 +8,8 @@
  * @module
  */
 
-import { COMMAND_BOUNDS } from "./limits.ts";
+import { hasFeature } from "./feature_level.ts";
+import { COMMAND_BOUNDS, isIntegerIn } from "./limits.ts";
 import { queueNameProblem, utf8Length } from "./queue_name.ts";
 import { type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
 
@@ -59,6 +60,8 @@ export interface TopicSettings {
   readonly fallback?: string;
   /** Set if the topic is deleted when its last subscription is removed. */
   readonly autoDelete?: true;
+  /** The limit on the bytes that its waiting copies keep on disk. */
+  readonly maxPendingBytes?: number;
   /** It has lost its last subscription, and is deleted once no copies wait in it. */
   readonly isUnused?: true;
 }
@@ -72,6 +75,11 @@ export interface TopicOptions {
   readonly fallback?: string;
   /** Delete the topic when its last subscription is removed. @default {false} */
   readonly autoDelete?: boolean;
+  /**
+   * Publishers wait while the copies that have yet to arrive keep this many bytes on disk. With 0,
+   * the limit follows the free disk space. Requires nodes at 0.5.0 or later. @default {0}
+   */
+  readonly maxPendingBytes?: number;
   /** Name-value pairs for labeling and finding topics. They do not affect routing. @default {{}} */
   readonly tags?: Tags;
   /** Sets individual tags, or removes them with `null`. */
@@ -90,6 +98,8 @@ export interface TopicInfo {
   readonly fallback?: string;
   /** Whether the topic is deleted when its last subscription is removed. */
   readonly autoDelete: boolean;
+  /** The limit on the bytes that its waiting copies keep on disk, if one is set. */
+  readonly maxPendingBytes?: number;
   /** The topic's tags. */
   readonly tags: Tags;
   /** For an AMQP exchange: its type, flags and arguments. The AMQP port maintains them. */
@@ -107,6 +117,8 @@ export interface TopicInfo {
    * `Topic.info()` reports them, and omits the field if there are none.
    */
   readonly blocked?: readonly { readonly queue: string; readonly obstacle: string }[];
+  /** Why publishers wait, if the waiting copies have reached their limit. Only `Topic.info()` reports it. */
+  readonly backpressure?: string;
 }
 
 /** The catalog name of a topic, which is also its name as a target: `topic:NAME`. */
@@ -120,8 +132,20 @@ export function topicNameOf(target: string): string | undefined {
 }
 
 /** The stored form of a topic's options. */
-export function topicSettings({ fallback = "", autoDelete }: TopicOptions): TopicSettings {
-  return { ...(fallback !== "" && { fallback }), ...(autoDelete && { autoDelete }) };
+export function topicSettings(
+  { fallback = "", autoDelete, maxPendingBytes = 0 }: TopicOptions,
+): TopicSettings {
+  return {
+    ...(fallback !== "" && { fallback }),
+    ...(autoDelete && { autoDelete }),
+    ...(maxPendingBytes > 0 && { maxPendingBytes }),
+  };
+}
+
+/** The same without the options that a feature level lacks, which older replicas ignore. */
+export function topicSettingsAt(level: number, options: TopicOptions): TopicSettings {
+  const isKnown = hasFeature(level, "topicByteLimits");
+  return topicSettings(isKnown ? options : { ...options, maxPendingBytes: 0 });
 }
 
 export function topicNotFoundMessage(topic: string): string {
@@ -141,11 +165,15 @@ export function topicNameProblem(name: unknown): string | undefined {
 
 /** Validates the options of a topic. Returns an error message, or `undefined` if they are valid. */
 export function topicOptionsProblem(
-  { fallback = "", autoDelete = false, tags = {}, changeTags = {} }: TopicOptions,
+  { fallback = "", autoDelete = false, maxPendingBytes = 0, tags = {}, changeTags = {} }:
+    TopicOptions,
 ): string | undefined {
   const problem = fallback === "" ? undefined : queueNameProblem(fallback);
   if (problem !== undefined) return `Invalid fallback: ${problem}`;
   if (typeof autoDelete !== "boolean") return "autoDelete must be true or false";
+  if (!isIntegerIn(maxPendingBytes, 0, Number.MAX_SAFE_INTEGER)) {
+    return `maxPendingBytes must be an integer of at least 0: current value is ${maxPendingBytes}`;
+  }
   return tagsProblem(tags) ?? tagChangesProblem(changeTags);
 }
 

@@ -97,17 +97,19 @@ export function withOverflow(
  * response.
  */
 export function earlyRejection(tables: ShardTables, command: PendingPublish): Reply | undefined {
-  const { sessionId, partitionId, baseSequence, count } = command;
   // An idle partition is never full.
-  const partition = tables.partitions.findBusy(partitionId);
+  const partition = tables.partitions.findBusy(command.partitionId);
   if (partition === undefined || !(partition.isFull || partition.growth?.isNew)) return undefined;
   // A batch for the wrong partition must be rejected through the log.
   if (hasStalePartitionCount(partition, command)) return undefined;
   const rejection = publishRejection(partition, withScopedKeys(command, tables.level));
-  if (rejection === undefined) return undefined;
+  return rejection !== undefined && isNewBatch(tables, command) ? rejection : undefined;
+}
+
+export function isNewBatch(tables: ShardTables, command: PendingPublish): boolean {
+  const { sessionId, partitionId, baseSequence, count } = command;
   const verdict = tables.publishers.window(sessionId, partitionId)?.classify(baseSequence, count);
-  const isNew = verdict === undefined || verdict.kind === "next" || verdict.kind === "gap";
-  return isNew ? rejection : undefined;
+  return verdict === undefined || verdict.kind === "next" || verdict.kind === "gap";
 }
 
 /**
@@ -140,7 +142,7 @@ export function queueFull({ queueName, settings, isTopic }: PartitionIdentity): 
     return refused(
       "queueFull",
       `Topic "${topicNameOf(queueName)}" is full: too many copies wait for slow or full queues. ` +
-        "Consume or delete those queues",
+        "Consume, purge or delete those queues",
     );
   }
   const { maxMessages, maxBytes, maxReady, maxReadyBytes } = settings;

@@ -15,7 +15,7 @@
 
 import type { AccessTable } from "../tables/access.ts";
 import { copyUsers, removeUser, restoreUsers, setUser } from "./access_commands.ts";
-import { earlyRejection, type PendingPublish } from "./admission.ts";
+import { earlyRejection, isNewBatch, type PendingPublish } from "./admission.ts";
 import { raiseLevel, setCalendar } from "./cluster_clock.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Command, CommandMeta } from "../format/commands.ts";
@@ -41,6 +41,7 @@ import type { Outbox } from "../tables/outbox.ts";
 import {
   answerRequest,
   divertDeadLetters,
+  purgeIncoming,
   rerouteTransfers,
   settleAndPublish,
   transfer,
@@ -383,6 +384,11 @@ export class ShardMachine {
     return earlyRejection(this.#tables, command);
   }
 
+  /** Whether a publish is no retry of a stored batch. */
+  isNewBatch(command: PendingPublish): boolean {
+    return isNewBatch(this.#tables, command);
+  }
+
   /** The queues of the cluster, in shard 0. */
   get catalog():
     | Pick<
@@ -441,6 +447,7 @@ export class ShardMachine {
     | "lane"
     | "lanes"
     | "lanesTo"
+    | "copiesFrom"
     | "watch"
     | "freeCapacityFor"
     | "admitsDeadLetter"
@@ -459,6 +466,11 @@ export class ShardMachine {
         return { source, target, count: offsets.size };
       })
     );
+  }
+
+  /** Counts the fan-out copies that are pending in a partition. */
+  copiesIn(partitionId: number): number {
+    return this.#tables.partitions.findBusy(partitionId)?.copies?.size ?? 0;
   }
 
   /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */
@@ -693,6 +705,8 @@ export class ShardMachine {
         return shortenWindows(tables, command);
       case "purgePartition":
         return purgePartition(tables, command);
+      case "purgeIncoming":
+        return purgeIncoming(tables, command);
       case "deletePartition":
         return deletePartition(tables, command.partitionId);
       case "retirePartition":

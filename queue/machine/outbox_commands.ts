@@ -218,6 +218,20 @@ export function transferDone(tables: ShardTables, command: CommandOf<"transferDo
   return OK;
 }
 
+/**
+ * Removes the transfers and the waiting copies for a queue. Members of job batches stay, because
+ * their batch waits for their target to report them.
+ */
+export function purgeIncoming(tables: ShardTables, { queue }: CommandOf<"purgeIncoming">): Reply {
+  if (!hasFeature(tables.level, "transitPurges")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
+  let count = tables.outbox.drop(queue, ({ as }) => as !== "member");
+  for (const { copies } of tables.waitingForOutbox) count += copies?.discard(queue) ?? 0;
+  tables.sendPending([queue]);
+  return { kind: "purged", count };
+}
+
 /** Redirects pending transfers to the newer partition that their keys have moved to. */
 export function rerouteTransfers(
   tables: ShardTables,

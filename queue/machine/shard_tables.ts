@@ -212,9 +212,9 @@ export class ShardTables {
    * that none reaches a later queue of that name.
    */
   queueDeleted(queue: string): void {
-    let isDropped = this.outbox.dropTopicCopies(queue);
+    let isDropped = this.outbox.drop(queue, ({ topic }) => topic !== undefined) > 0;
     for (const { copies } of this.#waitingForOutbox) {
-      if (copies instanceof TopicCopies && copies.targetDeleted(queue)) isDropped = true;
+      if (copies instanceof TopicCopies && copies.discard(queue) > 0) isDropped = true;
     }
     if (isDropped) this.sendPending([]);
   }

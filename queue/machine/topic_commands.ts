@@ -110,7 +110,7 @@ function waitingCopies(tables: ShardTables, { partitions }: QueueInfo): number {
 /** Describes a topic, given its catalog entry. */
 export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
   const { id, revision, settings: { tags, amqpDeclaration } } = info;
-  const { fallback, autoDelete = false } = info.topic!;
+  const { fallback, autoDelete = false, maxPendingBytes } = info.topic!;
   const name = topicNameOf(info.name)!;
   const stats = tables.partitions.stats(info.partitions[0]!.id);
   return {
@@ -119,6 +119,7 @@ export function topicInfo(tables: ShardTables, info: QueueInfo): TopicInfo {
     revision,
     ...(fallback !== undefined && { fallback }),
     autoDelete,
+    ...(maxPendingBytes !== undefined && { maxPendingBytes }),
     tags,
     ...(Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration }),
     subscriptions: tables.catalog!.topics.subscriptions.ofTopic(name).size,

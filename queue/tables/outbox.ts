@@ -276,13 +276,13 @@ export class Outbox {
     return this.#topicCounts.get(topic) ?? 0;
   }
 
-  /** Drops the copies from topics to a deleted queue. Returns whether there were any. */
-  dropTopicCopies(queue: string): boolean {
+  /** Drops the selected transfers to a queue, and returns their number. */
+  drop(queue: string, isSelected: (transfer: Transfer) => boolean): number {
     const { size } = this;
     for (const { transfers } of this.lanesTo(queue)) {
-      for (const { id, topic } of transfers.values()) if (topic !== undefined) this.done(id);
+      for (const transfer of transfers.values()) if (isSelected(transfer)) this.done(transfer.id);
     }
-    return this.size < size;
+    return size - this.size;
   }
 
   /**

@@ -31,6 +31,7 @@ import {
   topicOptionsProblem,
   type TopicSettings,
   topicSettings,
+  topicSettingsAt,
   topicTarget,
 } from "../format/topic.ts";
 import { Router } from "../routing/router.ts";
@@ -450,6 +451,7 @@ export function topicDifferences(
   return [
     ...topic.fallback === existing.topic!.fallback ? [] : ["fallback"],
     ...topic.autoDelete === existing.topic!.autoDelete ? [] : ["autoDelete"],
+    ...topic.maxPendingBytes === existing.topic!.maxPendingBytes ? [] : ["maxPendingBytes"],
     ...isSameSetting(settings.tags, existing.settings.tags) ? [] : ["tags"],
     ...isDeclaredAlike || !portTags ? [] : ["amqpDeclaration"],
   ];
@@ -463,7 +465,7 @@ function withOptions(
 ): { readonly settings: QueueSettings; readonly topic: TopicSettings } {
   const { tags = current?.settings.tags ?? {}, changeTags, ...options } = request.options;
   const given = { ...current?.settings, tags, ...(changeTags && { changeTags }) };
-  const topic = topicSettings({ ...current?.topic, ...options });
+  const topic = topicSettingsAt(level, { ...current?.topic, ...options });
   return {
     settings: sharedSettings(
       hasFeature(level, "portSettings")

@@ -157,15 +157,9 @@ Deno.test("dead letters that wait for capacity are listed, counted and explained
     const { incoming } = JSON.parse((await flowmq("queue", "info", "mail.dead", "--json")).stdout);
     assertEquals(incoming, { count: 7, obstacle: full });
     const purge = await flowmq("queue", "dlq", "purge", "mail");
-    // The purge frees capacity, so a retry may deliver the seven before the command counts them.
-    if ((await client.queue("mail.dead").info()).published === 3) {
-      assertMatch(purge.stderr, /7 dead letters in transit/);
-    }
-    await client.editQueue("mail.dead", { maxMessages: 0 });
-    await until(
-      "all ten have come",
-      async () => (await client.queue("mail.dead").info()).published === 10,
-    );
+    assertMatch(purge.stdout, /purged 10 dead letters/);
+    assertEquals((await client.queue("mail.dead").incoming()).count, 0);
+    assertEquals((await client.queue("mail.dead").info()).published, 3);
   });
 });
 

@@ -65,6 +65,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       file: "broker/requests/packed_requests.ts",
       find: "  shard.propose(frame.payload, (outcome) => {\n" +
         "    backpressure.reserve(-bytes);\n" +
+        "    if (copiedBytes > 0) copyLimits.reserve(partitionId, -copiedBytes);\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +
         '    if (reply.kind !== "published")',
@@ -83,6 +84,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         "  ));\n" +
         "  shard.propose(frame.payload, (outcome) => {\n" +
         "    backpressure.reserve(-bytes);\n" +
+        "    if (copiedBytes > 0) copyLimits.reserve(partitionId, -copiedBytes);\n" +
         "    if (early >= 0) return;\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +

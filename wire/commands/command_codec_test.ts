@@ -185,6 +185,7 @@ const commands: EncodableCommand[] = [
   { kind: "replay", partitionId: 6, sinceMs: 1_800_000_000_000, untilIndex: 9 },
   { kind: "transferDone", ids: [1, 2 ** 40] },
   { kind: "answerRequest", id: 7, queue: "answers" },
+  { kind: "purgeIncoming", queue: "mail" },
   { kind: "divertDeadLetters", ids: [7, 9], queues: ["mail", ""] },
   { kind: "rerouteTransfers", queue: "mail", from: 0, to: 2, ids: [7, 9], takenId: 3 },
   { kind: "closePartition", partitionId: 6 },

@@ -310,6 +310,8 @@ const requests: ClientRequest[] = [
   { kind: "trend" },
   { kind: "trend", partitions: [4, 5] },
   { kind: "incoming", queue: "mail.dead", fromId: 2 ** 40, count: 100 },
+  { kind: "transit", source: "mail" },
+  { kind: "purgeIncoming", queue: "mail" },
   { kind: "incoming", queue: "morgue", fromId: 0, count: 0, diedIn: "mail" },
   {
     kind: "setUser",
@@ -564,6 +566,10 @@ const replies: ServerReply[] = [
     obstacle: "It is full",
     messages: [{ id: 2 ** 40, partition: 3, record: Uint8Array.of(0, 65) }],
     nextId: 2 ** 41,
+  },
+  {
+    kind: "transitReply",
+    queues: [{ queue: "a", count: 2, obstacle: "It is full", sources: ["b"] }],
   },
   { kind: "incomingReply", total: 0, messages: [] },
   { kind: "policyReply", changed: false },

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { type TransitStatus, transitStatus } from "./incoming_messages.ts";
 import type { JobMemory, JobMemoryPool } from "../../queue/format/job_memory.ts";
 import {
   amount,
@@ -133,6 +134,8 @@ export interface ShardStatus {
   readonly followers?: readonly FollowerStatus[];
   /** The memory for job records; absent if none is in use. Since 0.4.0. */
   readonly jobMemory?: JobMemory;
+  /** The messages in transit to other queues; absent if there are none. Since 0.5.0. */
+  readonly transit?: TransitStatus;
   /** Up to five queues that use much memory, largest first, if the user can see them. Since 0.5.0. */
   readonly largestQueues?: readonly QueueMemory[];
   /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
@@ -310,6 +313,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "voterSets?": [readerOf([uint])],
   "followers?": [follower],
   "jobMemory?": jobMemory,
+  "transit?": transitStatus,
   "largestQueues?": [queueMemory],
   "damagedFiles?": [text],
   "missingIndex?": uint,

@@ -28,6 +28,44 @@ export const departure: Reader<Departure> = record({
   "obstacle?": text,
 });
 
+/** The messages in transit from one shard to a queue that is full or slow. */
+export interface TransitBacklog {
+  /** The target queue. */
+  readonly queue: string;
+  /** The number of messages, including copies that still wait in their source. */
+  readonly count: number;
+  /** Why the last transfer attempt failed, if it did. */
+  readonly obstacle?: string;
+  /** Up to 10 of the queues and topics (`topic:NAME`) that the messages come from. */
+  readonly sources: readonly string[];
+}
+
+/** The messages in transit from a shard. */
+export interface TransitStatus {
+  /** The number of messages in its outbox. */
+  readonly messages: number;
+  /** The number of copies that wait in their topic or queue for room in the outbox. */
+  readonly waitingCopies: number;
+  /** The number of queues that have rejected transfers for 5 seconds. Only the leader counts them. */
+  readonly blockedQueues: number;
+  /** Up to 10 of those queues, the largest backlog first. */
+  readonly blocked: readonly TransitBacklog[];
+}
+
+const transitBacklog: Reader<TransitBacklog> = record({
+  queue: text,
+  count: uint,
+  "obstacle?": text,
+  sources: [text],
+});
+
+export const transitStatus: Reader<TransitStatus> = record({
+  messages: uint,
+  waitingCopies: uint,
+  blockedQueues: uint,
+  blocked: [transitBacklog],
+});
+
 const incomingRecord = {
   /** The message's id in the source shard's outbox. Later messages have higher ids. */
   id: uint,
@@ -54,6 +92,10 @@ export const incomingRequests = {
     "incomingReply",
     "reads",
   ],
+  /** Lists the queues that reject this shard's transfers, or for which copies wait. */
+  transit: [89, { "source?": text }, "transitReply", "reads"],
+  /** Removes the messages in transit from a shard to a queue. */
+  purgeIncoming: [79, { queue: text }, "purged", { needs: "transitPurges" }],
 } as const;
 
 export const incomingReplies = {
@@ -67,6 +109,8 @@ export const incomingReplies = {
     /** The cursor for the next page; absent on the last page. */
     "nextId?": uint,
   }],
+  /** Up to 1,000 queues, the largest backlog first. With `source`, only those that block it. */
+  transitReply: [187, { queues: [transitBacklog] }],
 } as const;
 
 /** A query for the messages in transit from a shard to a queue. */

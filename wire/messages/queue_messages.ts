@@ -109,7 +109,7 @@ const requestedSettings = map as Reader<GivenSettings>;
 
 const topic: Reader<TopicSettings> = Object.assign(
   (value: unknown, field: string) => topicSettings(topicOptions(value, field)),
-  { shape: { "fallback?": text, "autoDelete?": boolean } },
+  { shape: { "fallback?": text, "autoDelete?": boolean, "maxPendingBytes?": uint } },
 );
 
 const queue: Reader<QueueInfo> = record({

@@ -31,6 +31,7 @@ export const subscription: Reader<Subscription> = record({
 export const topicOptions: Reader<TopicOptions> = record({
   "fallback?": text,
   "autoDelete?": boolean,
+  "maxPendingBytes?": uint,
   "tags?": mapOf(text),
   "changeTags?": mapOf(orNull(text)),
 });
@@ -43,6 +44,7 @@ export const topicInfo: Reader<TopicInfo> = record({
   revision: uint,
   "fallback?": text,
   autoDelete: boolean,
+  "maxPendingBytes?": uint,
   tags: mapOf(text),
   "amqpDeclaration?": mapOf(text),
   subscriptions: uint,
@@ -50,6 +52,7 @@ export const topicInfo: Reader<TopicInfo> = record({
   unmatched: uint,
   pendingCopies: uint,
   "blocked?": [readerOf({ queue: text, obstacle: text })],
+  "backpressure?": text,
 });
 
 const texts: Reader<{ readonly [name: string]: string }> = mapOf(text);

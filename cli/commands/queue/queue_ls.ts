@@ -25,7 +25,8 @@ export const queueLs = clusterCommand({
   synonyms: ["queue list", "queues", "ls", "list"],
   description: [
     "Ready messages are waiting for a consumer. Leased messages are delivered but not yet " +
-    "acked (in flight). Delayed messages are not due yet. A paused queue delivers nothing.",
+    "acked (in flight). Delayed messages are not due yet. A paused queue delivers nothing. " +
+    "Messages in transit, such as the copies of a topic, are listed if they wait for a full or slow queue.",
   ],
   positionals: [],
   flags: {
@@ -52,7 +53,16 @@ export const queueLs = clusterCommand({
 });
 
 function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
-  const counts = ["ready", "leased", "delayed", "consumers", "published", "bytes"];
+  const hasTransit = reports.some(({ waitingInTransit }) => waitingInTransit !== undefined);
+  const counts = [
+    "ready",
+    "leased",
+    "delayed",
+    ...hasTransit ? ["in transit"] : [],
+    "consumers",
+    "published",
+    "bytes",
+  ];
   return formatTable(
     ["queue", "state", ...right("partitions", "lease", ...counts)],
     reports.map((report) => [
@@ -63,6 +73,7 @@ function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
       formatCount(report.ready),
       formatCount(report.leased),
       formatCount(report.delayed),
+      ...hasTransit ? [formatCount(report.waitingInTransit ?? 0)] : [],
       formatCount(consumersOf(report)),
       formatCount(report.published),
       formatBytes(report.bytesPublished),

@@ -4,10 +4,11 @@
  * @module
  */
 
+import { coreOf, purgeAndCount } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { switchFlag } from "../../flags/flags.ts";
-import { formatMany } from "../../terminal/format.ts";
+import { formatCount, formatMany } from "../../terminal/format.ts";
 
 export const queuePurge = clusterCommand({
   name: "queue purge",
@@ -17,6 +18,7 @@ export const queuePurge = clusterCommand({
     "The queue keeps its settings and consumers. Without --leased, leased messages are kept, " +
     "and are redelivered unless they are acked. This cannot be undone, and there is no " +
     "confirmation prompt.",
+    "Messages in transit to the queue, such as the waiting copies of a topic, are deleted too.",
   ],
   positionals: [queueArgument],
   flags: {
@@ -30,10 +32,14 @@ export const queuePurge = clusterCommand({
   },
 
   async answer({ flags: { leased }, positionals: [name] }, withCluster) {
-    const purged = await withCluster((client) => client.queue(name!).purge({ leased }));
+    const { stored, incoming } = await withCluster((client) =>
+      purgeAndCount(coreOf(client), name!, { leased })
+    );
+    const purged = stored + incoming;
+    const inTransit = incoming === 0 ? "" : `, including ${formatCount(incoming)} in transit to it`;
     return {
-      json: { name, purged },
-      text: `purged ${formatMany(purged, "message")} of queue ${name}`,
+      json: { name, purged, ...incoming > 0 && { incoming } },
+      text: `purged ${formatMany(purged, "message")} of queue ${name}${inTransit}`,
     };
   },
 });

@@ -7,6 +7,7 @@
 import { TopicNotFoundError } from "../../../mod.ts";
 import {
   omitUndefined,
+  sizeFlag,
   switchFlag,
   tagsFlag,
   textFlag,
@@ -28,6 +29,12 @@ const optionFlags = {
       "are dropped.",
   }),
   autoDelete: toggleFlag({ help: "Delete the topic when its last subscription is removed." }),
+  maxPendingBytes: sizeFlag({
+    help: "Publishers wait while the copies for full or slow queues keep this much on disk. " +
+      "With 0, the limit follows the free disk space.",
+    minimum: 0,
+    maximum: Number.MAX_SAFE_INTEGER,
+  }),
   tag: tagsFlag({ help: "A tag for labeling the topic. topic ls --tag filters by them." }),
 };
 
@@ -47,10 +54,11 @@ const topicAdd = clusterCommand({
     "flowmq topic add orders --fallback unrouted": "Keep unmatched messages in queue unrouted.",
   },
 
-  async answer({ flags: { fallback, autoDelete, tag }, positionals: [name] }, withCluster) {
+  async answer({ flags: { tag, ...flags }, positionals: [name] }, withCluster) {
     const tags = tag.length === 0 ? undefined : Object.fromEntries(tag);
     return await withCluster(async (client) => {
-      const options = omitUndefined({ fallback, autoDelete, tags });
+      const { fallback, autoDelete, maxPendingBytes } = flags;
+      const options = omitUndefined({ fallback, autoDelete, maxPendingBytes, tags });
       const topic = await client.topics.create(topicName(name!), options);
       return {
         json: topic,
@@ -73,11 +81,12 @@ const topicEdit = clusterCommand({
     "flowmq topic edit orders --tag team=shop --untag cost": "Set one tag and remove another.",
   },
 
-  async answer({ flags: { fallback, autoDelete, tag, untag }, positionals: [text] }, withCluster) {
+  async answer({ flags: { tag, untag, ...flags }, positionals: [text] }, withCluster) {
     const name = topicName(text!);
     const changes = [...tag, ...untag.map((name) => [name, null] as const)];
     const changeTags = changes.length === 0 ? undefined : Object.fromEntries(changes);
-    const given = omitUndefined({ fallback, autoDelete, changeTags });
+    const { fallback, autoDelete, maxPendingBytes } = flags;
+    const given = omitUndefined({ fallback, autoDelete, maxPendingBytes, changeTags });
     if (Object.keys(given).length === 0) {
       throw new UsageError("nothing to change: pass an option, such as --fallback QUEUE");
     }
@@ -146,6 +155,7 @@ const topicInfo = clusterCommand({
         `topic ${paint.bold(topic.name)}: ${describeOptions(topic)}`,
         topicCountsLine(topic),
         ...blockedLines(topic),
+        ...topic.backpressure === undefined ? [] : [topic.backpressure],
         ...subscriptionTable(subscriptionList, "target", paint),
       ],
       notes: [warning],

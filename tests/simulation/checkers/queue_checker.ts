@@ -331,7 +331,7 @@ export class QueueChecker {
   checkEnd(): void {
     this.#checkOrder();
     this.batches.checkEnd();
-    this.topics.checkEnd(this.#partitions());
+    this.topics.checkEnd(this.#partitions(), this.#cluster.purgedInTransit);
     for (const id of this.#notForwarded) {
       if (!this.#wasPosted(id)) continue;
       this.#world.violated("nothing is published with an ack that definitely failed", id);
@@ -341,7 +341,7 @@ export class QueueChecker {
     }
     for (const { posted } of this.shards) {
       for (const id of posted.keys()) {
-        if (this.#cluster.places.has(id)) continue;
+        if (this.#cluster.places.has(id) || this.#cluster.purgedInTransit.has(id)) continue;
         this.#world.violated("messages published with an ack or redriven arrive", id);
       }
     }

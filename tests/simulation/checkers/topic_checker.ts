@@ -1,7 +1,8 @@
 /**
  * Checks topics from end to end, by what their clients know:
  *
- * - a confirmed message is stored exactly once in each queue that was subscribed to it throughout;
+ * - a confirmed message is stored exactly once in each queue that was subscribed to it throughout,
+ *   unless a purge removed it in transit;
  * - no message is stored twice in any of those queues, or in one whose filters it does not match;
  * - one publisher's messages with the same key are stored in order, also if the queue grows;
  * - each copy names its topic.
@@ -23,6 +24,8 @@ interface TopicPublish {
   readonly queues: readonly string[];
 }
 
+type Purged = ReadonlyMap<string, readonly string[]>;
+
 export class TopicChecker {
   readonly #world: World;
   readonly #publishes = new Map<string, TopicPublish>();
@@ -36,16 +39,17 @@ export class TopicChecker {
     this.#publishes.set(record.id, { record, topic, queues });
   }
 
-  checkEnd(partitions: Iterable<ModelPartition>): void {
+  /** @param purged By message name: the queues whose purge removed it in transit. */
+  checkEnd(partitions: Iterable<ModelPartition>, purged: Purged = new Map()): void {
     const subscribers = new Set(this.#publishes.values().flatMap(({ queues }) => queues));
     // Keys move only to higher partitions, so this is the order in which a key must be stored.
     const sorted = [...partitions].sort((a, b) => a.number - b.number);
     for (const queue of subscribers) {
-      this.#checkQueue(queue, sorted.filter((partition) => partition.queue === queue));
+      this.#checkQueue(queue, sorted.filter((partition) => partition.queue === queue), purged);
     }
   }
 
-  #checkQueue(queue: string, partitions: readonly ModelPartition[]): void {
+  #checkQueue(queue: string, partitions: readonly ModelPartition[], purged: Purged): void {
     const stored = new Set<string>();
     const newest = new Map<string, PublishRecord>();
     for (const { id, key, headers } of partitions.flatMap(({ messages }) => messages)) {
@@ -67,6 +71,7 @@ export class TopicChecker {
     }
     for (const { record: { id, state }, queues } of this.#publishes.values()) {
       if (state !== "confirmed" || !queues.includes(queue) || stored.has(id)) continue;
+      if (purged.get(id)?.includes(queue)) continue;
       this.#world.violated("a confirmed message reaches every subscriber", `${id} in ${queue}`);
     }
     this.#world.counters.add("topics: copies checked", stored.size);

@@ -35,6 +35,7 @@ interface Traveller {
   /** Whether it is redriven or replayed, and so must not fan out again in its target queue. */
   readonly comesBack?: boolean;
   readonly isFromTopic?: boolean;
+  readonly isMember?: boolean;
 }
 
 /** An acked message that is being replayed. */
@@ -55,7 +56,7 @@ export class OutboxModel {
    * its entry.
    */
   #redriven: (Traveller & { readonly entryIndex: number })[] = [];
-  /** Copies for deleted queues. A transfer that was under way may still reach the old partition. */
+  /** Purged transfers, and copies for deleted queues. A transfer that was under way may still reach the old partition. */
   readonly #dropped = new Map<number, Traveller>();
   /** By transfer id: how many others had arrived before it. */
   readonly #arrived = new Map<number, number>();
@@ -199,7 +200,7 @@ export class OutboxModel {
       }
       this.#newestId = id;
       this.#leaving.delete(origin);
-      this.#waiting.set(id, { ...inTransit!, origin });
+      this.#waiting.set(id, { ...inTransit!, origin, isMember: as === "member" });
     }
     for (const { name } of this.#redriven) {
       this.#host.violated("a redriven message is in transit", entry, name);
@@ -301,6 +302,18 @@ export class OutboxModel {
       this.#waiting.delete(id);
       this.#dropped.set(id, inTransit);
     }
+  }
+
+  /** Purges the transfers to a queue, and returns the names of their messages. */
+  purge(queue: string): string[] {
+    const lost = [...this.#waiting].filter(([, one]) =>
+      one.target.queue === queue && !one.isMember
+    );
+    for (const [id, inTransit] of lost) {
+      this.#waiting.delete(id);
+      this.#dropped.set(id, inTransit);
+    }
+    return lost.map(([, { name }]) => name);
   }
 
   /** Removes completed transfers from the outbox. */

@@ -79,6 +79,8 @@ export interface ClusterModel {
   readonly places: Map<string, string>;
   /** The shards' outboxes. */
   readonly outboxes: OutboxModel[];
+  /** By message name: the queues whose purge removed it in transit. */
+  readonly purgedInTransit: Map<string, readonly string[]>;
   readonly keyOrder: KeyOrderChecker;
   /** The queue of every partition that ever existed. */
   readonly queueOf: Map<number, string>;
@@ -109,6 +111,7 @@ export function newClusterModel(keyOrder: KeyOrderChecker): ClusterModel {
   return {
     places: new Map(),
     outboxes: [],
+    purgedInTransit: new Map(),
     keyOrder,
     queueOf: new Map(),
     travelling: new Map(),
@@ -386,6 +389,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.outbox.done(entry, command.ids);
       case "moveDeadLetters":
         return this.#moveDeadLetters(entry, command, reply);
+      case "purgeIncoming":
+        return this.#purgeIncoming(entry, command.queue, reply);
       case "rerouteTransfers":
         this.count("queue: transfers rerouted", command.ids.length);
         return this.outbox.reroute(entry, command);
@@ -862,6 +867,22 @@ export class ShardModel implements PartitionHost, ShardHost {
     const messages = readMessages(published, partition.settings, this, targets.length);
     this.#store(entry, partition, partition.nextOffset, messages);
     return true;
+  }
+
+  #purgeIncoming(entry: Entry, queue: string, reply: Reply): void {
+    const names = this.outbox.purge(queue);
+    for (const { id, copies } of this.partitions.values()) {
+      // The machine purges no partition that is frozen for a move.
+      if (this.#cluster.travelling.has(id)) continue;
+      for (const { name, target } of copies.list()) if (target.queue === queue) names.push(name);
+      copies.drop(queue);
+    }
+    const { purgedInTransit: purged } = this.#cluster;
+    for (const name of names) purged.set(name, [...purged.get(name) ?? [], queue]);
+    this.count("queue: messages purged in transit", names.length);
+    if (reply.kind === "purged" && reply.count === names.length) return;
+    const what = `${JSON.stringify(reply)} for ${names.length} messages`;
+    this.violated("a purge removes the messages in transit to its queue", entry, what);
   }
 
   #transfer(entry: Entry, command: Command & { kind: "transfer" }, reply: Reply): void {

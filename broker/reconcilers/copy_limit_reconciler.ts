@@ -1,0 +1,174 @@
+/**
+ * Limits the bytes that the copies of a topic, or of a queue with `feeds`, keep on disk while they
+ * wait for their queues.
+ *
+ * A copy keeps its whole log entry, which it shares with the other copies of that batch. The state
+ * machine does not know the sizes of entries, so the leader measures them in the background, and adds
+ * what was published since. It measures again when that sum is halfway to the limit, or above it.
+ *
+ * @module
+ */
+
+import { topicNameOf } from "../../queue/format/topic.ts";
+import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
+import { estimateLiveBytes } from "../../storage/mod.ts";
+import { formatBytes } from "../../text/sizes.ts";
+import { Slices } from "../common/slices.ts";
+import { gatherLiveSet } from "../snapshots/live_set.ts";
+import { Reconciler } from "./reconciler.ts";
+
+/**
+ * The default limit is this part of the disk space that can still be written. It shrinks as the disk
+ * fills, so any number of blocked sources leaves some for the other queues.
+ */
+const DISK_SHARE = 1 / 4;
+const DEFAULT_BYTES_MIN = 4 << 20;
+
+/** Measuring one partition takes at most a tenth of the time. */
+const PAUSE_FACTOR = 10;
+
+interface Measurement {
+  readonly bytes: number;
+  /** The number of pending copies, and the partition's `bytesPublished`, at that time. */
+  readonly copies: number;
+  readonly bytesPublished: number;
+  /** When the next one may start, in monotonic time. */
+  readonly nextAtMs: number;
+}
+
+/** A task is the id of a partition to measure. */
+export class CopyLimitReconciler extends Reconciler<number> {
+  protected override readonly failureMessage = "Failed to measure pending copies; retrying";
+  protected override readonly tasksMax = 1;
+  /** An edit of a queue replaces its identity, and so starts afresh. */
+  #measurements = new WeakMap<PartitionIdentity, Measurement>();
+  /** By partition: the bytes of the proposals that are not applied yet. */
+  readonly #proposed = new Map<number, number>();
+  readonly #due = new Set<number>();
+
+  override setLeading(leading: boolean): void {
+    this.#measurements = new WeakMap();
+    this.#due.clear();
+    super.setLeading(leading);
+  }
+
+  /** Whether a partition has this limit. */
+  appliesTo(partitionId: number): boolean {
+    const identity = this.shard.machine.identity(partitionId);
+    return identity !== undefined && (!!identity.isTopic || identity.settings.feeds.length > 0);
+  }
+
+  /** Counts the bytes of a proposal until it is applied. A negative number ends that. */
+  reserve(partitionId: number, bytes: number): void {
+    const sum = (this.#proposed.get(partitionId) ?? 0) + bytes;
+    if (sum === 0) this.#proposed.delete(partitionId);
+    else this.#proposed.set(partitionId, sum);
+  }
+
+  /** Why a partition must reject messages; `undefined` if it is within its limit. */
+  rejection(partitionId: number): string | undefined {
+    if (!this.appliesTo(partitionId)) return undefined;
+    const identity = this.shard.machine.identity(partitionId)!;
+    const bytesMax = this.shard.machine.catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
+      Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
+    const bytes = this.#estimate(identity, bytesMax) + (this.#proposed.get(partitionId) ?? 0);
+    return bytes < bytesMax ? undefined : fullMessage(identity, bytes, bytesMax);
+  }
+
+  protected override tasks(): Iterable<number> {
+    return this.#due;
+  }
+
+  protected override async execute(partitionId: number, term: AbortSignal): Promise<void> {
+    this.#due.delete(partitionId);
+    const { machine, store: { segments } } = this.shard;
+    const identity = machine.identity(partitionId);
+    if (identity === undefined) return;
+    const { clock } = this.host;
+    const startMs = clock.monotonic();
+    const copies = this.#countOf(identity);
+    const { bytesPublished } = machine.stats(partitionId)!;
+    const transfers = this.#transfersOf(identity);
+    const parts = partsWithCopies(machine.partition(partitionId)!.capture(), transfers);
+    const slices = new Slices(clock);
+    const live = await gatherLiveSet(parts, slices);
+    let bytes = 0;
+    for (const segment of segments) {
+      bytes += estimateLiveBytes(segment, live);
+      await slices.step();
+    }
+    if (term.aborted) return;
+    const nextAtMs = startMs + PAUSE_FACTOR * (clock.monotonic() - startMs);
+    this.#due.delete(partitionId);
+    this.#measurements.set(identity, { bytes, copies, bytesPublished, nextAtMs });
+  }
+
+  /** An upper bound for the bytes, except before the first measurement of a term. */
+  #estimate(identity: PartitionIdentity, bytesMax: number): number {
+    const { bytesPublished } = this.shard.machine.stats(identity.id)!;
+    const copies = this.#countOf(identity);
+    let last = this.#measurements.get(identity);
+    if (last === undefined || copies === 0) {
+      last = { bytes: 0, copies: 0, bytesPublished, nextAtMs: 0 };
+      this.#measurements.set(identity, last);
+    }
+    const added = bytesPublished - last.bytesPublished;
+    const isUnmeasured = added === 0 && copies > last.copies;
+    const isNearLimit = 2 * added >= bytesMax - last.bytes && (added > 0 || copies !== last.copies);
+    if ((isUnmeasured || isNearLimit) && this.host.clock.monotonic() >= last.nextAtMs) {
+      this.#due.add(identity.id);
+      this.check();
+    }
+    return last.bytes + added;
+  }
+
+  /** The pending copies. The outbox does not record which queue a copy of `feeds` is from. */
+  #countOf({ id, queueName, isTopic, settings: { feeds } }: PartitionIdentity): number {
+    const { machine } = this.shard;
+    let count = machine.copiesIn(id);
+    if (isTopic) return count + machine.outbox.copiesFrom(topicNameOf(queueName)!);
+    for (const { queue } of feeds) {
+      for (const { transfers } of machine.outbox.lanesTo(queue)) count += transfers.size;
+    }
+    return count;
+  }
+
+  #transfersOf({ queueName, isTopic, settings: { feeds } }: PartitionIdentity): Transfer[] {
+    const { outbox } = this.shard.machine;
+    const name = isTopic ? topicNameOf(queueName) : undefined;
+    const lanes = isTopic ? outbox.lanes : feeds.flatMap(({ queue }) => [...outbox.lanesTo(queue)]);
+    const found: Transfer[] = [];
+    for (const { transfers } of lanes) {
+      for (const one of transfers.values()) {
+        if (one.as === "copy" && one.topic === name) found.push(one);
+      }
+    }
+    return found;
+  }
+}
+
+/** Reduces a partition's snapshot parts to what its copies need, without its own messages. */
+function* partsWithCopies(
+  parts: Iterable<SnapshotPart>,
+  transfers: readonly Transfer[],
+): Generator<SnapshotPart> {
+  yield { kind: "transfers", transfers };
+  for (const part of parts) {
+    if (part.kind === "partition") yield { ...part, freshOffset: part.nextOffset };
+    else if (part.kind === "batches" || part.kind === "copies") yield part;
+  }
+}
+
+function fullMessage(
+  { queueName, isTopic }: PartitionIdentity,
+  bytes: number,
+  max: number,
+): string {
+  const topic = topicNameOf(queueName);
+  const [subject, otherFix] = isTopic
+    ? [`Topic "${topic}"`, `raise it with: flowmq topic edit ${topic} --max-pending-bytes SIZE`]
+    : [`Queue "${queueName}"`, "free disk space"];
+  return `${subject} is full: copies that wait for full or slow queues keep ` +
+    `${formatBytes(Math.round(bytes))} on disk, and the limit is ${formatBytes(max)}. Consume or ` +
+    `purge the queues that flowmq explain ${queueName} names, or ${otherFix}`;
+}

@@ -1,0 +1,153 @@
+/** End-to-end tests of the limits on messages in transit, and of how they are reported. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { flowmq } from "../../cli/_testing.ts";
+import { nodeMetrics } from "../../http/health/metrics.ts";
+import { type Client, connect, type Queue } from "../../mod.ts";
+import { until } from "../waiting.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+/** A target has room for 10 copies, and for 200 messages from acks. */
+const SMALL = { shards: 2, limits: { machine: { outboxTransfers: 1_000 } } };
+
+function batchOf(count: number, body = "x"): { body: string }[] {
+  return Array.from({ length: count }, () => ({ body }));
+}
+
+async function subscribe(client: Client, queue: string, maxMessages = 0): Promise<Queue> {
+  await client.topics.ensure("events");
+  await client.createQueue(queue, { maxMessages });
+  await client.topic("events").subscribe(queue);
+  return client.queue(queue);
+}
+
+function blocked(queue: Queue): Promise<void> {
+  return until(
+    "it blocks",
+    async () => (await queue.incoming({ limit: 0 })).obstacle !== undefined,
+  );
+}
+
+Deno.test("only the acks that publish to a full queue wait, and explain names it", async () => {
+  await using cluster = await TestCluster.start(1, { ...SMALL, shards: 1 });
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
+  const invoices = await subscribe(client, "invoices");
+  await client.createQueue("mails", { maxMessages: 1 });
+  await client.queue("campaigns").publishBatch(batchOf(3));
+  await using consumer = client.queue("campaigns").consume();
+  const ack = async (queue: string, count: number) => {
+    const publish = batchOf(count).map((one) => ({ ...one, queue }));
+    await (await consumer.next()).value!.ack({ publish });
+  };
+  await ack("mails", 1_000);
+  await blocked(client.queue("mails"));
+  await assertRejects(
+    () => cluster.advanceDuring(ack("mails", 1)),
+    Error,
+    'Queue "mails" is full or slow: 999 messages',
+  );
+  await ack("invoices", 5);
+  await client.topic("events").publish("order");
+  await until("both arrive", async () => (await invoices.info()).ready === 6);
+  const blocker = (await client.explain("campaigns")).find((one) => one.reason === "targetBlocked");
+  assertMatch(blocker!.sentence, /^999 messages .* "campaigns" are blocked by queue "mails"/);
+});
+
+Deno.test("waiting copies respect a length limit, are reported, and are purged", async () => {
+  await using cluster = await TestCluster.start(1, SMALL);
+  await using client = await cluster.connect();
+  const run = async (...args: string[]) => {
+    const { stdout, stderr } = await flowmq([...args, "--server", cluster.server()]);
+    return [stdout, ...stderr].join("\n");
+  };
+  const [slow, fast] = [await subscribe(client, "slow", 5), await subscribe(client, "fast")];
+  await client.topic("events").publishBatch(batchOf(100));
+  await blocked(slow);
+  await until("the other has all", async () => (await fast.info()).ready === 100);
+  assertEquals((await slow.info()).ready, 5);
+  await cluster.advance(6_000);
+
+  const reports = await client.queueReports();
+  assertEquals(reports.map(({ waitingInTransit }) => waitingInTransit), [undefined, 95]);
+  assertMatch(await run("queue", "ls"), /in transit[^]*slow .* 5 +0 +0 +95 /);
+  assertMatch(
+    await run("cluster", "status"),
+    /95 messages in transit from topic "events" are blocked by queue "slow". Queue "slow" is full/,
+  );
+  const status = await client.cluster.nodeStatus();
+  const metrics = (isRestricted: boolean) =>
+    JSON.stringify(nodeMetrics({ status, clusterId: "", threads: [], isRestricted }));
+  assertEquals([metrics(false).includes('"slow"'), metrics(true).includes('"slow"')], [
+    true,
+    false,
+  ]);
+  const { messages, waitingCopies, blockedQueues } = status.shards[0]!.transit!;
+  assertEquals([messages, waitingCopies, blockedQueues], [10, 85, 1]);
+
+  assertMatch(await run("queue", "purge", "slow"), /100 messages .*, including 95 in transit/);
+  await cluster.advance(3_000);
+  assertEquals([(await slow.info()).ready, (await fast.info()).ready], [0, 100]);
+  assertEquals((await client.topic("events").info()).pendingCopies, 0);
+  assertEquals((await client.cluster.nodeStatus()).shards[0]!.transit, undefined);
+});
+
+Deno.test("reports of blocked transfers name only the queues that a user may see", async () => {
+  await using cluster = await TestCluster.start(1, SMALL);
+  await using client = await cluster.connect();
+  const slow = await subscribe(client, "slow", 1);
+  await client.topic("events").publishBatch(batchOf(3));
+  await blocked(slow);
+  await cluster.advance(6_000);
+  const login = async (admin: Client, name: string, allow: string[]) =>
+    await connect(cluster.server(), { token: (await admin.users.add(name, allow)).token });
+  await using admin = await login(client, "root", ["admin"]);
+  const seenBy = async (name: string, allow: string) => {
+    await using user = await login(admin, name, [allow]);
+    const { transit } = (await user.cluster.nodeStatus()).shards[0]!;
+    return transit!.blocked.map(({ queue, sources }) => [queue, ...sources]);
+  };
+  assertEquals(await seenBy("all", "monitor"), [["slow", "topic:events"]]);
+  assertEquals(await seenBy("target", "monitor=slow"), [["slow"]]);
+  assertEquals(await seenBy("other", "monitor=other"), []);
+});
+
+Deno.test("a topic applies backpressure at its byte limit, also after a failover", async () => {
+  await using cluster = await TestCluster.start(3, { ...SMALL, shards: 1 });
+  await using client = await cluster.connect();
+  const slow = await subscribe(client, "slow", 1);
+  const topic = client.topic("events");
+  await client.topics.edit("events", { maxPendingBytes: 1 << 20 });
+  const isFull = async () => (await topic.info()).backpressure !== undefined;
+  const body = "x".repeat(60_000);
+  let published = 0;
+  for (; !await isFull(); published++) {
+    assert(published < 20, "The limit was not reached");
+    await topic.publish(body);
+  }
+  assert(published >= 17);
+  await assertRejects(
+    () => cluster.advanceDuring(topic.publish(body, { timeoutMs: 500 })),
+    Error,
+    "--max-pending-bytes",
+  );
+  await cluster.stopNode(await cluster.leader());
+  await until("it is full again", () => cluster.advanceDuring(isFull()));
+  assertMatch((await client.explain("topic:events")).at(-1)!.sentence, /^Publishes wait/);
+
+  const waiting = topic.publish("last");
+  assertEquals(await cluster.advanceDuring(slow.purge()) >= published, true);
+  await cluster.advanceDuring(waiting);
+});
+
+Deno.test("messages that a blocked subscriber does not match leave the byte limit alone", async () => {
+  await using cluster = await TestCluster.start(1, SMALL);
+  await using client = await cluster.connect();
+  await client.topics.create("events", { maxPendingBytes: 1 << 20 });
+  await client.createQueue("slow", { maxMessages: 1 });
+  const topic = client.topic("events");
+  await topic.subscribe("slow", { routingKey: "rare" });
+  for (const body of ["a", "b"]) await topic.publish(body, { routingKey: "rare" });
+  await blocked(client.queue("slow"));
+  for (let at = 0; at < 40; at++) await cluster.advanceDuring(topic.publish("x".repeat(100_000)));
+  assertEquals((await topic.info()).pendingCopies, 1);
+});
