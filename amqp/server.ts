@@ -87,7 +87,9 @@ class Server implements AmqpServer, ConnectionHost {
   #isClosed = false;
 
   constructor(node: RunningNode, runtime: AmqpRuntime, options: AmqpOptions) {
-    const { listen, tls, bufferBytes = amqpLimits.bufferBytesDefault } = options;
+    const { listen, tls } = options;
+    const { bufferBytes = Math.min(amqpLimits.bufferBytesDefault, node.buffers.bytesMax) } =
+      options;
     this.node = node;
     this.nodeId = node.nodeId;
     this.runtime = runtime;
@@ -96,7 +98,7 @@ class Server implements AmqpServer, ConnectionHost {
     this.messageBytesMax = options.messageBytesMax ?? defaultLimits.messageBytesMax;
     this.timeouts = { ...defaultTimeouts, ...options.timeouts };
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * this.messageBytesMax);
-    this.memory = new PortMemory(bytesMax, this.clock);
+    this.memory = new PortMemory(node.buffers.forPort(bytesMax), this.clock);
     this.scheduler = new Scheduler(this.clock, options.afterTurn);
     const port = node.listen("amqp", listen, (socket) => this.#serve(socket), {
       tls,
@@ -116,7 +118,7 @@ class Server implements AmqpServer, ConnectionHost {
   measure(): AmqpMeasures {
     let channels = 0;
     for (const { channelCount } of this.#connections.keys()) channels += channelCount;
-    const { bytes, bytesMax } = this.memory;
+    const { bytes, bytesMax } = this.memory.pool;
     return { ...this.counters, channels, bufferedBytes: bytes, bufferedBytesMax: bytesMax };
   }
 

@@ -9,11 +9,13 @@
  */
 
 import type { RunningNode } from "../broker/mod.ts";
+import { coreOf } from "../client/internal.ts";
 import { type Client, connect, ErrorCode, FlowMQError } from "../client/mod.ts";
 import { localDialer } from "../runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
 import { hashToken } from "../wire/format/token_hash.ts";
 import type { HttpRequest } from "./common/host.ts";
+import { httpLimits } from "./common/limits.ts";
 import type { Exchange } from "./transport/exchange.ts";
 
 /**
@@ -127,7 +129,7 @@ export class Clients {
       throw new FlowMQError("The node is shutting down", { code: ErrorCode.shuttingDown });
     }
     const { clock, random, secureRandom } = this.#runtime;
-    return await connect("127.0.0.1:7400", {
+    const client = await connect("127.0.0.1:7400", {
       name: "http",
       connectTimeoutMs: CONNECT_MS,
       ...(token === "" ? {} : { token }),
@@ -138,6 +140,8 @@ export class Clients {
         dialer: localDialer(name, (stream) => void this.#node.serveClient(stream)),
       },
     });
+    coreOf(client).timeoutInShortage = timeoutInShortage;
+    return client;
   }
 
   #sweepLater(): void {
@@ -156,6 +160,12 @@ export class Clients {
     this.#entries.delete(token);
     await entry?.client.then((client) => client.close({ timeoutMs }), () => {});
   }
+}
+
+/** A request that has raised its timeout wants to wait. */
+function timeoutInShortage(timeoutMs: number): number {
+  const { timeoutMsDefault, shortageMsMax } = httpLimits;
+  return timeoutMs > timeoutMsDefault ? timeoutMs : Math.min(timeoutMs, shortageMsMax);
 }
 
 function hashOf(token: string): string | undefined {

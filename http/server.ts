@@ -111,14 +111,15 @@ class Server implements HttpServer, Transport {
   constructor(node: RunningNode, runtime: Runtime, options: HttpOptions) {
     const { listen, tls, origins = [], names = [], log } = options;
     const { messageBytesMax = defaultLimits.messageBytesMax } = options;
-    const { bufferBytes = httpLimits.bufferBytesDefault } = options;
+    const { bufferBytes = Math.min(httpLimits.bufferBytesDefault, node.buffers.bytesMax) } =
+      options;
     const { clock } = runtime;
     this.#options = options;
     this.scheme = tls === undefined ? "http" : "https";
     this.clock = clock;
     this.timeouts = { ...defaultTimeouts, ...options.timeouts };
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);
-    this.memory = new MemoryLimit(bytesMax, clock);
+    this.memory = new MemoryLimit(node.buffers.forPort(bytesMax), clock);
     this.scheduler = new Scheduler(clock);
     this.#stats = {
       responses: new Map(),

@@ -92,11 +92,6 @@ export interface AcceptedStream extends ByteStream {
   readonly localAddress?: string;
   /** Half-closes the stream, if supported. The peer can still send. */
   closeWrite?(): Promise<void>;
-  /**
-   * Tells the stream how many bytes its writer has queued, if the stream counts them against a
-   * memory limit.
-   */
-  noteBacklog?(bytes: number): void;
 }
 
 /** A listening socket. */

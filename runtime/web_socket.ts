@@ -23,6 +23,9 @@ const READ_BUFFER_BYTES = 64 * 1024;
 /** A server uses smaller read buffers, because it has one for each of many connections. */
 const SERVER_READ_BUFFER_BYTES = 16 * 1024;
 
+/** A server writes one such piece at a time, so that a slow client's backlog stays with the writer. */
+const SERVER_WRITE_BYTES = 64 * 1024;
+
 /** The estimated memory overhead of a queued chunk, so that tiny chunks count too. */
 const PART_OVERHEAD_BYTES = 128;
 
@@ -79,14 +82,14 @@ export async function openWebSocket(stream: ByteStream, url: URL): Promise<Messa
 /**
  * The server side of a WebSocket, after the handshake.
  *
- * @param hold Accounts for the bytes buffered in both directions. If it throws, the connection is
- *   closed.
+ * @param hold Accounts for unread bytes, and for unsent control frames. If it throws, the connection
+ *   is closed. The writer accounts for its own bytes.
  */
 export function acceptWebSocket(
   stream: AcceptedStream,
   hold: ReserveMemory,
 ): AcceptedStream {
-  const held = { unread: 0, backlog: 0 };
+  let unreadBytes = 0;
   const count = (bytes: number): void => {
     try {
       hold(bytes);
@@ -95,13 +98,11 @@ export function acceptWebSocket(
       messages.ended(error);
     }
   };
-  const note = (what: keyof typeof held, bytes: number): void => {
-    const growth = bytes - held[what];
-    held[what] = bytes;
+  const noteUnread = (): void => {
+    const growth = messages.unreadBytes + messages.unreadParts * PART_OVERHEAD_BYTES - unreadBytes;
+    unreadBytes += growth;
     if (growth !== 0) count(growth);
   };
-  const noteUnread = () =>
-    note("unread", messages.unreadBytes + messages.unreadParts * PART_OVERHEAD_BYTES);
   const frames = new FrameSocket(stream, count);
   const messages = new MessageStream(frames, stream.remoteAddress);
   void frames.run(new BufferedReader(stream, SERVER_READ_BUFFER_BYTES), messages, noteUnread);
@@ -109,11 +110,10 @@ export function acceptWebSocket(
     remoteAddress: stream.remoteAddress,
     read: (buffer) => messages.read(buffer).finally(noteUnread),
     async write(bytes) {
-      const written = await messages.write(bytes);
-      note("backlog", Math.max(0, held.backlog - written));
+      const written = await messages.write(bytes.subarray(0, SERVER_WRITE_BYTES));
+      await frames.flushed();
       return written;
     },
-    noteBacklog: (bytes) => note("backlog", bytes),
     closeWrite: () => messages.closeWrite(),
     close: () => messages.close(),
   };
@@ -138,6 +138,11 @@ class FrameSocket {
   send(message: string | Uint8Array): void {
     if (typeof message !== "string") return this.#send(Opcode.binary, message);
     this.#send(Opcode.text, new TextEncoder().encode(message));
+  }
+
+  /** Resolves when the frames so far are written, or the stream has failed. */
+  flushed(): Promise<unknown> {
+    return this.#sent;
   }
 
   close(): void {
@@ -197,7 +202,7 @@ class FrameSocket {
   #send(opcode: number, content: Uint8Array): void {
     if (this.#isClosed) return;
     const frame = frameOf(opcode, content, this.#hold === undefined);
-    const bytes = frame.length + PART_OVERHEAD_BYTES;
+    const bytes = opcode === Opcode.binary ? 0 : frame.length + PART_OVERHEAD_BYTES;
     this.#waitingCount++;
     this.#hold?.(bytes);
     this.#sent = this.#sent.then(() => this.#isBroken ? undefined : writeAll(this.#stream, frame))

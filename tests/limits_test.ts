@@ -9,6 +9,9 @@ import { assert, assertEquals } from "@std/assert";
 import {
   DEFAULT_LIMITS,
   MESSAGE_BYTES_MAX,
+  type NodeConfig,
+  peerBytesMax,
+  shardLimits,
   SHARDS_MAX,
   WAITING_BYTES_MAX,
 } from "../broker/common/config.ts";
@@ -127,6 +130,18 @@ Deno.test("a slow client still gets its responses, and a slow node its Raft mess
   assert(WAITING_BYTES_MAX.deliveries < WAITING_BYTES_MAX.client);
   assert(DEFAULT_LIMITS.inflightBytesMax + WAITING_BYTES_MAX.relayed < WAITING_BYTES_MAX.peer);
   assert(DEFAULT_LIMITS.appendBytesMax <= DEFAULT_LIMITS.inflightBytesMax);
+});
+
+Deno.test("the Raft backlogs of a node with 512 MiB fit into the runtime's memory", () => {
+  const limitBytes = 512 << 20;
+  for (const shards of [1, 4, 8]) {
+    const limits = shardLimits({} as NodeConfig, shards, limitBytes);
+    const { uncommittedBytesMax, proposalBytesMax, inflightBytesMax } = limits;
+    assertEquals(shards * (uncommittedBytesMax + proposalBytesMax), 24 << 20);
+    assert(shards * inflightBytesMax + WAITING_BYTES_MAX.relayed < peerBytesMax(limitBytes));
+  }
+  assertEquals(peerBytesMax(limitBytes), 32 << 20);
+  assertEquals(shardLimits({} as NodeConfig, 1, 2 ** 31), DEFAULT_LIMITS);
 });
 
 Deno.test("session IDs from any shard are safe integers", () => {

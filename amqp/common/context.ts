@@ -29,6 +29,20 @@ export interface PortContext {
   uniqueName(prefix: string): string;
 }
 
+/** The deliveries that a connection has received from the cluster, and not yet passed to its socket. */
+export interface DeliveryMemory {
+  /** How many bytes it may buffer now. */
+  readonly shareBytes: number;
+  /** Whether it holds so much that it must return the messages that it cannot send. */
+  readonly isOverShare: boolean;
+  /** Whether it may buffer another message. */
+  admits(bytes: number): boolean;
+  /** Resolves when it may, or the socket has closed. */
+  whenAdmitted(bytes: number): Promise<void>;
+  /** Accounts for buffered bytes. A negative number releases them. */
+  add(bytes: number): void;
+}
+
 /** An open connection. */
 export interface ConnectionContext {
   readonly port: PortContext;
@@ -40,6 +54,7 @@ export interface ConnectionContext {
   readonly frameMax: number;
   /** The token's user. In an open cluster, the name that the client logged in with. */
   readonly user: string;
+  readonly deliveryMemory: DeliveryMemory;
   /** The peer, as `host:port`. */
   readonly remoteAddress: string;
   /** Whether the client announced a capability, such as `consumer_cancel_notify`. */

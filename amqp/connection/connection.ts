@@ -26,7 +26,7 @@ import {
   readMethod,
   ReplyCode,
 } from "../codec/mod.ts";
-import type { ConnectionContext } from "../common/context.ts";
+import type { ConnectionContext, DeliveryMemory } from "../common/context.ts";
 import { amqpErrorOf } from "../common/errors.ts";
 import { type PartClass, Parts } from "../common/parts.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
@@ -97,6 +97,10 @@ export class Connection implements ChannelOwner {
 
   get core(): ClientCore {
     return coreOf(this.client);
+  }
+
+  get deliveryMemory(): DeliveryMemory {
+    return this.transport.memory;
   }
 
   get frameMax(): number {

@@ -18,13 +18,15 @@ export const amqpLimits = {
   heldBytesMax: 8 * MIB,
   /** Deliveries pause while a connection has this many unsent bytes. */
   congestedBytes: 512 * KIB,
-  /** Replaces the two limits above while the port is over its memory limit. */
+  /** The two limits above shrink with the connection's share of the buffers, down to this. */
   scarceBytes: 32 * KIB,
   /** Reading pauses while the unsent bytes exceed the maximum message size by this much. */
   unsentBytesMax: 4 * MIB,
+  /** The most deliveries that a connection buffers before it sends them, in bytes. */
+  bufferedBytesMax: 32 * MIB,
   /** The incomplete messages of one connection, in addition to one of the maximum size. */
   incompleteBytesMax: 64 * MIB,
-  /** The default of `--amqp-buffer-bytes`: the memory of all connections. */
+  /** The highest default of `--amqp-buffer-bytes`: the memory of all connections. */
   bufferBytesDefault: 256 * MIB,
 } as const;
 

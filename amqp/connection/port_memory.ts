@@ -1,18 +1,18 @@
 /**
- * Limits the memory that all AMQP connections hold together.
- *
- * Over the limit, each connection gets only small buffers, which applies backpressure. That frees
- * nothing for a client that stopped reading, or stopped within a message, so those are evicted,
- * starting with the user who holds the most.
+ * Evicts AMQP connections whose memory backpressure cannot limit (`connection_memory.ts`), starting
+ * with the user who holds the most: those that stopped within a message or have too many channels,
+ * and those that request much more than they read. Consumers get no deliveries beyond the limit, so
+ * being slow never causes an eviction.
  *
  * @module
  */
 
+import type { BufferPool } from "../../broker/mod.ts";
 import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { AmqpError } from "../codec/mod.ts";
 
-/** Beyond the limit times this factor, clients are evicted without waiting for them to stall. */
+/** Beyond the limit times this factor, unsent bytes count too, and clients need not have stalled. */
 const OVERDRAFT = 1.5;
 
 export interface MemoryHolder extends Holder {
@@ -21,55 +21,49 @@ export interface MemoryHolder extends Holder {
 }
 
 export class PortMemory {
-  readonly bytesMax: number;
+  readonly pool: BufferPool;
   readonly #clock: Clock;
-  readonly #all = new FairShare<MemoryHolder>();
-  /** The bytes that only the client can free. */
+  /** The bytes of incomplete messages and of channels. */
+  readonly #open = new FairShare<MemoryHolder>();
+  /** Those and the unsent bytes: all that only the client can free. */
   readonly #evictable = new FairShare<MemoryHolder>();
 
-  constructor(bytesMax: number, clock: Clock) {
-    this.bytesMax = bytesMax;
+  constructor(pool: BufferPool, clock: Clock) {
+    this.pool = pool;
     this.#clock = clock;
   }
 
-  get bytes(): number {
-    return this.#all.total;
-  }
-
-  get isScarce(): boolean {
-    return this.#all.total > this.bytesMax;
-  }
-
-  /** Records the bytes of a connection that wait for the cluster, and those that wait for its client. */
-  set(holder: MemoryHolder, owner: string, clusterBytes: number, clientBytes: number): void {
-    this.#all.set(holder, owner, clusterBytes + clientBytes);
-    if (clientBytes > 0) this.#evictable.set(holder, owner, clientBytes);
-    else this.#evictable.delete(holder);
-    if (this.#evictable.total > this.bytesMax * OVERDRAFT) this.#evict(() => true);
-  }
-
-  delete(holder: MemoryHolder): void {
-    this.#all.delete(holder);
-    this.#evictable.delete(holder);
-  }
-
-  /** Evicts stalled clients while they are the main cause of a shortage. Call periodically. */
-  check(): void {
-    const nowMs = this.#clock.monotonic();
-    while (this.isScarce && this.#evictable.total > this.bytesMax / 2) {
-      if (!this.#evict((holder) => isStalled(holder, nowMs))) return;
+  /** Records the bytes of a connection that wait for its client. */
+  set(holder: MemoryHolder, owner: string, openBytes: number, unsentBytes: number): void {
+    this.#open.set(holder, owner, openBytes);
+    this.#evictable.set(holder, owner, openBytes + unsentBytes);
+    if (this.#evictable.total > this.pool.bytesMax * OVERDRAFT) {
+      this.#evict(this.#evictable, () => true);
     }
   }
 
-  #evict(canEvict: (holder: MemoryHolder) => boolean): boolean {
-    const victim = this.#evictable.victimFor("", 0, this.#clock.monotonic(), canEvict);
+  delete(holder: MemoryHolder): void {
+    this.#open.delete(holder);
+    this.#evictable.delete(holder);
+  }
+
+  /** Evicts clients that stalled within a message while they are the main cause of a shortage. Call periodically. */
+  check(): void {
+    const nowMs = this.#clock.monotonic();
+    while (this.pool.freeBytes < 0 && this.#open.total > this.pool.bytesMax / 2) {
+      if (!this.#evict(this.#open, (holder) => isStalled(holder, nowMs))) return;
+    }
+  }
+
+  #evict(from: FairShare<MemoryHolder>, canEvict: (holder: MemoryHolder) => boolean): boolean {
+    const victim = from.victimFor("", 0, this.#clock.monotonic(), canEvict);
     if (victim === undefined) return false;
     this.delete(victim);
     victim.evict(
       new AmqpError(
         "RESOURCE_ERROR",
-        `AMQP connections have used up the node's ${this.bytesMax} bytes of buffers, and this one ` +
-          "held the most: set a prefetch count, use fewer channels, or raise --amqp-buffer-bytes",
+        `AMQP connections have used up the node's ${this.pool.bytesMax} bytes of buffers, and this one ` +
+          "held the most: read its responses, use fewer channels, or raise --amqp-buffer-bytes",
       ),
     );
     return true;

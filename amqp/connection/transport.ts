@@ -8,6 +8,7 @@
 import type { PortConnection } from "../../broker/mod.ts";
 import { soon } from "../../runtime/soon.ts";
 import { AmqpError, FrameParser, FrameType, PROTOCOL_HEADER } from "../codec/mod.ts";
+import { ConnectionMemory } from "./connection_memory.ts";
 import type { ConnectionHost } from "./host.ts";
 import { amqpLimits } from "./limits.ts";
 import { Output } from "./output.ts";
@@ -34,6 +35,7 @@ export interface TransportEvents {
 
 export class Transport implements MemoryHolder {
   readonly output: Output;
+  readonly memory: ConnectionMemory;
   /** 0 disables heartbeats. */
   heartbeatMs = 0;
   readonly #socket: PortConnection;
@@ -66,6 +68,7 @@ export class Transport implements MemoryHolder {
       progressed: () => this.#update(),
       failed: () => this.close(),
     });
+    this.memory = new ConnectionMemory(host.memory.pool.open(), this.output);
     this.frameMax = amqpLimits.handshakeFrameMax;
   }
 
@@ -78,7 +81,7 @@ export class Transport implements MemoryHolder {
   }
 
   get waitingSinceMs(): number | undefined {
-    return this.output.waitingSinceMs ?? this.#incompleteSinceMs;
+    return this.#incompleteSinceMs;
   }
 
   get isClosed(): boolean {
@@ -88,9 +91,7 @@ export class Transport implements MemoryHolder {
   /** A closed socket stays congested, so that no further message is taken from its queue. */
   get isCongested(): boolean {
     if (this.#isClosed) return true;
-    const { unsentBytes } = this.output;
-    return unsentBytes > amqpLimits.scarceBytes &&
-      (unsentBytes > amqpLimits.congestedBytes || this.#host.memory.isScarce);
+    return this.output.unsentBytes > this.memory.unsentBytesMax;
   }
 
   whenWritable(callback: () => void): void {
@@ -167,6 +168,8 @@ export class Transport implements MemoryHolder {
       output.frames().heartbeat();
     }
     this.#update();
+    // The share may have shrunk, and a congested channel returns its buffered messages only when called.
+    if (this.memory.isOverShare) this.#callWritable(true);
   }
 
   /** Lifts the backpressure on reading, to find the client's `close-ok` or the end of the stream. */
@@ -193,6 +196,7 @@ export class Transport implements MemoryHolder {
     this.output.close();
     this.#socket.stream.close();
     this.#host.memory.delete(this);
+    this.memory.close();
     for (const callback of this.#writableCallbacks) soon(callback);
     this.#writableCallbacks.clear();
     this.#resumeReading();
@@ -251,10 +255,8 @@ export class Transport implements MemoryHolder {
 
   #mustPause(): boolean {
     if (this.#isEnding || this.#isClosed) return false;
-    const { memory, messageBytesMax } = this.#host;
-    const heldMax = memory.isScarce ? amqpLimits.scarceBytes : amqpLimits.heldBytesMax;
-    return this.#heldBytes > heldMax ||
-      this.output.unsentBytes > amqpLimits.unsentBytesMax + messageBytesMax;
+    return this.#heldBytes > amqpLimits.scarceBytes && this.#heldBytes > this.memory.heldBytesMax ||
+      this.output.unsentBytes > amqpLimits.unsentBytesMax + this.#host.messageBytesMax;
   }
 
   #resumeReading(): void {
@@ -265,15 +267,20 @@ export class Transport implements MemoryHolder {
   /** Reports the memory to the port, and ends the waits that are over. */
   #update(): void {
     if (this.#isClosed) return;
-    const clientBytes = this.output.unsentBytes + this.#incompleteBytes +
-      this.#events.channelCount() * CHANNEL_BYTES;
-    this.#host.memory.set(this, this.#socket.owner ?? "", this.#heldBytes, clientBytes);
+    const owner = this.#socket.owner ?? "";
+    const openBytes = this.#incompleteBytes + this.#events.channelCount() * CHANNEL_BYTES;
+    this.memory.update(owner, this.#heldBytes + openBytes);
+    this.#host.memory.set(this, owner, openBytes, this.output.unsentBytes);
     if (this.#resume !== undefined && !this.#mustPause()) this.#resumeReading();
+    this.#callWritable(false);
+  }
+
+  #callWritable(isForced: boolean): void {
     // A callback that waits again goes to the end, so channels take turns.
     let turns = this.#writableCallbacks.size;
     if (turns === 0) return;
     for (const callback of this.#writableCallbacks) {
-      if (turns-- === 0 || this.isCongested) break;
+      if (turns-- === 0 || !isForced && this.isCongested) break;
       this.#writableCallbacks.delete(callback);
       try {
         callback();

@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { PortConnection } from "../../broker/mod.ts";
+import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
 import { localStreams } from "../../runtime/local_streams.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { PROTOCOL_HEADER } from "../codec/mod.ts";
@@ -19,7 +20,7 @@ async function start(bytesPerFrame: number, bufferBytes = 2 ** 30) {
   const [client, stream] = localStreams("test");
   const seen = { frames: 0, warnings: [] as string[], errors: [] as string[] };
   const warn = (_: string, reason: string) => void seen.warnings.push(reason);
-  const memory = new PortMemory(bufferBytes, clock);
+  const memory = new PortMemory(new BufferPool(bufferBytes), clock);
   const scheduler = { step: () => undefined };
   const host = { clock, memory, scheduler, timeouts: defaultTimeouts, messageBytesMax: 0 };
   const transport: Transport = new Transport(
@@ -96,11 +97,23 @@ Deno.test("a client that sends without reading is paused, and then dropped", asy
   assertEquals(seen.warnings, ["the client has read nothing for 60000 ms"]);
 });
 
-Deno.test("a client that stopped reading is evicted when the port is short of memory", async () => {
+Deno.test("a client that stopped reading gets no deliveries, and is evicted only far beyond the limit", async () => {
   const { transport, seen, advance } = await start(0, 100_000);
   transport.output.frames().reserve(120_000);
   await advance(500);
   assert(transport.isCongested && !transport.isClosed);
+  await advance(120_000);
+  assertEquals([transport.isClosed, seen.errors], [false, []]);
+  transport.output.frames().reserve(40_000);
   await advance(500);
   assert(transport.isClosed && seen.errors[0]!.includes("--amqp-buffer-bytes"));
+});
+
+Deno.test("a client that stopped within a message is evicted when the port is short of memory", async () => {
+  const { transport, seen, advance } = await start(0, 100_000);
+  transport.holdIncomplete(120_000);
+  await advance(500);
+  assertEquals(seen.errors, []);
+  await advance(500);
+  assert(seen.errors[0]!.includes("--amqp-buffer-bytes"));
 });

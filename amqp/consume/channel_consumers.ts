@@ -23,7 +23,7 @@ import { windowPolicyOf } from "./credit_window.ts";
 import { DeliveryRenderer } from "./delivery_renderer.ts";
 import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
 import { DirectReplies } from "./direct_replies.ts";
-import { BufferedBytes, type PartitionReader, type ReaderHost } from "./partition_reader.ts";
+import type { PartitionReader, ReaderHost } from "./partition_reader.ts";
 import { PendingSettles } from "./pending_settles.ts";
 import { QueuePoller } from "./queue_poller.ts";
 import { ACK, QueueReader, REJECT, type Settlement } from "./queue_reader.ts";
@@ -55,10 +55,10 @@ export class ChannelConsumers {
   #deferredCancels: Method[] | undefined;
 
   constructor(channel: ChannelContext) {
-    const buffered = channel.connection.part(BufferedBytes);
+    const { core, deliveryMemory: memory } = channel.connection;
     this.#channel = channel;
-    this.#host = { core: channel.connection.core, settles: new PendingSettles(), buffered };
-    this.#scheduler = new DeliveryScheduler(channel, buffered);
+    this.#host = { core, settles: new PendingSettles(), memory };
+    this.#scheduler = new DeliveryScheduler(channel, memory);
     this.#poller = new QueuePoller(channel, this.#host);
     this.#renderer = new DeliveryRenderer(channel);
   }

@@ -9,6 +9,7 @@
  */
 
 import type { QueueSettings } from "../../wire/mod.ts";
+import type { DeliveryMemory } from "../common/context.ts";
 
 export interface WindowPolicy {
   /** The initial number of messages. */
@@ -46,12 +47,25 @@ export class CreditWindow {
   }
 
   /** Doubles a window that is used up, within the limit for its message size. */
-  sent(count: number, bytes: number): void {
+  sent(count: number, bytes: number, memory: DeliveryMemory): void {
     this.#count += count;
     this.#bytes += bytes;
     if (this.#count < this.size && this.#bytes < this.#bytesMax) return;
-    const fitting = Math.floor(this.#bytesMax * this.#count / Math.max(1, this.#bytes));
-    this.size = Math.max(WINDOW_MIN, Math.min(2 * this.size, fitting, WINDOW_MAX));
+    this.size = Math.max(
+      WINDOW_MIN,
+      Math.min(2 * this.size, this.#fitting(this.#bytes / this.#count, memory), WINDOW_MAX),
+    );
     this.#count = this.#bytes = 0;
+  }
+
+  /** Shrinks the window after a message of this size did not fit. */
+  shrink(messageBytes: number, memory: DeliveryMemory): void {
+    this.size = Math.max(1, Math.min(this.size, this.#fitting(messageBytes, memory)));
+    this.#count = this.#bytes = 0;
+  }
+
+  /** Half of the connection's share is left for bytes on their way to the socket. */
+  #fitting(messageBytes: number, { shareBytes }: DeliveryMemory): number {
+    return Math.floor(Math.min(this.#bytesMax, shareBytes / 2) / Math.max(1, messageBytes));
   }
 }

@@ -9,8 +9,8 @@
  * too long is *parked*: its messages go back to the queue for other workers. Parked partitions get
  * the next free slots in turn, so none starves.
  *
- * Credit is also limited by a window (`credit_window.ts`). That, and parking above
- * `BUFFERED_BYTES_MAX`, bound the memory of a consumer without a prefetch limit.
+ * Credit is also limited by a window (`credit_window.ts`). A partition is also parked if its
+ * messages exceed the connection's share of the buffers, until there is memory for the next one.
  *
  * @module
  */
@@ -19,12 +19,9 @@ import type { Delivery } from "../../client/mod.ts";
 import { soon } from "../../runtime/soon.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
 import { prefetchMax } from "../../wire/mod.ts";
-import type { ChannelContext } from "../common/context.ts";
+import type { ChannelContext, DeliveryMemory } from "../common/context.ts";
 import { CreditWindow, type WindowPolicy } from "./credit_window.ts";
-import type { BufferedBytes, PartitionReader } from "./partition_reader.ts";
-
-/** Above this size, a connection returns the messages that it cannot send. */
-const BUFFERED_BYTES_MAX = 32 << 20;
+import type { PartitionReader } from "./partition_reader.ts";
 
 /** How long a message may wait for a free slot before it is returned, at least. */
 const EXCESS_WAIT_MS = 100;
@@ -61,10 +58,12 @@ export class Route {
 
 export class DeliveryScheduler {
   readonly #channel: ChannelContext;
-  readonly #buffered: BufferedBytes;
+  readonly #memory: DeliveryMemory;
   readonly #routes = new Set<Route>();
   /** The routes that may have buffered messages, in round-robin order. */
   readonly #waiting = new Set<Route>();
+  /** The routes that have had a message rejected for lack of memory. */
+  readonly #overflowing = new Set<Route>();
   /** Oldest first. */
   readonly #parked = new Set<Route>();
   /** The consumers with several partitions that have had a slot freed. */
@@ -77,9 +76,9 @@ export class DeliveryScheduler {
   #isScheduled = false;
   #timer: ReturnType<ChannelContext["port"]["clock"]["setTimeout"]> | undefined;
 
-  constructor(channel: ChannelContext, buffered: BufferedBytes) {
+  constructor(channel: ChannelContext, memory: DeliveryMemory) {
     this.#channel = channel;
-    this.#buffered = buffered;
+    this.#memory = memory;
   }
 
   /** Sets the limit that the channel's consumers share, or `Infinity`. */
@@ -100,6 +99,7 @@ export class DeliveryScheduler {
     recipient.routes.push(route);
     this.#routes.add(route);
     return () => {
+      if (partition.rejectedBytes > 0) this.#overflowing.add(route);
       // Once for each run of messages.
       if (partition.bufferedCount - partition.takenCount > 1 && this.#isScheduled) return;
       this.#waiting.add(route);
@@ -119,6 +119,7 @@ export class DeliveryScheduler {
     for (const route of recipient.routes) {
       this.#routes.delete(route);
       this.#waiting.delete(route);
+      this.#overflowing.delete(route);
       this.#parked.delete(route);
     }
   }
@@ -167,11 +168,9 @@ export class DeliveryScheduler {
       if (hasSent && takenCount < bufferedCount) this.#waiting.add(route);
     }
     if (!channel.isOpen) return;
+    for (const route of this.#overflowing) void this.#park(route);
     this.#offerFreeSlots();
     if (this.#waiting.size + this.#parked.size === 0) return;
-    if (this.#buffered.total > BUFFERED_BYTES_MAX) {
-      for (const route of this.#waiting) void this.#park(route);
-    }
     if (channel.isCongested) channel.whenWritable(this.#schedule);
     if (this.#waiting.size > 0) this.#watchExcess();
   }
@@ -194,7 +193,7 @@ export class DeliveryScheduler {
       recipient.unacked += count;
       this.#unacked += count;
     }
-    route.window.sent(count, bytes);
+    route.window.sent(count, bytes, this.#memory);
     this.#updateCredit(route, false);
     return true;
   }
@@ -242,7 +241,11 @@ export class DeliveryScheduler {
       this.#timer = undefined;
       for (const route of this.#waiting) {
         const hasWaited = route.partition.takenCount < route.bufferedAtTimer;
-        if (hasWaited && this.#freeSlots(route.recipient) === 0) void this.#park(route);
+        if (!hasWaited) continue;
+        if (
+          this.#freeSlots(route.recipient) === 0 ||
+          this.#channel.isCongested && this.#memory.isOverShare
+        ) void this.#park(route);
       }
       // A congested socket calls back by itself.
       if (!this.#channel.isCongested) this.#schedule();
@@ -250,10 +253,16 @@ export class DeliveryScheduler {
   }
 
   async #park(route: Route): Promise<void> {
+    const { partition, window } = route;
     route.state = "parking";
     this.#waiting.delete(route);
+    this.#overflowing.delete(route);
     this.#parked.add(route);
-    await route.partition.pause();
+    await partition.pause();
+    if (partition.rejectedBytes > 0) {
+      await this.#memory.whenAdmitted(partition.rejectedBytes);
+      window.shrink(partition.rejectedBytes, this.#memory);
+    }
     route.state = "parked";
     this.#schedule();
   }

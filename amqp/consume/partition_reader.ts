@@ -3,7 +3,7 @@
  *
  * A message is *buffered* until it is sent to the AMQP client. After that, only its offset and
  * delivery count are kept. Buffered messages that cannot be sent are returned as unseen, so they are
- * not marked as redelivered.
+ * not marked as redelivered. So is a message for which there is no memory, and all that follow it.
  *
  * Leases belong to the client's session, so they survive a failover.
  *
@@ -29,21 +29,17 @@ import {
   RequestTimeoutError,
 } from "../../client/mod.ts";
 import type { ReplyTo, SettleOperation } from "../../wire/mod.ts";
+import type { DeliveryMemory } from "../common/context.ts";
 import type { PendingSettles } from "./pending_settles.ts";
 
 /** Long, so that extensions are rare. The session timeout detects a lost node much earlier. */
 const LEASE_MS = 300_000;
 
-/** The bytes that all readers of a connection have buffered. */
-export class BufferedBytes {
-  total = 0;
-}
-
 /** What the readers of a channel share. */
 export interface ReaderHost {
   readonly core: ClientCore;
   readonly settles: PendingSettles;
-  readonly buffered: BufferedBytes;
+  readonly memory: DeliveryMemory;
 }
 
 export interface ReaderOptions {
@@ -52,7 +48,7 @@ export interface ReaderOptions {
 }
 
 export interface ReaderEvents {
-  /** Called for each message that is buffered. */
+  /** Called for each message that is buffered, and for the first that does not fit. */
   buffered(): void;
   failed(error: FlowMQError): void;
   grown(partitionCount: number): void;
@@ -66,6 +62,8 @@ export class PartitionReader {
   /** The numbers of messages that have entered and left the buffer. */
   bufferedCount = 0;
   takenCount = 0;
+  /** The size of the message that did not fit, or 0. The reader must then be paused and resumed. */
+  rejectedBytes = 0;
   readonly #host: ReaderHost;
   readonly #events: ReaderEvents;
   readonly #consumer: PartitionConsumer;
@@ -188,6 +186,7 @@ export class PartitionReader {
   /** Ends a pause that has completed. Resolves when the ready messages are buffered. */
   async resume(prefetch: number): Promise<void> {
     this.#pausing = undefined;
+    this.rejectedBytes = 0;
     this.#share = { ...this.#share, prefetch };
     await this.#flush();
   }
@@ -276,9 +275,14 @@ export class PartitionReader {
 
   #received(delivery: Delivery): void {
     this.#host.core.parts.wake(this.#part);
-    if (this.#pausing !== undefined) {
+    if (this.#pausing !== undefined || this.rejectedBytes > 0) {
       this.#unseen.push(delivery.offset, delivery.deliveryCount);
       return;
+    }
+    if (this.#share.stopped !== true && !this.#host.memory.admits(delivery.recordBytes)) {
+      this.#unseen.push(delivery.offset, delivery.deliveryCount);
+      this.rejectedBytes = delivery.recordBytes;
+      return this.#events.buffered();
     }
     this.#buffer.push(delivery);
     this.bufferedCount++;
@@ -288,7 +292,7 @@ export class PartitionReader {
 
   #account(bytes: number): void {
     this.#bufferedBytes += bytes;
-    this.#host.buffered.total += bytes;
+    this.#host.memory.add(bytes);
   }
 
   /** AMQP cannot report a failed ack, so it is retried for as long as the lease exists. */

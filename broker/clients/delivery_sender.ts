@@ -5,12 +5,15 @@
  * are grouped by consumer. At the end of the turn each consumer gets one frame, or a few large
  * ones, with the message bytes copied directly from their log entries.
  *
+ * Deliveries for a client without credit stay in the log. That need not be the client's fault, so
+ * their leases are extended meanwhile.
+ *
  * @module
  */
 
-import type { Deliveries } from "../../queue/mod.ts";
+import { type Deliveries, SettleOperation } from "../../queue/mod.ts";
 import type { ConsumerRef } from "../../queue/messages/effects.ts";
-import { DeliverBuilder, encodePush } from "../../wire/mod.ts";
+import { DeliverBuilder, encodeCommand, encodePush, settleCountMax } from "../../wire/mod.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
@@ -30,6 +33,9 @@ const FRAMES = new FramePool(8, FRAME_BYTES_SOFT + (64 << 10));
 /** Frames with fewer messages are usually short, so pooling would cost more than it saves. */
 const POOLED_COUNT_MIN = 16;
 
+/** A withheld delivery's lease is extended after a third of it, and before the shard can quiesce. */
+const EXTEND_AFTER_MS_MAX = 5_000;
+
 /** How many empty batches are kept for reuse, and the largest batch that is kept. */
 const EMPTY_MAX = 64;
 const EMPTY_COUNT_MAX = 2_000;
@@ -47,6 +53,8 @@ export class DeliverySender {
   readonly #empty: DeliveryBatch[] = [];
   /** Clients under backpressure: they get no deliveries until their send buffer drains. */
   readonly #slow = new Set<ClientLink>();
+  /** Clients that wait for credit. */
+  readonly #withheld = new Set<ClientLink>();
   /** Slow clients whose send buffer has drained since the last flush. */
   readonly #caughtUp = new Set<ClientLink>();
   /** Responses for slow clients, which must not overtake earlier deliveries. */
@@ -98,7 +106,7 @@ export class DeliverySender {
 
   /** Calls `send` once all earlier deliveries to the client have been sent. */
   respondAfterDeliveries(link: ClientLink, send: () => void): void {
-    if (this.#slow.has(link) || this.#caughtUp.has(link)) this.#heldResponses.push({ link, send });
+    if (this.#isWaiting(link) || this.#caughtUp.has(link)) this.#heldResponses.push({ link, send });
     else send();
   }
 
@@ -122,6 +130,7 @@ export class DeliverySender {
     }
     for (const [sessionId, batches] of this.#batches) {
       const link = this.#bindings.link(sessionId);
+      if (link !== undefined && !link.closed && this.#withheld.has(link)) continue;
       // A delivery held back for a slow client may have lost its lease, and its entry may even be
       // compacted. A resend may be stale too: the original may have reached the client during the
       // attach, and been settled in this turn. The client would then mistake the resend for a new
@@ -129,13 +138,32 @@ export class DeliverySender {
       const hasWaited = link !== undefined && this.#hasWaited(link);
       for (const batch of batches.all) if (hasWaited || batch.repeats) this.#dropStale(batch);
       if (link === undefined || link.closed) this.#batches.delete(sessionId);
-      else if (!this.#sendAll(link, sessionId, batches)) this.#resumeWhenFlushed(link);
+      else if (!this.#sendAll(link, sessionId, batches) && !this.#withheld.has(link)) {
+        this.#resumeAfter(this.#slow, link, () => link.flushed());
+      }
     }
     this.#caughtUp.clear();
     if (this.#heldResponses.length === 0) return;
     const responses = this.#heldResponses;
-    this.#heldResponses = responses.filter(({ link }) => this.#slow.has(link));
-    for (const { link, send } of responses) if (!this.#slow.has(link)) send();
+    this.#heldResponses = responses.filter(({ link }) => this.#isWaiting(link));
+    for (const { link, send } of responses) if (!this.#isWaiting(link)) send();
+  }
+
+  /**
+   * Extends the leases of deliveries that wait for credit, because a client cannot extend what it
+   * has not received. Call periodically.
+   */
+  extendWithheld(): void {
+    if (this.#withheld.size === 0 || !this.#shard.leading) return;
+    for (const [id, batches] of this.#batches) {
+      const link = this.#bindings.link(id);
+      if (link === undefined || !this.#withheld.has(link)) continue;
+      for (const batch of batches.all) this.#extend(batch);
+    }
+  }
+
+  #isWaiting(link: ClientLink): boolean {
+    return this.#slow.has(link) || this.#withheld.has(link);
   }
 
   /** Whether a client was under backpressure, and can accept deliveries again. */
@@ -168,14 +196,42 @@ export class DeliverySender {
     if (isKept) this.#empty.push(batch);
   }
 
-  #resumeWhenFlushed(link: ClientLink): void {
-    if (this.#slow.has(link)) return;
-    this.#slow.add(link);
-    void link.flushed().then(() => {
-      this.#slow.delete(link);
+  /** Keeps a client among the `waiting` until `wait` resolves. */
+  #resumeAfter(waiting: Set<ClientLink>, link: ClientLink, wait: () => Promise<void>): void {
+    if (waiting.has(link)) return;
+    waiting.add(link);
+    void wait().then(() => {
+      waiting.delete(link);
       this.#caughtUp.add(link);
       this.#shard.wake();
     });
+  }
+
+  #extend(batch: DeliveryBatch): void {
+    const { sessionId, consumerId, partitionId } = batch;
+    const { machine, nowMs } = this.#shard;
+    const partition = machine.partition(partitionId);
+    let offsets: number[] = [];
+    let deliveryCounts: number[] = [];
+    const propose = (): void => {
+      const operation = SettleOperation.extend;
+      const consumer = { sessionId, consumerId, partitionId };
+      this.#shard.propose(
+        encodeCommand({ kind: "settle", ...consumer, operation, offsets, deliveryCounts }),
+      );
+      [offsets, deliveryCounts] = [[], []];
+    };
+    for (let i = batch.next; i < batch.count; i++) {
+      const { lease, deliveryCount } = partition?.find(batch.offset(i)) ?? {};
+      if (lease === undefined || deliveryCount !== batch.deliveryCount(i)) continue;
+      const afterMs = Math.min((lease.endsAtMs - lease.sinceMs) / 3, EXTEND_AFTER_MS_MAX);
+      // Later leases are newer, so an idle check does not visit them.
+      if (offsets.length === 0 && nowMs - lease.sinceMs < afterMs) return;
+      offsets.push(batch.offset(i));
+      deliveryCounts.push(deliveryCount);
+      if (offsets.length === settleCountMax) propose();
+    }
+    if (offsets.length > 0) propose();
   }
 
   /** Drops the deliveries that have been settled or whose leases have expired. */
@@ -210,11 +266,21 @@ export class DeliverySender {
     }
     while (batch.next < batch.count) {
       if (link.waitingBytes > WAITING_BYTES_MAX.deliveries) return false;
-      const count = batch.count - batch.next;
+      const copier = new MessageCopier(this.#shard);
+      const firstBytes = this.#sizeOfNext(batch, copier);
+      if (firstBytes === undefined) return true;
+      const { credit } = link;
+      const bytesMax = credit?.bytesFor(firstBytes) ?? Infinity;
+      if (bytesMax === 0) {
+        this.#resumeAfter(this.#withheld, link, () => credit!.whenAvailable(firstBytes));
+        return false;
+      }
+      // The frame's buffer is sized for this count, and must not be much larger than the credit.
+      const count = Math.min(batch.count - batch.next, Math.ceil(bytesMax / (firstBytes + 1)));
       const memory = link.keepsNoFrames && count >= POOLED_COUNT_MIN ? FRAMES.acquire() : undefined;
       const builder = new DeliverBuilder({ shard, term, consumerId, partitionId }, count, memory);
       const first = batch.next;
-      this.#fill(builder, batch);
+      this.#fill(builder, batch, copier, count, bytesMax);
       if (batch.next > first) link.send(builder.finish());
       if (memory !== undefined) void link.flushed().then(() => FRAMES.release(memory));
       if (batch.stalledUntilMs > 0) return true;
@@ -225,24 +291,46 @@ export class DeliverySender {
     return true;
   }
 
-  /** Copies the next messages of a batch into a frame. Stalls the batch at a corrupt one. */
-  #fill(builder: DeliverBuilder, batch: DeliveryBatch): void {
-    const copier = new MessageCopier(this.#shard);
+  /** The size of a batch's next message; `undefined` if it is corrupt. */
+  #sizeOfNext(batch: DeliveryBatch, copier: MessageCopier): number | undefined {
     try {
-      while (batch.next < batch.count && builder.byteLength < FRAME_BYTES_SOFT) {
-        const i = batch.next++;
-        copier.add(
+      return copier.sizeOf(batch.entryIndex(batch.next), batch.position(batch.next));
+    } catch (error) {
+      return void this.#stall(batch, error);
+    }
+  }
+
+  /** Stalls a batch at a corrupt message. Rethrows any other error. */
+  #stall(batch: DeliveryBatch, error: unknown): void {
+    if (!this.#shard.reportDamage(error)) throw error;
+    batch.stalledUntilMs = this.#shard.nowMs + STALL_MS;
+  }
+
+  /** Copies up to `count` messages of a batch into a frame. The first may exceed `bytesMax`. */
+  #fill(
+    builder: DeliverBuilder,
+    batch: DeliveryBatch,
+    copier: MessageCopier,
+    count: number,
+    bytesMax: number,
+  ): void {
+    const first = batch.next;
+    try {
+      while (batch.next < first + count && builder.byteLength < FRAME_BYTES_SOFT) {
+        const i = batch.next;
+        const isAdded = copier.add(
           builder,
           batch.offset(i),
           batch.deliveryCount(i),
           batch.entryIndex(i),
           batch.position(i),
+          i === first ? Infinity : bytesMax,
         );
+        if (!isAdded) return;
+        batch.next++;
       }
     } catch (error) {
-      if (!this.#shard.reportDamage(error)) throw error;
-      batch.next--;
-      batch.stalledUntilMs = this.#shard.nowMs + STALL_MS;
+      this.#stall(batch, error);
     }
   }
 }

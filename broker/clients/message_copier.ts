@@ -15,6 +15,8 @@ export class MessageCopier {
   /** The index of the last message's entry. */
   #index = 0;
   #publishedAtMs = 0;
+  /** The message that `sizeOf()` has read, so that `add()` need not read it again. */
+  #next: { index: number; position: number; data: Uint8Array } | undefined;
   /** Whether the entry's messages moved here from another shard, each with its own publish time. */
   #hasMoved = false;
 
@@ -23,15 +25,27 @@ export class MessageCopier {
     this.#reader = new MessageReader(shard.store);
   }
 
-  /** Adds the message at a position of an entry to a frame. */
+  /** The stored size of the message at a position of an entry. */
+  sizeOf(index: number, position: number): number {
+    this.#next = { index, position, data: this.#reader.read(index, position) };
+    const { start, end } = this.#reader.bounds;
+    return end - start;
+  }
+
+  /** Adds the message at a position of an entry to a frame, unless that would then exceed `bytesMax`. */
   add(
     frame: DeliverBuilder,
     offset: number,
     deliveryCount: number,
     index: number,
     position: number,
-  ): void {
-    const data = this.#reader.read(index, position);
+    bytesMax = Infinity,
+  ): boolean {
+    const next = this.#next;
+    this.#next = undefined;
+    const data = next?.index === index && next.position === position
+      ? next.data
+      : this.#reader.read(index, position);
     if (this.#index !== index) {
       this.#index = index;
       this.#hasMoved = movedPublishTime(data, position) !== undefined;
@@ -39,6 +53,8 @@ export class MessageCopier {
     }
     if (this.#hasMoved) this.#publishedAtMs = movedPublishTime(data, position)!;
     const { term, bounds: { start, end } } = this.#reader;
+    if (frame.byteLength + end - start > bytesMax) return false;
     frame.add(offset, deliveryCount, term, index, this.#publishedAtMs, data, start, end);
+    return true;
   }
 }

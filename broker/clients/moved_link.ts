@@ -109,6 +109,10 @@ export class MovedLink implements ClientLink {
     return this.#client.waitingBytes;
   }
 
+  get credit(): ClientLink["credit"] {
+    return this.#client.credit;
+  }
+
   flushed(): Promise<void> {
     return this.#client.flushed();
   }

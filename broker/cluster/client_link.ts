@@ -7,6 +7,16 @@
 
 import type { Frame } from "../../wire/mod.ts";
 
+/** Limits a client's deliveries to its share of the buffers of the node that it is connected to. */
+export interface DeliveryCredit {
+  /** How many bytes may be sent now; 0 if a message of this size must wait. */
+  bytesFor(messageBytes: number): number;
+  /** Resolves when such a message may be sent, or the link has closed. */
+  whenAvailable(messageBytes: number): Promise<void>;
+  /** Sets memory aside for deliveries that another node or thread is about to send. */
+  reserve(bytes: number): void;
+}
+
 /** The destination of one client's responses and deliveries. */
 export interface ClientLink {
   /** For the log: the client's address, or the node that relays its frames. */
@@ -28,6 +38,8 @@ export interface ClientLink {
   close(): void;
   /** Bytes queued for sending. */
   readonly waitingBytes: number;
+  /** Absent if only `waitingBytes` limits deliveries. */
+  readonly credit?: DeliveryCredit | undefined;
   /** Resolves when all frames so far were sent. */
   flushed(): Promise<void>;
   /** Whether a frame's buffer can be reused once `flushed()` has resolved. */

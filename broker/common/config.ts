@@ -50,10 +50,12 @@ export interface ShardLimits {
   readonly appendBytesMax: number;
   /** Unacknowledged append messages per follower. @default {256} */
   readonly inflightMessagesMax: number;
-  /** Unacknowledged bytes per follower. @default {32 MiB, shared by all shards} */
+  /** Unacknowledged bytes per follower. @default {32 MiB, shared by all shards; less with little memory} */
   readonly inflightBytesMax: number;
-  /** Uncommitted bytes. Further proposals wait. @default {32 MiB} */
+  /** Uncommitted bytes. Further proposals wait. @default {32 MiB; less with little memory} */
   readonly uncommittedBytesMax: number;
+  /** Bytes of waiting proposals. Further ones are rejected. @default {64 MiB; less with little memory} */
+  readonly proposalBytesMax: number;
   /**
    * Bytes of log between two snapshots. This bounds the replay at startup, and is roughly how much
    * log is kept in addition to the messages. Lower while disk space is low, and up to four times
@@ -171,6 +173,7 @@ export const DEFAULT_LIMITS: ShardLimits = {
   inflightMessagesMax: 256,
   inflightBytesMax: 32 << 20,
   uncommittedBytesMax: 32 << 20,
+  proposalBytesMax: 64 << 20,
   snapshotBytes: 64 << 20,
   snapshotChunkBytes: 256 << 10,
   scrubIntervalMs: 7 * 86_400_000,
@@ -198,10 +201,8 @@ export const WAITING_BYTES_MAX = {
   client: 8 << 20,
   /** Per peer: relaying stops, and clients are redirected to that node. */
   relayed: 16 << 20,
-  /** Per peer: Raft messages are dropped, and retried later. */
+  /** Per peer: Raft messages are dropped, and retried later. See {@linkcode peerBytesMax}. */
   peer: 64 << 20,
-  /** Per shard: further proposals are rejected. */
-  proposals: 64 << 20,
 } as const;
 
 /** The default shard count of a new cluster. */
@@ -211,12 +212,39 @@ export const DEFAULT_SHARDS = 1;
 export const SHARDS_MAX = 256;
 
 /**
+ * The memory for the uncommitted entries of all shards, which is part of the runtime's
+ * (`memory_budgets.ts`). Waiting proposals and unwritten entries may each take twice as much.
+ */
+function backlogBytes(memoryLimitBytes: number): number {
+  return Math.max(4 << 20, Math.floor(memoryLimitBytes / 64));
+}
+
+/** The backlog for one peer: what Raft and relays may have in flight, and as much again for Raft's retries. */
+export function peerBytesMax(memoryLimitBytes: number): number {
+  return Math.min(
+    WAITING_BYTES_MAX.peer,
+    WAITING_BYTES_MAX.relayed + 2 * backlogBytes(memoryLimitBytes),
+  );
+}
+
+/**
  * The limits of each shard on a node with `shards` shards. They share one connection per peer, so
  * they split its in-flight budget.
  */
-export function shardLimits({ limits }: NodeConfig, shards: number): ShardLimits {
-  const own = { ...DEFAULT_LIMITS, ...limits };
-  const share = Math.floor(DEFAULT_LIMITS.inflightBytesMax / shards);
+export function shardLimits(
+  { limits }: NodeConfig,
+  shards: number,
+  memoryLimitBytes = Infinity,
+): ShardLimits {
+  const backlog = backlogBytes(memoryLimitBytes);
+  const backlogShare = Math.max(DEFAULT_LIMITS.appendBytesMax, Math.floor(backlog / shards));
+  const own = {
+    ...DEFAULT_LIMITS,
+    uncommittedBytesMax: Math.min(DEFAULT_LIMITS.uncommittedBytesMax, backlogShare),
+    proposalBytesMax: Math.min(DEFAULT_LIMITS.proposalBytesMax, 2 * backlogShare),
+    ...limits,
+  };
+  const share = Math.floor(Math.min(DEFAULT_LIMITS.inflightBytesMax, backlog) / shards);
   const inflightBytesMax = Math.min(own.inflightBytesMax, share);
   const appendBytesMax = Math.min(own.appendBytesMax, inflightBytesMax);
   return { ...own, inflightBytesMax, appendBytesMax };

@@ -12,7 +12,7 @@ import {
   encodeReply,
   ErrorCode,
   type Frame,
-  FrameWriter,
+  type FrameWriter,
   hashToken,
   helloBytesMax,
   MalformedFrameError,
@@ -21,10 +21,12 @@ import {
 } from "../../wire/mod.ts";
 import type { AcceptedStream, Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
-import { ANONYMOUS_LIMITS, WAITING_BYTES_MAX } from "../common/config.ts";
+import { ANONYMOUS_LIMITS } from "../common/config.ts";
 import type { FrameBudget } from "./frame_budget.ts";
 import type { Logger } from "../common/logger.ts";
 import type { PortConnection } from "../listeners/port.ts";
+import { SendBuffer } from "./send_buffer.ts";
+import type { BufferAccount } from "../listeners/buffer_pool.ts";
 import type { ClientLogins } from "./logins.ts";
 
 /** The node services that a client connection calls. */
@@ -70,6 +72,8 @@ export class ClientConnection implements ClientLink {
   readonly keepsNoFrames = true;
   readonly localAddress: string | undefined;
   tokenHash: string | undefined;
+  readonly credit: SendBuffer;
+  readonly #account: BufferAccount;
   readonly #stream: AcceptedStream;
   readonly #writer: FrameWriter;
   readonly #welcome: Welcome;
@@ -107,6 +111,7 @@ export class ClientConnection implements ClientLink {
     welcome: Welcome,
     events: ConnectionEvents,
     frameBudget: FrameBudget,
+    account: BufferAccount,
     clock: Clock,
     log: Pick<Logger, "warn" | "debug">,
     via?: PortConnection,
@@ -122,7 +127,9 @@ export class ClientConnection implements ClientLink {
     this.#via = via;
     if (via !== undefined) via.onEvicted = () => this.close();
     this.#activeAtMs = this.#drainedAtMs = clock.monotonic();
-    this.#writer = new FrameWriter(stream, () => this.close());
+    this.#account = account;
+    this.credit = new SendBuffer(stream, account, () => this.close());
+    this.#writer = this.credit.writer;
   }
 
   get closed(): boolean {
@@ -139,8 +146,7 @@ export class ClientConnection implements ClientLink {
 
   send(head: Uint8Array, body?: Uint8Array): void {
     if (this.#closed) return;
-    this.#writer.send(head, body);
-    this.#stream.noteBacklog?.(this.#writer.waitingBytes);
+    this.credit.send(head, body);
   }
 
   close(): void {
@@ -155,6 +161,7 @@ export class ClientConnection implements ClientLink {
    */
   check(): void {
     if (this.#closed) return;
+    this.credit.check();
     const isLoggedIn = !this.#isHandshakeDone || this.#events.logins.accepts(this.tokenHash);
     if (!isLoggedIn && !this.#wasLoggedIn) return this.close();
     this.#wasLoggedIn = isLoggedIn;
@@ -244,6 +251,7 @@ export class ClientConnection implements ClientLink {
       return void this.#sendFinal(encodeError(error, 0, 0));
     }
     this.#isHandshakeDone = true;
+    this.#account.owner = this.#via?.owner ?? "";
     const welcome = { ...this.#welcome, ...(user === undefined ? {} : { user }) };
     this.send(encodeReply({ kind: "welcome", ...welcome }, 0, correlationId));
   }
@@ -276,12 +284,10 @@ export class ClientConnection implements ClientLink {
     if (this.#closed) return undefined;
     const again = () => this.#whenReadable(longFrameBytes);
     if (this.#loggingIn !== undefined) return this.#loggingIn.then(again);
-    const turn = this.#frameBudget.reserve(this, longFrameBytes);
+    const turn = this.#frameBudget.reserve(this, longFrameBytes, this.#via?.owner);
     if (turn !== undefined) return turn.then(again);
     // If the client reads nothing for too long, `check()` ends the wait.
-    if (this.#writer.waitingBytes > WAITING_BYTES_MAX.client) {
-      return this.#writer.flushed().then(again);
-    }
+    if (this.credit.isFull) return this.#writer.flushed().then(again);
     const pause = this.#events.backpressure(this);
     if (pause === undefined) return undefined;
     this.#isPaused = true;
@@ -325,6 +331,7 @@ export class ClientConnection implements ClientLink {
     if (this.#closed) return;
     this.#closed = true;
     this.#frameBudget.release(this);
+    this.#account.close();
     this.#events.closed(this);
   }
 }

@@ -13,6 +13,7 @@ import {
 } from "../../wire/mod.ts";
 import { ClientConnection, type ConnectionEvents } from "./client_connection.ts";
 import { FrameBudget } from "./frame_budget.ts";
+import { BufferPool } from "../listeners/buffer_pool.ts";
 import { silentLogger } from "../common/logger.ts";
 
 const welcome = {
@@ -80,7 +81,16 @@ function connect(
     closed() {},
     logins,
   };
-  const connection = new ClientConnection(stream, welcome, events, frameRoom, clock, silentLogger);
+  const account = new BufferPool(Infinity).open();
+  const connection = new ClientConnection(
+    stream,
+    welcome,
+    events,
+    frameRoom,
+    account,
+    clock,
+    silentLogger,
+  );
   const running = connection.run();
   return {
     stream,

@@ -11,32 +11,50 @@ import { ClientConnection, type ConnectionEvents } from "./client_connection.ts"
 import { FrameBudget } from "./frame_budget.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
+import { type BufferMeasures, BufferPool } from "../listeners/buffer_pool.ts";
 import { hostOf, type PortConnection } from "../listeners/port.ts";
 import type { OpenPort, Ports } from "../listeners/ports.ts";
+
+/** The fraction of the buffers for frames on their way to the HTTP and AMQP ports. */
+const IN_PROCESS_FRACTION = 1 / 8;
 
 export interface ClientListenerHost extends ConnectionEvents {
   readonly welcome: Welcome;
   readonly ports: Ports;
+  /** The memory for the buffers of all ports. */
+  readonly bufferBytes: number;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
 /** The connections of all clients of a node. */
 export class ClientListener {
+  /** The buffers that wait for clients, on any port. */
+  readonly buffers: BufferPool;
   readonly #host: ClientListenerHost;
-  readonly #frameBudget = new FrameBudget();
+  readonly #frameBudget: FrameBudget;
+  /** Clients within this process read at once, so they never wait for those that do not. */
+  readonly #inProcess: BufferPool;
   readonly #throttle: LogThrottle;
   readonly #connections = new Set<ClientConnection>();
   #port: OpenPort | undefined;
   #isClosed = false;
 
   constructor(host: ClientListenerHost) {
+    const buffers = this.buffers = new BufferPool(host.bufferBytes * (1 - IN_PROCESS_FRACTION));
     this.#host = host;
+    this.#frameBudget = new FrameBudget(buffers.bytesMax / 2, buffers);
+    this.#inProcess = new BufferPool(host.bufferBytes * IN_PROCESS_FRACTION);
     this.#throttle = new LogThrottle(host.clock);
   }
 
   get count(): number {
     return this.#connections.size;
+  }
+
+  measureBuffers(): BufferMeasures {
+    const [a, b] = [this.buffers, this.#inProcess];
+    return { bytes: a.bytes + b.bytes, bytesMax: a.bytesMax + b.bytesMax };
   }
 
   /** Starts accepting connections. */
@@ -49,8 +67,13 @@ export class ClientListener {
    *
    * @param via The port connection that carries the stream; `undefined` for a client within this
    *   process.
+   * @param buffers The pool of that connection's port.
    */
-  async serve(stream: AcceptedStream, via?: PortConnection): Promise<unknown> {
+  async serve(
+    stream: AcceptedStream,
+    via?: PortConnection,
+    buffers = via === undefined ? this.#inProcess : this.buffers,
+  ): Promise<unknown> {
     if (this.#isClosed) return stream.close();
     const { welcome, clock, log } = this.#host;
     // Any unauthenticated client can cause these warnings, so each host gets one per minute.
@@ -64,6 +87,7 @@ export class ClientListener {
       welcome,
       this.#host,
       this.#frameBudget,
+      buffers.open(),
       clock,
       { warn, debug: (message, fields) => log.debug(message, fields) },
       via,

@@ -31,6 +31,7 @@ function serve(listener: Listener, descriptors: number, warnings: string[] = [])
       shardCount: 1,
     },
     ports: new Ports({ nodeId: 1, clock, log, descriptors: () => descriptors }),
+    bufferBytes: Infinity,
     clock,
     log,
     request() {},

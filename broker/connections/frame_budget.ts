@@ -6,28 +6,32 @@
  * is exhausted, further connections queue and are not read. {@linkcode ClientConnection}
  * disconnects a client that sends nothing while it holds memory that others are waiting for.
  *
+ * The frames count toward the node's buffers. One frame is always admitted, so that publishers
+ * continue while slow consumers hold the buffers.
+ *
  * @module
  */
 
 import { frameBytesMax } from "../../wire/mod.ts";
+import { type BufferAccount, BufferPool } from "../listeners/buffer_pool.ts";
 
-/** The budget: sixteen frames of the maximum size. */
+/** The largest budget: sixteen frames of the maximum size. */
 const LONG_FRAMES_BYTES_MAX: number = 16 * frameBytesMax;
 
 interface Waiting {
   readonly bytes: number;
+  readonly owner: string | undefined;
   readonly resolve: () => void;
 }
 
 export class FrameBudget {
-  #freeBytes: number;
-  readonly #held = new Map<object, number>();
+  readonly #pool: BufferPool;
+  readonly #held = new Map<object, { readonly bytes: number; readonly account: BufferAccount }>();
   /** In FIFO order. */
   readonly #waiting = new Map<object, Waiting>();
 
-  /** @param bytesMax The budget. No frame may be larger. */
-  constructor(bytesMax: number = LONG_FRAMES_BYTES_MAX) {
-    this.#freeBytes = bytesMax;
+  constructor(bytesMax = Infinity, buffers?: BufferPool) {
+    this.#pool = new BufferPool(Math.min(bytesMax, LONG_FRAMES_BYTES_MAX), buffers);
   }
 
   /** Whether any connection is waiting for memory. */
@@ -47,35 +51,42 @@ export class FrameBudget {
    * Reserves memory for an incoming frame; 0 releases the previous reservation. Returns `undefined`
    * if reading can continue now, or a promise that resolves when it can or the connection is
    * closed.
+   *
+   * @param owner The connection's user, whose further frames wait while it exceeds its share.
    */
-  reserve(connection: object, bytes: number): Promise<void> | undefined {
-    const heldBytes = this.#held.get(connection) ?? 0;
+  reserve(connection: object, bytes: number, owner?: string): Promise<void> | undefined {
+    const heldBytes = this.#held.get(connection)?.bytes ?? 0;
     if (bytes === heldBytes) return undefined;
     if (heldBytes > 0) this.release(connection);
     if (bytes === 0) return undefined;
-    if (!this.hasWaiters && bytes <= this.#freeBytes) {
-      this.#grant(connection, bytes);
-      return undefined;
-    }
-    return new Promise((resolve) => this.#waiting.set(connection, { bytes, resolve }));
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#waiting.set(connection, { bytes, owner, resolve });
+    this.#admit();
+    return this.#held.has(connection) ? undefined : promise;
   }
 
   /** Releases a connection's reservation, or cancels its wait. */
   release(connection: object): void {
-    this.#freeBytes += this.#held.get(connection) ?? 0;
+    this.#held.get(connection)?.account.close();
     this.#held.delete(connection);
     this.#waiting.get(connection)?.resolve();
     this.#waiting.delete(connection);
-    for (const [next, { bytes, resolve }] of this.#waiting) {
-      if (bytes > this.#freeBytes) return;
-      this.#waiting.delete(next);
-      this.#grant(next, bytes);
-      resolve();
-    }
+    this.#admit();
   }
 
-  #grant(connection: object, bytes: number): void {
-    this.#freeBytes -= bytes;
-    this.#held.set(connection, bytes);
+  #admit(): void {
+    const pool = this.#pool;
+    for (const [connection, { bytes, owner, resolve }] of this.#waiting) {
+      if (owner !== undefined && pool.bytesOf(owner) > 0 && bytes > pool.availableTo(owner)) {
+        continue;
+      }
+      if (this.#held.size > 0 && bytes > pool.freeBytes) return;
+      const account = pool.open();
+      account.owner = owner ?? "";
+      account.set(bytes);
+      this.#waiting.delete(connection);
+      this.#held.set(connection, { bytes, account });
+      resolve();
+    }
   }
 }

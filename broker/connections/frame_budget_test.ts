@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { BufferPool } from "../listeners/buffer_pool.ts";
 import { FrameBudget } from "./frame_budget.ts";
 
 Deno.test("large frames wait in order when the memory budget is exhausted", async () => {
@@ -30,4 +31,17 @@ Deno.test("a closed connection releases its reservation or its place in the queu
   await forC;
   assert(budget.isHeldBy(c) && !budget.isHeldBy(b));
   assertEquals(budget.reserve(a, 30), undefined);
+});
+
+Deno.test("a user's further frames wait while it exceeds its share, and others pass them", () => {
+  const buffers = new BufferPool(1_000);
+  const budget = new FrameBudget(100, buffers);
+  const [first, second, other] = [{}, {}, {}];
+  budget.reserve(first, 50, "shop");
+  budget.reserve(second, 50, "shop");
+  budget.reserve(other, 40, "mail");
+  assertEquals([first, second, other].map((one) => budget.isHeldBy(one)), [true, false, true]);
+  assertEquals(buffers.bytes, 90);
+  budget.release(first);
+  assertEquals(budget.isHeldBy(second), true);
 });

@@ -9,12 +9,47 @@ import type { NodeId } from "../../raft/mod.ts";
 import {
   decodeFrame,
   encodeRelayClose,
+  encodeRelayCredit,
   encodeRelayHead,
   type RelayAddress,
 } from "../../wire/mod.ts";
 import { closeOnError } from "../clients/responses.ts";
-import type { ClientLink } from "../cluster/client_link.ts";
+import type { ClientLink, DeliveryCredit } from "../cluster/client_link.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";
+
+/** The credit that a client's node has granted. */
+class GrantedCredit implements DeliveryCredit {
+  bytes = 0;
+  readonly #request: (messageBytes: number) => void;
+  #nextGrant: PromiseWithResolvers<void> | undefined;
+
+  constructor(request: (messageBytes: number) => void) {
+    this.#request = request;
+  }
+
+  bytesFor(messageBytes: number): number {
+    return messageBytes <= this.bytes ? this.bytes : 0;
+  }
+
+  /** A grant for another shard's request also ends the wait, so the caller must check again. */
+  whenAvailable(messageBytes: number): Promise<void> {
+    if (messageBytes <= this.bytes) return Promise.resolve();
+    if (this.#nextGrant !== undefined) return this.#nextGrant.promise;
+    const { promise } = this.#nextGrant = Promise.withResolvers();
+    this.#request(messageBytes);
+    return promise;
+  }
+
+  /** The client's node has reserved the memory. */
+  reserve(): void {}
+
+  /** Replaces the remaining credit. */
+  grant(bytes: number): void {
+    this.bytes = bytes;
+    this.#nextGrant?.resolve();
+    this.#nextGrant = undefined;
+  }
+}
 
 /** A client connected to another node, which relays its frames. */
 class RelayedLink implements ClientLink {
@@ -23,6 +58,8 @@ class RelayedLink implements ClientLink {
   readonly isNode: boolean;
   tokenHash: string | undefined;
   closed = false;
+  /** Set by the first grant. Older nodes send none. */
+  credit: GrantedCredit | undefined;
   readonly #connections: RelayConnections;
   readonly #node: NodeId;
   readonly #connectionId: number;
@@ -63,14 +100,26 @@ class RelayedLink implements ClientLink {
     }
   }
 
+  grant(bytes: number): void {
+    if (this.closed) return;
+    this.credit ??= new GrantedCredit((messageBytes) => {
+      const address = { connectionId: this.#connectionId, toLeader: false };
+      const request = encodeRelayCredit(address, messageBytes);
+      if (!this.#connections.send(this.#node, [request])) this.#ended();
+    });
+    this.credit.grant(bytes);
+  }
+
   end(): void {
     this.closed = true;
+    this.credit?.grant(Infinity);
     this.setFlowControl(true);
   }
 
   send(head: Uint8Array, body?: Uint8Array): void {
     if (this.closed) return;
     const length = head.length + (body?.length ?? 0);
+    if (this.credit !== undefined) this.credit.bytes -= length;
     const address = { connectionId: this.#connectionId, toLeader: false };
     const parts = [encodeRelayHead(address, length), head];
     if (body !== undefined) parts.push(body);
@@ -82,6 +131,7 @@ class RelayedLink implements ClientLink {
   close(): void {
     if (this.closed) return;
     this.closed = true;
+    this.credit?.grant(Infinity);
     const address = { connectionId: this.#connectionId, toLeader: false };
     this.#connections.send(this.#node, [encodeRelayClose(address)]);
   }
@@ -104,6 +154,11 @@ export class IncomingRelay {
   /** Pauses or resumes deliveries to a relayed client. */
   setFlowControl(node: NodeId, { connectionId }: RelayAddress, canSend: boolean): void {
     this.#links.get(node)?.get(connectionId)?.setFlowControl(canSend);
+  }
+
+  /** Records the credit for a relayed client's deliveries. */
+  grant(node: NodeId, address: RelayAddress, bytes: number): void {
+    this.#link(node, address).grant(bytes);
   }
 
   /** Handles a relayed client's frame. A malformed one ends only that client's relay. */

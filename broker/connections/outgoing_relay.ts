@@ -8,12 +8,14 @@ import type { NodeId } from "../../raft/mod.ts";
 import {
   encodeRelayCapacity,
   encodeRelayClose,
+  encodeRelayCredit,
   encodeRelayHead,
   encodeRelayLogin,
   type Frame,
 } from "../../wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
+import { EXEMPT_BYTES } from "../listeners/buffer_pool.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";
 import { hasFeature } from "../../queue/mod.ts";
 
@@ -71,11 +73,15 @@ export class OutgoingRelay {
       this.#nodesOf.set(link, new Map());
     }
     const nodes = this.#nodesOf.get(link)!;
+    const isNewRoute = nodes.get(routeKey) !== to;
     // A starting node drops all frames, so resend the client's login with each request about a
     // node.
-    if (nodes.get(routeKey) !== to || routeKey < 0) {
+    if (isNewRoute || routeKey < 0) {
       if (!this.#sendLogin(link, id, to)) return false;
       nodes.set(routeKey, to);
+    }
+    if (isNewRoute && routeKey >= 0 && link.credit !== undefined) {
+      this.#sendCredit(id, to, EXEMPT_BYTES);
     }
     const { bytes } = frame;
     const address = { connectionId: id, toLeader: true, isNode: link.isNode === true };
@@ -83,6 +89,26 @@ export class OutgoingRelay {
     if (!this.#connections.send(to, [head, bytes])) return false;
     void this.#count(to, bytes.length);
     return true;
+  }
+
+  /** Grants a leader credit, as soon as the client may buffer a message of this size. */
+  async grant(to: NodeId, connectionId: number, messageBytes: number): Promise<void> {
+    const link = this.#linkOf.get(connectionId);
+    const credit = link?.credit;
+    if (link === undefined || credit === undefined) return;
+    while (!link.closed && this.#linkOf.has(connectionId)) {
+      const bytes = credit.bytesFor(messageBytes);
+      if (bytes > 0) {
+        credit.reserve(bytes);
+        return this.#sendCredit(connectionId, to, bytes);
+      }
+      await credit.whenAvailable(messageBytes);
+    }
+  }
+
+  #sendCredit(connectionId: number, to: NodeId, bytes: number): void {
+    if ((this.#levels.of(to) ?? 0) === 0) return;
+    this.#connections.send(to, [encodeRelayCredit({ connectionId, toLeader: true }, bytes)]);
   }
 
   /**

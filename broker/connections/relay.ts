@@ -9,6 +9,9 @@
  * A relay ends with the client's connection or with the peer stream. In the latter case frames may
  * have been lost, so the client's connection is closed, and the client reconnects and reattaches.
  *
+ * Deliveries need credit from the client's node, which has to buffer them. The leader requests more
+ * when it has used up a grant.
+ *
  * Thread 0 and the other threads of a node relay to each other in the same way.
  *
  * @module
@@ -19,6 +22,7 @@ import {
   decodeRelayAddress,
   type Frame,
   PeerFrameType,
+  relayedCredit,
   relayedFrame,
   relayedHasCapacity,
   relayedLogin,
@@ -50,13 +54,15 @@ export class Relays {
       case PeerFrameType.relayLogin:
         this.#incoming.login(from, decodeRelayAddress(payload), relayedLogin(payload));
         return true;
-      case PeerFrameType.relayRoom:
-        this.#incoming.setFlowControl(
-          from,
-          decodeRelayAddress(payload),
-          relayedHasCapacity(payload),
-        );
+      case PeerFrameType.relayRoom: {
+        const address = decodeRelayAddress(payload);
+        const bytes = relayedCredit(payload);
+        if (bytes === undefined) {
+          this.#incoming.setFlowControl(from, address, relayedHasCapacity(payload));
+        } else if (address.toLeader) this.#incoming.grant(from, address, bytes);
+        else void this.outgoing.grant(from, address.connectionId, bytes);
         return true;
+      }
       case PeerFrameType.relayClose: {
         const { connectionId, toLeader } = decodeRelayAddress(payload);
         if (toLeader) this.#incoming.end(from, connectionId);

@@ -16,7 +16,6 @@ import {
   rejectRequest,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { WAITING_BYTES_MAX } from "../common/config.ts";
 import {
   featureLevelMessage,
   rejectUnsupported,
@@ -122,7 +121,7 @@ export class RequestDispatcher {
   #serveLater(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
     const { length } = frame.bytes;
     // Limit the backlog: backpressure pauses direct clients meanwhile, but not relayed ones.
-    if (this.#waitingBytes > WAITING_BYTES_MAX.proposals) return rejectOverloaded(link, frame);
+    if (this.#waitingBytes > shard.proposalBytesMax) return rejectOverloaded(link, frame);
     this.#waitingBytes += length;
     shard.access.whenOpen(() => {
       this.#waitingBytes -= length;

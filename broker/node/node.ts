@@ -24,6 +24,7 @@ import { type Logger, silentLogger } from "../common/logger.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 import { version } from "../common/version.ts";
 import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
+import type { BufferPool } from "../listeners/buffer_pool.ts";
 import type { OpenPort, PortOptions } from "../listeners/ports.ts";
 import type { Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
@@ -441,6 +442,10 @@ class Node implements RunningNode {
     return this.#thread.logins.accepts(undefined);
   }
 
+  get buffers(): BufferPool {
+    return this.#thread.clients.buffers;
+  }
+
   get logins(): Logins {
     return this.#thread.logins;
   }
@@ -502,8 +507,12 @@ class Node implements RunningNode {
     return this.#thread.ports.measure();
   }
 
-  serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown> {
-    return this.#thread.clients.serve(stream, via);
+  serveClient(
+    stream: AcceptedStream,
+    via?: PortConnection,
+    buffers?: BufferPool,
+  ): Promise<unknown> {
+    return this.#thread.clients.serve(stream, via, buffers);
   }
 
   announceHttpPort(port: number): void {

@@ -12,7 +12,7 @@ import { decodePeerState, type Frame, PeerFrameType } from "../../wire/mod.ts";
 import type { Bootstrap } from "../cluster/bootstrap.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
-import type { NodeConfig } from "../common/config.ts";
+import { memoryLimitOf, type NodeConfig, peerBytesMax } from "../common/config.ts";
 import type { Logger } from "../common/logger.ts";
 import { advertisedAddress } from "../connections/advertise.ts";
 import type { Relays } from "../connections/relay.ts";
@@ -68,6 +68,7 @@ export class NodePeers {
         clientAddress: formatAddress(advertisedAddress(config, host.listen)),
         peerAddress: host.ownAddress,
         clock: () => this.#receivers.thread.clusterView.clusterClock.reading,
+        waitingBytesMax: peerBytesMax(memoryLimitOf(config, runtime)),
       },
       { ...runtime, dialer: peerDialer(config, runtime) },
       this.#events(),

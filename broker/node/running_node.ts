@@ -9,6 +9,7 @@ import type { AcceptedStream, Address } from "../../runtime/runtime.ts";
 import type { NodeStatus } from "../../wire/mod.ts";
 import type { ClientLogins, Logins } from "../connections/logins.ts";
 import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
+import type { BufferPool } from "../listeners/buffer_pool.ts";
 import type { OpenPort, PortOptions } from "../listeners/ports.ts";
 import type { MeasureRequest } from "../shard/shard_measures.ts";
 import type { ThreadMeasures } from "../threads/node_thread.ts";
@@ -27,6 +28,8 @@ export interface RunningNode {
   readonly peerAddress: Address;
   /** Whether authentication is off, as known to this node. */
   readonly isOpen: boolean;
+  /** The buffers that the ports of the first thread share. */
+  readonly buffers: BufferPool;
   /** Authenticates the clients of every port. */
   readonly logins: ClientLogins & Pick<Logins, "findKey" | "rejectSignature">;
   /**
@@ -55,8 +58,9 @@ export interface RunningNode {
    * Serves the client protocol over a stream. Resolves when the connection ends.
    *
    * @param via The connection that carries the stream; none for a client within this process.
+   * @param buffers The pool of that connection's port.
    */
-  serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown>;
+  serveClient(stream: AcceptedStream, via?: PortConnection, buffers?: BufferPool): Promise<unknown>;
   /**
    * Closes a session for a client within this process, which cannot do so once its token is
    * invalid. No permission is checked, so the id must never come from the network.

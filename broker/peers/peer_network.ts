@@ -55,6 +55,8 @@ export interface PeerIdentity {
   readonly peerAddress?: Address;
   /** The clock reading for pongs; absent if peers do not need it. */
   readonly clock?: () => PeerClock;
+  /** The backlog of a peer at which Raft messages are dropped. @default {WAITING_BYTES_MAX.peer} */
+  readonly waitingBytesMax?: number;
 }
 
 export interface PeerEvents {
@@ -335,7 +337,8 @@ export class PeerNetwork implements PeerConnections {
 
   sendRaft(to: NodeId, parts: readonly Uint8Array[]): boolean {
     const stream = this.#outgoing.get(to);
-    if (!stream?.connected || stream.waitingBytes > WAITING_BYTES_MAX.peer) return false;
+    const { waitingBytesMax = WAITING_BYTES_MAX.peer } = this.#identity;
+    if (!stream?.connected || stream.waitingBytes > waitingBytesMax) return false;
     stream.send(parts);
     return true;
   }

@@ -7,7 +7,7 @@
 import type { Reply } from "../../queue/mod.ts";
 import type { NodeId, Raft } from "../../raft/mod.ts";
 import { stampCommand } from "../../wire/mod.ts";
-import { WAITING_BYTES_MAX } from "../common/config.ts";
+import { DEFAULT_LIMITS } from "../common/config.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
 import { isGroupable, SettleGroup } from "./settle_group.ts";
@@ -41,6 +41,9 @@ export class Proposals {
   #isCongested = false;
   #capacityWaiters: (() => void)[] = [];
 
+  /** @param bytesMax The size at which the backlog is full. */
+  constructor(readonly bytesMax: number = DEFAULT_LIMITS.proposalBytesMax) {}
+
   /** Whether no proposal is waiting to enter the log. */
   get isEmpty(): boolean {
     return this.#waiting.length === 0 && this.#settles === undefined;
@@ -63,7 +66,7 @@ export class Proposals {
 
   /** Whether the backlog is so large that new proposals must be rejected. */
   get isFull(): boolean {
-    return this.#waitingBytes > WAITING_BYTES_MAX.proposals;
+    return this.#waitingBytes > this.bytesMax;
   }
 
   /** Resolves when Raft accepts proposals again. */

@@ -16,7 +16,13 @@ import {
   Journal,
   ShardStore,
 } from "../../storage/mod.ts";
-import { DEFAULT_TIMINGS, type NodeConfig, shardLimits, storageLimits } from "../common/config.ts";
+import {
+  DEFAULT_TIMINGS,
+  memoryLimitOf,
+  type NodeConfig,
+  shardLimits,
+  storageLimits,
+} from "../common/config.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
 import { newReplica, type ReplicaId } from "../common/replica_id.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
@@ -123,7 +129,13 @@ export class ReplicaOpener {
     }
     const timings = { ...DEFAULT_TIMINGS, ...this.#config.raft };
     try {
-      return new Shard(id, store, this.#host, timings, shardLimits(this.#config, sharing));
+      return new Shard(
+        id,
+        store,
+        this.#host,
+        timings,
+        shardLimits(this.#config, sharing, memoryLimitOf(this.#config, this.#runtime)),
+      );
     } catch (error) {
       await store.close();
       throw error;

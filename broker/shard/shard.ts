@@ -141,7 +141,7 @@ export class Shard implements RunningShard {
   readonly #snapshots: SnapshotManager;
   readonly #time: LogTime;
   readonly #deadlines: Deadlines;
-  readonly #proposals = new Proposals();
+  readonly #proposals: Proposals;
   readonly #commitDelay: CommitDelay;
   readonly #reads = new PendingReads();
   #scheduled = false;
@@ -175,6 +175,7 @@ export class Shard implements RunningShard {
     this.#deadlines = new Deadlines(this);
     this.#machine = openMachine(id, store.readState(), limits.machine);
     loadLiveSet(this, clock)?.then(() => this.#reclaim(), fail);
+    this.#proposals = new Proposals(limits.proposalBytesMax);
     this.#raft = openRaft(store, timings, limits, host.random);
     this.raftClock = new RaftClock(this.#raft, timings, host);
     this.leaderSearch = new LeaderSearch(this, this.#raft, host);
@@ -247,6 +248,11 @@ export class Shard implements RunningShard {
   }
 
   // Proposals and reads.
+
+  /** The most bytes of requests that may wait for this shard. */
+  get proposalBytesMax(): number {
+    return this.#proposals.bytesMax;
+  }
 
   propose(command: Uint8Array, done?: OutcomeCallback): void {
     if (this.#closed) return done?.({ kind: "notLeader", leader: 0 });

@@ -23,6 +23,7 @@ import {
 } from "../common/config.ts";
 import { DISK_CHECK_MS, DISK_IDLE_CHECK_MS, DiskSpace } from "../common/disk_space.ts";
 import { peerLoginOf } from "../common/peer_login.ts";
+import type { BufferMeasures } from "../listeners/buffer_pool.ts";
 import { Ports } from "../listeners/ports.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";
@@ -45,6 +46,9 @@ import { NodeMemory } from "../common/node_memory.ts";
 
 /** How often connections are checked for timeouts and invalid tokens. */
 const CONNECTION_CHECK_MS = 400;
+
+/** A thread's buffers hold at least this many messages of the maximum size. */
+const BUFFERED_MESSAGES_MIN = 4;
 
 /** The parts that differ between threads. */
 export interface ThreadHost extends
@@ -85,6 +89,7 @@ export interface ThreadHost extends
 export interface ThreadMeasures {
   /** The number of client connections. */
   readonly clients: number;
+  readonly buffers: BufferMeasures;
   readonly shards: readonly ShardMeasures[];
 }
 
@@ -221,10 +226,15 @@ export class NodeThread {
       queueOf: (shard, partitionId) => this.#queueOf(shard, partitionId),
     });
     this.#audit = audit;
-    // The first thread has the node's addresses and its HTTP port, so it gets half of the descriptors.
+    // The first thread has the node's addresses and its HTTP port, so it gets half of the
+    // descriptors and buffers.
     const share = threads === 1 ? 1 : thread === 0 ? 0.5 : 0.5 / (threads - 1);
     const descriptors = () => Math.ceil(connectionsMax(shardCount(), openFilesMax) * share);
     this.ports = new Ports({ nodeId, clock, log, descriptors });
+    const bufferBytes = Math.max(
+      Math.floor(memory.budgets.portBytes * share),
+      BUFFERED_MESSAGES_MIN * messageBytesMax,
+    );
     this.clients = new ClientListener({
       request: (link, frame) => audit.request(link, frame),
       closed: (link) => audit.closed(link),
@@ -242,6 +252,7 @@ export class NodeThread {
         };
       },
       ports: this.ports,
+      bufferBytes,
       clock,
       log,
       logins: this.logins,
@@ -280,7 +291,10 @@ export class NodeThread {
     this.rounds.every(CONNECTION_CHECK_MS, () => {
       first();
       this.clients.check();
-      for (const { clients } of this.runner.list()) clients.checkLogins();
+      for (const { clients } of this.runner.list()) {
+        clients.checkLogins();
+        clients.deliveries.extendWithheld();
+      }
     });
     this.rounds.every(PING_INTERVAL_MS, () => this.#host.peers.check());
   }
@@ -303,7 +317,7 @@ export class NodeThread {
 
   measure(request: MeasureRequest): ThreadMeasures {
     const shards = Array.from(this.runner.list(), (shard) => measure(shard, request));
-    return { clients: this.clients.count, shards };
+    return { clients: this.clients.count, buffers: this.clients.measureBuffers(), shards };
   }
 
   /** Handles a peer's node state. */

@@ -11,7 +11,7 @@ import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import type { PeerState } from "../../wire/mod.ts";
 import type { ClusterHello } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
-import type { NodeConfig } from "../common/config.ts";
+import { memoryLimitOf, type NodeConfig, peerBytesMax } from "../common/config.ts";
 import { silentLogger } from "../common/logger.ts";
 import { peerDialer, peerProofs } from "../peers/peer_dialer.ts";
 import { type PeerEvents, PeerNetwork } from "../peers/peer_network.ts";
@@ -50,7 +50,13 @@ export class ThreadPeers {
       return clusterId === hello.clusterId ? undefined : "It belongs to another cluster";
     };
     this.#own = new PeerNetwork(
-      { nodeId, thread, cluster: { hello, problemWith, adopt: () => {} }, clientAddress: "" },
+      {
+        nodeId,
+        thread,
+        cluster: { hello, problemWith, adopt: () => {} },
+        clientAddress: "",
+        waitingBytesMax: peerBytesMax(memoryLimitOf(config, runtime)),
+      },
       { ...runtime, dialer: peerDialer(config, runtime) },
       events,
       // Thread 0 connects to the same peers, and logs their events.

@@ -73,8 +73,7 @@ export const nodeSettings = {
   }),
   httpBufferBytes: sizeFlag({
     help: "Total memory for HTTP requests and responses. Raised to at least 16 times " +
-      "--message-bytes-max.",
-    default: "64MiB",
+      "--message-bytes-max. The default is 64MiB, or less with little memory.",
     minimum: 1 << 20,
     maximum: 2 ** 36,
   }),
@@ -87,8 +86,7 @@ export const nodeSettings = {
   }),
   amqpBufferBytes: sizeFlag({
     help: "Total memory for the buffers of AMQP connections. Raised to at least 16 times " +
-      "--message-bytes-max.",
-    default: "256MiB",
+      "--message-bytes-max. The default is 256MiB, or less with little memory.",
     minimum: 1 << 20,
     maximum: 2 ** 36,
   }),

@@ -81,7 +81,10 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.messageTooLarge]: [ExitCode.refused],
   [ErrorCode.invalidArgument]: [ExitCode.refused],
   [ErrorCode.limitReached]: [ExitCode.refused],
-  [ErrorCode.diskFull]: [ExitCode.refused, " (see the free space with: flowmq cluster status)"],
+  [ErrorCode.diskFull]: [
+    ExitCode.refused,
+    " (see disk space and memory with: flowmq cluster status)",
+  ],
   [ErrorCode.queueFull]: [ExitCode.refused],
   [ErrorCode.queueLocked]: [ExitCode.refused],
   [ErrorCode.queueNotEmpty]: [ExitCode.refused],

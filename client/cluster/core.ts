@@ -60,6 +60,11 @@ export class ClientCore {
   readonly tracing: Tracing | undefined;
   /** Set only with the `onBlocked` option. */
   readonly blocked: BlockedPublishers | undefined;
+  /**
+   * Shortens the timeout of publishes that wait for disk space or memory, for a port that holds a
+   * request meanwhile.
+   */
+  timeoutInShortage: ((timeoutMs: number) => number) | undefined;
   /** Set when `close()` is called: no worker starts after that. */
   isShuttingDown = false;
   /**

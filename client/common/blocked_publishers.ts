@@ -1,5 +1,5 @@
 /**
- * Tracks whether any publisher of a client waits for free disk space, for the `onBlocked` option.
+ * Tracks whether any publisher of a client waits for disk space or memory, for the `onBlocked` option.
  *
  * @module
  */

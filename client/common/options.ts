@@ -52,7 +52,7 @@ export interface ConnectOptions {
    */
   readonly telemetry?: Telemetry | undefined;
   /**
-   * Called with the `diskFull` error when publishes start to wait for free disk space, and with
+   * Called with the `diskFull` error when publishes start to wait for disk space or memory, and with
    * `undefined` when none waits any longer.
    */
   readonly onBlocked?: ((reason: Error | undefined) => void) | undefined;

@@ -201,7 +201,7 @@ export class PartitionProducer implements SessionMember {
     return this.#window.batches.length === 0 && this.#open === undefined;
   }
 
-  /** The broker's error, while messages wait for free disk space. */
+  /** The broker's error, while messages wait for disk space or memory. */
   get diskRejection(): FlowMQError | undefined {
     const { rejection } = this.#backoff;
     return rejection?.code === ErrorCode.diskFull && !this.isIdle ? rejection : undefined;
@@ -462,19 +462,22 @@ export class PartitionProducer implements SessionMember {
   }
 
   /** Fails batches that have timed out. Runs ten times per second. */
-  sweep(nowMs: number): void {
+  sweep(nowMs: number, timeoutInShortage?: (timeoutMs: number) => number): void {
     // Close the open batch: it has the deadline of its first message, so later messages would time
     // out too early in it.
     this.#seal();
     this.#failBehindFullQueue();
-    const late = this.#window.batches.filter((one) => !one.isAbandoned && one.deadlineMs <= nowMs);
+    const shorten = this.diskRejection && timeoutInShortage;
+    const timeoutOf = ({ timeoutMs }: Batch): number => shorten?.(timeoutMs) ?? timeoutMs;
+    const deadlineOf = (one: Batch): number => one.deadlineMs - (one.timeoutMs - timeoutOf(one));
+    const late = this.#window.batches.filter((one) => !one.isAbandoned && deadlineOf(one) <= nowMs);
     if (late.length === 0) return;
     const rejectedFrom = this.#window.rejectedFrom;
     const isInDoubt = this.#window.batches.indexOf(late[0]!) < rejectedFrom;
     // If rejected batches are being retried right now, wait briefly for the response, which gives a
     // definite outcome.
     const awaitsRetry = this.#backoff.rejection !== undefined &&
-      late.every(({ deadlineMs }) => nowMs - deadlineMs < clientLimits.stallMs);
+      late.every((one) => nowMs - deadlineOf(one) < clientLimits.stallMs);
     if (isInDoubt && awaitsRetry) return;
     for (const batch of late) batch.isAbandoned = true;
     this.#window.renumberFrom(rejectedFrom);
@@ -488,7 +491,7 @@ export class PartitionProducer implements SessionMember {
       const cause = this.session.lastError;
       this.#reportFailure(
         batch,
-        this.#backoff.timeoutError(what, batch.timeoutMs, { maybeApplied, cause }),
+        this.#backoff.timeoutError(what, timeoutOf(batch), { maybeApplied, cause }),
       );
     }
   }

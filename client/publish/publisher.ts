@@ -323,9 +323,11 @@ export class Publisher implements ProducerEvents, ClientPart {
       }
     }
     this.#sweepHeldBack(nowMs);
-    for (const producer of [...this.#producers]) producer.sweep(nowMs);
+    for (const producer of [...this.#producers]) {
+      producer.sweep(nowMs, this.#core.timeoutInShortage);
+    }
     for (const producer of [...this.#retired]) {
-      producer.sweep(nowMs);
+      producer.sweep(nowMs, this.#core.timeoutInShortage);
       if (producer.isIdle) this.#retired.delete(producer);
     }
     this.#resumeAfterRepartition();

@@ -1,6 +1,6 @@
 /**
- * A producer's backoff after a temporary rejection: the disk or the queue is full, the queue is
- * growing, or the broker is overloaded.
+ * A producer's backoff after a temporary rejection: the disk, the memory or the queue is full, the
+ * queue is growing, or the broker is overloaded.
  *
  * The delay grows with each retry. If a message times out in the meantime, its error reports the
  * rejection.
@@ -87,7 +87,7 @@ export function isTemporaryRejection(error: FlowMQError): boolean {
   return error.code === ErrorCode.overloaded || isCapacityError(error);
 }
 
-/** Whether the disk or the queue is full, or the queue is growing. An operator can act on these. */
+/** Whether something is full, or the queue is growing. An operator can act on these. */
 function isCapacityError({ code }: FlowMQError): boolean {
   return code === ErrorCode.diskFull || code === ErrorCode.queueFull ||
     code === ErrorCode.queueGrowing;

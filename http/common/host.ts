@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
+import type { BufferPool, Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
 import type { Client } from "../../client/mod.ts";
 import { type Feature, hasFeature } from "../../queue/format/feature_level.ts";
 import type { AcceptedStream, Clock } from "../../runtime/runtime.ts";
@@ -115,6 +115,7 @@ export interface ConnectionMemory {
   /** See `HttpRequest.hold()`. */
   hold(bytes: number): void;
   owner: string;
+  readonly pool: BufferPool;
 }
 
 /**

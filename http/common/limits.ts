@@ -17,6 +17,8 @@ export const httpLimits = {
   waitMsMax: 50_000,
   /** The default timeout for cluster requests. */
   timeoutMsDefault: 10_000,
+  /** How long a publish waits for disk space or memory, unless it raises its timeout. */
+  shortageMsMax: 1_000,
   /** The maximum timeout that a request can set. */
   timeoutMsMax: 300_000,
   /** The default deduplication window of an `Idempotency-Key`. */
@@ -24,7 +26,7 @@ export const httpLimits = {
   /** The maximum total size of the request line and the headers. */
   headBytesMax: 128 * 1024,
   headersMax: 256,
-  /** The default of `--http-buffer-bytes`: the memory for all requests and responses. */
+  /** The highest default of `--http-buffer-bytes`: the memory for all requests and responses. */
   bufferBytesDefault: 64 * 1024 * 1024,
   /**
    * The most unconfirmed messages of one bulk publish. At this number, the port applies

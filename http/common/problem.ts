@@ -103,7 +103,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
 };
 
 /** The `Retry-After` value for 429 and 503, in seconds. */
-const RETRY_AFTER_S = 1;
+export const RETRY_AFTER_S = 1;
 
 /** An invalid request. The error message is returned to the caller. */
 export class RequestError extends Error {

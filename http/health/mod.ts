@@ -56,7 +56,7 @@ const ENDPOINTS: { readonly [path: string]: Endpoint } = {
     const facts = { status: node.status(), clusterId: node.clusterId, threads };
     return metricsResponse(request, [
       ...nodeMetrics({ ...facts, isRestricted }),
-      ...portMetrics(node.measurePorts(), host.stats),
+      ...portMetrics(node.measurePorts(), threads, host.stats),
     ]);
   },
 

@@ -4,17 +4,23 @@
  * @module
  */
 
-import type { PortMeasures } from "../../broker/mod.ts";
+import type { BufferMeasures, PortMeasures } from "../../broker/mod.ts";
 import { type Rejection, REJECTIONS } from "../common/limit_error.ts";
 import type { AmqpStats, HttpStats } from "../common/stats.ts";
 import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 
-export function portMetrics(ports: readonly PortMeasures[], http: HttpStats): Metric[] {
+export function portMetrics(
+  ports: readonly PortMeasures[],
+  threads: readonly { readonly buffers: BufferMeasures }[],
+  http: HttpStats,
+): Metric[] {
   const byState = (countsOf: (port: PortMeasures) => PortMeasures["rejected"]): Sample[] =>
     ports.flatMap((port) => [
       { value: countsOf(port).anonymous, labels: { port: port.name, state: "anonymous" } },
       { value: countsOf(port).loggedIn, labels: { port: port.name, state: "logged_in" } },
     ]);
+  const buffered = (what: keyof BufferMeasures): number =>
+    threads.reduce((sum, { buffers }) => sum + buffers[what], 0);
   const limits = ports.map(({ name, capacity }) => ({ value: capacity, labels: { port: name } }));
   const responses = Array.from(http.responses, ([code, value]) => ({ value, labels: { code } }));
   const rejections = (Object.keys(REJECTIONS) as Rejection[])
@@ -27,6 +33,12 @@ export function portMetrics(ports: readonly PortMeasures[], http: HttpStats): Me
       "counter",
       "Connections refused or evicted at the limit",
       byState((port) => port.rejected),
+    ),
+    gauge("buffered_bytes", "Memory held by the connections of all ports", buffered("bytes")),
+    gauge(
+      "buffered_bytes_limit",
+      "Memory limit for the connections of all ports",
+      buffered("bytesMax"),
     ),
     labeled("http_requests_total", "counter", "HTTP requests by status code", responses),
     labeled("http_rejections_total", "counter", "HTTP requests rejected at a limit", rejections),

@@ -43,7 +43,7 @@ export function socketHandler({ node }: HttpHost): Handler {
         if (connection.owner !== undefined) memory.owner = connection.owner;
         memory.hold(bytes);
       });
-      await node.serveClient(socket, connection);
+      await node.serveClient(socket, connection, memory.pool);
       // Wait one turn of the event loop so that the close frame is sent. Waiting for the write
       // itself could hang on a client that does not read.
       await batchWithOtherRequests();

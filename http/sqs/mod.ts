@@ -8,6 +8,7 @@
  */
 
 import type { Handler, HttpHost, HttpRequest, Sender } from "../common/host.ts";
+import { RETRY_AFTER_S } from "../common/problem.ts";
 import { pathOf } from "../common/host.ts";
 import { readBytes } from "../common/body.ts";
 import { callerOf, signerOf } from "./protocol/caller.ts";
@@ -61,7 +62,9 @@ async function handleRequest(
 
 function sqsErrorResponse(error: SqsError, request: HttpRequest): Response {
   const write = jsonActionOf(request) === undefined ? xmlError : jsonError;
-  return write(error, crypto.randomUUID());
+  const response = write(error, crypto.randomUUID());
+  if (error.status === 503) response.headers.set("retry-after", `${RETRY_AFTER_S}`);
+  return response;
 }
 
 function knownAction(name: string | null, service: string = "sqs"): ActionName {

@@ -1,10 +1,11 @@
 /**
  * Limits the memory that the requests of the HTTP port hold together. Bytes count from when they arrive or are produced
- * until they are released.
+ * until they are released. The limit is lower while other ports hold the node's buffers.
  *
  * @module
  */
 
+import type { BufferAccount, BufferPool } from "../../broker/mod.ts";
 import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { LimitError } from "../common/limit_error.ts";
@@ -42,24 +43,29 @@ const ANONYMOUS = "";
 
 /** The memory of one port. */
 export class MemoryLimit {
-  readonly bytesMax: number;
+  /** Also holds the unsent frames of WebSockets. */
+  readonly pool: BufferPool;
   /** When a large upload last got its memory, on the monotonic clock. */
   uploadAdmittedAtMs = -Infinity;
   readonly #clock: Clock;
   readonly #accounts = new FairShare<MemoryAccount>();
 
-  constructor(bytesMax: number, clock: Clock) {
-    this.bytesMax = bytesMax;
+  constructor(pool: BufferPool, clock: Clock) {
+    this.pool = pool;
     this.#clock = clock;
   }
 
   get bytes(): number {
-    return this.#accounts.total;
+    return this.pool.bytes;
+  }
+
+  get bytesMax(): number {
+    return this.pool.bytesMax;
   }
 
   /** Whether optional memory, such as a larger read buffer, would leave half of the limit free. */
   hasSpare(bytes: number): boolean {
-    return this.#accounts.total + bytes <= this.bytesMax / 2;
+    return this.pool.freeBytes - bytes >= this.bytesMax / 2;
   }
 
   /** @param evict Aborts the holder, which must then release its memory. */
@@ -77,7 +83,8 @@ export class MemoryLimit {
     const accounts = this.#accounts;
     const { owner } = account;
     const growth = bytes - (account.bytes > EXEMPT_BYTES ? account.bytes : 0);
-    const bytesMax = claim === "begun response" ? this.bytesMax * OVERDRAFT : this.bytesMax;
+    const limit = accounts.total + this.pool.freeBytes;
+    const bytesMax = claim === "begun response" ? limit * OVERDRAFT : limit;
     const isUpload = claim === "upload" || claim === "patient upload";
     const reserved = isUpload ? bytesMax * UPLOAD_RESERVE : 0;
     const canEvict = (other: MemoryAccount) =>
@@ -99,6 +106,8 @@ export class MemoryLimit {
     if (isUpload && growth > 0) this.uploadAdmittedAtMs = this.#clock.monotonic();
     if (bytes > EXEMPT_BYTES) accounts.set(account, owner, bytes);
     else accounts.delete(account);
+    account.pooled.owner = owner;
+    account.pooled.set(bytes > EXEMPT_BYTES ? bytes : 0);
     return true;
   }
 
@@ -117,6 +126,7 @@ export class MemoryAccount implements Holder {
   isResponding = false;
   readonly evict: (error: LimitError) => void;
   readonly #limit: MemoryLimit;
+  #pooled: BufferAccount | undefined;
   #owner = ANONYMOUS;
   #bytes = 0;
   #isClosed = false;
@@ -128,6 +138,16 @@ export class MemoryAccount implements Holder {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The pool of the port. */
+  get pool(): BufferPool {
+    return this.#limit.pool;
+  }
+
+  /** Its account in that pool, which small requests never need. */
+  get pooled(): BufferAccount {
+    return this.#pooled ??= this.pool.open();
   }
 
   get owner(): string {

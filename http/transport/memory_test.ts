@@ -1,11 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
+import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { MemoryLimit } from "./memory.ts";
 
 const MIB = 1 << 20;
 
 function setUp() {
-  const memory = new MemoryLimit(64 * MIB, { ...denoClock, monotonic: () => 0 });
+  const memory = new MemoryLimit(new BufferPool(64 * MIB), { ...denoClock, monotonic: () => 0 });
   const evicted: string[] = [];
   const open = (owner: string) => Object.assign(memory.open(() => evicted.push(owner)), { owner });
   return { evicted, open };

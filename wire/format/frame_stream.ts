@@ -73,6 +73,7 @@ const bigPartBytes = 32 * 1024;
 export class FrameWriter {
   readonly #sink: FrameSink;
   readonly #onFailed: ((error: unknown) => void) | undefined;
+  readonly #onWritten: ((bytes: number) => void) | undefined;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #takenBytes = 0;
@@ -89,8 +90,14 @@ export class FrameWriter {
    * The writer must have exclusive use of `sink`.
    *
    * @param onFailed Called once when a write fails. Later sends are dropped.
+   * @param onWritten Called after each write, with the bytes that the stream has accepted.
    */
-  constructor(sink: FrameSink, onFailed?: (error: unknown) => void) {
+  constructor(
+    sink: FrameSink,
+    onFailed?: (error: unknown) => void,
+    onWritten?: (bytes: number) => void,
+  ) {
+    this.#onWritten = onWritten;
     this.#sink = sink;
     this.#onFailed = onFailed;
   }
@@ -150,6 +157,7 @@ export class FrameWriter {
           at += count;
           this.#waitingBytes -= count;
           this.#takenBytes += count;
+          this.#onWritten?.(count);
         }
         while (this.#flushWaiters.length > 0) {
           if (this.#flushWaiters[0]!.takenBytes > this.#takenBytes) break;

@@ -6,12 +6,15 @@
  * 10 u8 × 6 reserved, 0
  * 16 relayFrame: a complete client frame; relayLogin: the SHA-256 of the client's token, in hex;
  *    relayRoom: u8 1 if the client can accept more deliveries, else 0
+ * 17 relayRoom, optional: u32 bytes of credit. To the leader, a grant; back, a request for one
  * ```
+ *
+ * Before 0.5.0, nodes ignore the credit. A leader requests credit only after a first grant.
  *
  * @module
  */
 
-import { concatBytes, readU64, writeU64 } from "../format/bytes.ts";
+import { concatBytes, readU32, readU64, writeU32, writeU64 } from "../format/bytes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
 import { newBytes } from "../format/new_bytes.ts";
@@ -52,6 +55,13 @@ export function encodeRelayCapacity(connectionId: number, hasCapacity: boolean):
   const address = { connectionId, toLeader: true };
   const flag = Uint8Array.of(hasCapacity ? 1 : 0);
   return concatBytes([encodeRelay(PeerFrameType.relayRoom, address, flag.length), flag]);
+}
+
+/** Encodes a grant of credit for deliveries, or in the direction of the client a request for one. */
+export function encodeRelayCredit(address: RelayAddress, bytes: number): Uint8Array {
+  const credit = Uint8Array.of(1, 0, 0, 0, 0);
+  writeU32(credit, 1, bytes);
+  return concatBytes([encodeRelay(PeerFrameType.relayRoom, address, credit.length), credit]);
 }
 
 /** Encodes the frame that ends the relay of a client's connection. */
@@ -97,6 +107,11 @@ export function relayedFrame(payload: Uint8Array): Uint8Array {
  */
 export function relayedHasCapacity(payload: Uint8Array): boolean {
   return payload[headBytes] === 1;
+}
+
+/** The bytes of credit that a relayRoom payload grants or requests, if any. */
+export function relayedCredit(payload: Uint8Array): number | undefined {
+  return payload.length < headBytes + 5 ? undefined : readU32(payload, headBytes + 1);
 }
 
 /**

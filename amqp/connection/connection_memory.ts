@@ -1,0 +1,96 @@
+/**
+ * Keeps the buffers of one AMQP connection within its share of those of the node.
+ *
+ * A delivery is admitted when it arrives from the cluster. Until it is passed to the socket, it can
+ * still be returned to its queue, so that buffer may exceed the share while the client keeps up.
+ *
+ * @module
+ */
+
+import type { BufferAccount } from "../../broker/mod.ts";
+import type { DeliveryMemory } from "../common/context.ts";
+import { amqpLimits } from "./limits.ts";
+import type { Output } from "./output.ts";
+
+/** The multiple of the share for buffered deliveries, and for publishes that wait for the cluster. */
+const TRANSIENT_FACTOR = 8;
+
+/** The multiple for unsent bytes: one buffer is written while the next one fills. */
+const UNSENT_FACTOR = 2;
+
+/** Buffered deliveries are reported in steps of this size, because that is too slow for each. */
+const STEP_BYTES = 16 * 1024;
+
+export class ConnectionMemory implements DeliveryMemory {
+  /** Deliveries pause above this many unsent bytes. */
+  unsentBytesMax: number = amqpLimits.congestedBytes;
+  readonly #account: BufferAccount;
+  readonly #output: Output;
+  #inboundBytes = 0;
+  #bufferedBytes = 0;
+  /** The size of the buffered deliveries at the last report. */
+  #reportedBytes = 0;
+  /** Up to this size, they need no further check before the next report. */
+  #admittedBytes = 0;
+
+  constructor(account: BufferAccount, output: Output) {
+    this.#account = account;
+    this.#output = output;
+  }
+
+  get shareBytes(): number {
+    return Math.min(this.#account.shareBytes(TRANSIENT_FACTOR), amqpLimits.bufferedBytesMax);
+  }
+
+  get isOverShare(): boolean {
+    return this.#bufferedBytes > 0 && this.#outboundBytes > this.#account.shareBytes();
+  }
+
+  /** Reading pauses above this many received bytes that wait for the cluster. */
+  get heldBytesMax(): number {
+    return Math.min(this.#account.shareBytes(TRANSIENT_FACTOR), amqpLimits.heldBytesMax);
+  }
+
+  get #outboundBytes(): number {
+    return this.#bufferedBytes + this.#output.unsentBytes;
+  }
+
+  admits(bytes: number): boolean {
+    if (this.#bufferedBytes + bytes <= this.#admittedBytes) return true;
+    if (this.#bufferedBytes > amqpLimits.bufferedBytesMax) return false;
+    const capacity = this.#account.capacityFor(bytes, this.#outboundBytes, TRANSIENT_FACTOR);
+    this.#admittedBytes = this.#bufferedBytes + Math.min(capacity, STEP_BYTES);
+    return capacity > 0;
+  }
+
+  whenAdmitted(bytes: number): Promise<void> {
+    return this.#account.when(() => this.admits(bytes));
+  }
+
+  add(bytes: number): void {
+    this.#bufferedBytes += bytes;
+    if (Math.abs(this.#bufferedBytes - this.#reportedBytes) > STEP_BYTES) this.#report();
+  }
+
+  /** @param inboundBytes The memory of received messages and of channels. */
+  update(owner: string, inboundBytes: number): void {
+    this.#account.owner = owner;
+    this.#inboundBytes = inboundBytes;
+    this.#report();
+    const { scarceBytes, congestedBytes } = amqpLimits;
+    this.unsentBytesMax = Math.max(
+      scarceBytes,
+      Math.min(this.#account.shareBytes(UNSENT_FACTOR), congestedBytes),
+    );
+  }
+
+  close(): void {
+    this.#account.close();
+  }
+
+  #report(): void {
+    this.#reportedBytes = this.#bufferedBytes;
+    this.#admittedBytes = 0;
+    this.#account.set(this.#inboundBytes + this.#outboundBytes);
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The memory for the buffers of connections, which the client, HTTP and AMQP ports share.
+ *
+ * Each port has a pool within that of the node, and each connection an account. Shares shrink with
+ * the free memory: a user may hold three times what is free, so three quarters if it is alone, and a
+ * connection gets a fraction of what its user may still add. The connections that hold most
+ * therefore wait first, and nothing is taken from them.
+ *
+ * @module
+ */
+
+import { FairShare, type Holder } from "../../runtime/fair_share.ts";
+import { soon } from "../../runtime/soon.ts";
+
+/**
+ * A connection may always hold this much, so consumers of small messages never wait for those of
+ * large ones. The connection limit bounds the total.
+ */
+export const EXEMPT_BYTES: number = 16 * 1024;
+
+/** A user may hold this multiple of the free memory. */
+const OWNER_FACTOR = 3;
+
+/** A connection's share is this fraction of what its user may still add. */
+const CONNECTION_FRACTION = 1 / 32;
+
+/** The size of a pool, for metrics. */
+export interface BufferMeasures {
+  readonly bytes: number;
+  readonly bytesMax: number;
+}
+
+interface Waiter {
+  readonly account: BufferAccount;
+  readonly isAdmitted: () => boolean;
+  readonly resolve: () => void;
+}
+
+export class BufferPool implements BufferMeasures {
+  #bytesMax: number;
+  readonly #parent: BufferPool | undefined;
+  readonly #accounts = new FairShare<BufferAccount>();
+  /** Oldest first. All pools of a node use the same set. */
+  readonly #waiters: Set<Waiter>;
+  #isWakeScheduled = false;
+
+  constructor(bytesMax: number, parent?: BufferPool) {
+    this.#bytesMax = bytesMax;
+    this.#parent = parent;
+    this.#waiters = parent === undefined ? new Set() : parent.#waiters;
+  }
+
+  get bytes(): number {
+    return this.#accounts.total;
+  }
+
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  /** Negative above the limit. */
+  get freeBytes(): number {
+    return Math.min(this.#bytesMax - this.bytes, this.#parent?.freeBytes ?? Infinity);
+  }
+
+  /** Creates the pool of a port. This pool grows to its size, so that a port's setting takes effect. */
+  forPort(bytesMax: number): BufferPool {
+    this.#bytesMax = Math.max(this.#bytesMax, bytesMax);
+    return new BufferPool(bytesMax, this);
+  }
+
+  open(): BufferAccount {
+    return new BufferAccount(this);
+  }
+
+  bytesOf(owner: string): number {
+    return this.#accounts.totalOf(owner);
+  }
+
+  /** How many bytes an owner may add. */
+  availableTo(owner: string): number {
+    const freeBytes = this.#bytesMax - this.bytes;
+    const bytes = (OWNER_FACTOR * freeBytes - this.bytesOf(owner)) / (OWNER_FACTOR + 1);
+    return Math.min(bytes, this.#parent?.availableTo(owner) ?? Infinity);
+  }
+
+  /** For {@linkcode BufferAccount}. */
+  record(account: BufferAccount, bytes: number): void {
+    const before = this.bytes;
+    if (bytes > 0) this.#accounts.set(account, account.owner, bytes);
+    else this.#accounts.delete(account);
+    if (this.#parent !== undefined) this.#parent.record(account, bytes);
+    else if (this.bytes < before) this.wake();
+  }
+
+  /** For {@linkcode BufferAccount}. */
+  waitFor(account: BufferAccount, isAdmitted: () => boolean): Promise<void> {
+    if (account.isClosed || isAdmitted()) return Promise.resolve();
+    return new Promise((resolve) => this.#waiters.add({ account, isAdmitted, resolve }));
+  }
+
+  /** Ends the waits that are over, once for all changes of the running code. */
+  wake(): void {
+    if (this.#waiters.size === 0 || this.#isWakeScheduled) return;
+    this.#isWakeScheduled = true;
+    soon(() => {
+      this.#isWakeScheduled = false;
+      for (const waiter of this.#waiters) {
+        if (!waiter.account.isClosed && !waiter.isAdmitted()) continue;
+        this.#waiters.delete(waiter);
+        waiter.resolve();
+      }
+    });
+  }
+}
+
+/** The buffers of one connection. */
+export class BufferAccount implements Holder {
+  /** Pools evict nothing. */
+  readonly waitingSinceMs = undefined;
+  /** The user, or in a cluster without users the host. */
+  owner = "";
+  readonly #pool: BufferPool;
+  #bytes = 0;
+  #isClosed = false;
+
+  constructor(pool: BufferPool) {
+    this.#pool = pool;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Records all that the connection holds, whether or not it was admitted. */
+  set(bytes: number): void {
+    if (bytes === this.#bytes || this.#isClosed) return;
+    this.#pool.record(this, this.#bytes = bytes);
+  }
+
+  /**
+   * How many bytes the connection may buffer now.
+   *
+   * @param factor Above 1 for bytes that can be taken back, or that the cluster will free.
+   */
+  shareBytes(factor = 1): number {
+    const bytes = this.#pool.availableTo(this.owner) * CONNECTION_FRACTION * factor;
+    return Math.max(EXEMPT_BYTES, Math.floor(bytes));
+  }
+
+  /**
+   * How many bytes may be added to `heldBytes`; 0 if a message of `bytes` must wait. A message that
+   * exceeds the share is admitted alone, if it fits into that of the user.
+   */
+  capacityFor(bytes: number, heldBytes: number, factor = 1): number {
+    const capacity = this.shareBytes(factor) - heldBytes;
+    if (bytes <= capacity) return capacity;
+    if (heldBytes > EXEMPT_BYTES) return 0;
+    const pool = this.#pool;
+    // An empty pool admits any message, or one that is larger than the pool would wait forever.
+    const isEmpty = pool.bytes === 0 && pool.freeBytes === pool.bytesMax;
+    return isEmpty || bytes <= pool.availableTo(this.owner) ? bytes : 0;
+  }
+
+  /** Resolves when `isAdmitted()` holds after memory was freed, or the account is closed. */
+  when(isAdmitted: () => boolean): Promise<void> {
+    return this.#pool.waitFor(this, isAdmitted);
+  }
+
+  /** Releases everything, and counts nothing from now on. */
+  close(): void {
+    this.set(0);
+    this.#isClosed = true;
+    this.#pool.wake();
+  }
+}

@@ -1,0 +1,202 @@
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { once } from "node:events";
+import type { PortConnection, RunningNode } from "../../broker/mod.ts";
+import { type Client, connect } from "../../mod.ts";
+import { localDialer } from "../../runtime/local_streams.ts";
+import type { ByteStream } from "../../runtime/runtime.ts";
+import { until } from "../waiting.ts";
+import { AmqpCluster } from "./amqp_cluster.ts";
+import { HttpNode } from "./http_port.ts";
+import { RawAmqp } from "./raw_amqp.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+/** Leaves 1 MiB for the buffers. */
+const SMALL_NODE = { memoryLimitBytes: 8 << 20, messageBytesMax: 64 << 10 };
+const BODY = new Uint8Array(60_000);
+
+function publishLarge(client: Client, queue: string, count: number, body = BODY): Promise<unknown> {
+  return client.queue(queue).publishBatch(new Array(count).fill({ body }));
+}
+
+/** Connects a user, whose node cannot write to it from `stall()` until `resume()`. */
+async function connectAs(cluster: TestCluster, node: RunningNode, owner: string) {
+  let gate: PromiseWithResolvers<void> | undefined;
+  const via = { owner, logIn: () => undefined } as unknown as PortConnection;
+  const serve = (stream: ByteStream): void => {
+    const write = async (bytes: Uint8Array): Promise<number> => {
+      if (bytes.length >= BODY.length) await gate?.promise;
+      return await stream.write(bytes);
+    };
+    void node.serveClient({ ...stream, write }, via);
+  };
+  const runtime = { ...cluster.portRuntime, dialer: localDialer(owner, serve) };
+  return {
+    client: await connect("127.0.0.1:7400", { runtime, pingTimeoutMs: 60_000 }),
+    stall: () => void (gate = Promise.withResolvers()),
+    resume: () => gate?.resolve(),
+  };
+}
+
+for (const nodes of [1, 3]) {
+  const where = nodes === 1 ? "the leader" : "a follower";
+  Deno.test(`slow consumers on ${where} stay within their user's buffers, and lose no attempt`, async () => {
+    await using cluster = await TestCluster.start(nodes, SMALL_NODE);
+    cluster.ignoreStalls();
+    const node = cluster.nodes.get(await cluster.leader() % nodes + 1)!;
+    await using client = await cluster.connect();
+    await publishLarge(client, "large", 100);
+    const slow = await Promise.all(
+      Array.from({ length: 20 }, () => connectAs(cluster, node, "shop")),
+    );
+    for (const one of slow) one.stall();
+    const consumers = await Promise.all(
+      slow.map(({ client }) => client.queue("large").consume({ prefetch: 5, leaseMs: 60_000 })),
+    );
+    await until("all are leased", async () => (await client.queue("large").info()).leased === 100);
+    await until("the buffers fill", () => node.buffers.bytes > 600_000);
+    await cluster.advance(1_000);
+    assert(node.buffers.bytes < 0.8 * node.buffers.bytesMax, `${node.buffers.bytes}`);
+
+    // Small messages of the same user, and large ones of another, are still delivered.
+    await using same = (await connectAs(cluster, node, "shop")).client;
+    await using other = (await connectAs(cluster, node, "mail")).client;
+    await publishLarge(client, "small", 300, new Uint8Array(100));
+    await publishLarge(client, "mail", 5);
+    const drain = (one: Client, queue: string) =>
+      cluster.advanceDuring(one.queue(queue).work(() => {}, { drain: true, concurrency: 100 }));
+    assertEquals((await drain(same, "small")).acked, 300);
+    assertEquals((await drain(other, "mail")).acked, 5);
+
+    await publishLarge(client, "withheld", 1);
+    const withheld = await same.queue("withheld").consume({ leaseMs: 1_500 });
+    await cluster.advance(3_000);
+    assertEquals((await client.queue("withheld").info()).leased, 1);
+
+    const counts: number[] = [];
+    const loops = [...consumers, withheld].map(async (consumer) => {
+      for await (const delivery of consumer) {
+        counts.push(delivery.deliveryCount);
+        await delivery.ack();
+      }
+    });
+    for (const one of slow) one.resume();
+    await until(
+      "all are delivered",
+      async () => (await cluster.advance(100), counts.length === 101),
+    );
+    assertEquals(new Set(counts), new Set([1]));
+    await Promise.all([...consumers, withheld].map((consumer) => consumer.close()));
+    await Promise.all([...loops, ...slow.map(({ client }) => client.close())]);
+  });
+}
+
+Deno.test("AMQP consumers that do not read stay within the buffers, and are not disconnected", async () => {
+  await using amqp = await AmqpCluster.start(1, { memoryLimitBytes: 128 << 20 }, {
+    timeouts: { checkMs: 50 },
+  });
+  const { buffers } = amqp.cluster.nodes.get(1)!;
+  const server = amqp.servers.get(1)!;
+  await using client = await amqp.cluster.connect();
+  const count = 60;
+  await publishLarge(client, "large", count, new Uint8Array(1_000_000));
+  const workers = await Promise.all(Array.from({ length: 20 }, () => RawAmqp.open(server.address)));
+  using sockets = new DisposableStack();
+  for (const worker of workers) sockets.use(worker);
+  const consume = {
+    kind: "basic.consume",
+    queue: "large",
+    consumerTag: "c",
+    noLocal: false,
+    noAck: true,
+    exclusive: false,
+    noWait: true,
+    arguments: new Map(),
+  } as const;
+  for (const worker of workers) await worker.send(1, consume);
+  await until("the sockets are congested", () => server.measure().bufferedBytes > 4e6);
+  await amqp.cluster.advance(2_000);
+  assert(buffers.bytes <= buffers.bytesMax, `${buffers.bytes}`);
+  assert((await client.queue("large").info()).ready > 0);
+
+  const healthy = await amqp.channel();
+  await client.queue("small").publish("a");
+  await new Promise((resolve) => healthy.consume("small", resolve));
+
+  let received = 0;
+  const reading = workers.map(async (worker) => {
+    for (let method; (method = await worker.next()) !== undefined; received++) {
+      assert(method.kind === "basic.deliver" && !method.redelivered, method.kind);
+    }
+  });
+  const ended = Promise.allSettled(reading);
+  await until("all are delivered", () => received === count);
+  assertEquals(server.measure().errors.size, 0);
+  sockets.dispose();
+  await ended;
+});
+
+/** Publishes to the queue `large` until it has reached its share of memory. */
+async function fillMemory(cluster: TestCluster, client: Client): Promise<void> {
+  await client.createQueue("large", { order: "key" });
+  for (let i = 0, size = 512; size >= 1; i++) {
+    const messages = Array.from({ length: size }, (_, j) => ({ body: "a", key: `${i}/${j}` }));
+    const published = client.queue("large").publishBatch(messages, { timeoutMs: 200 });
+    await cluster.advanceDuring(published).catch(() => size /= 8);
+  }
+}
+
+/** More messages than fit into what `fillMemory()` leaves. */
+const EXCESS = 200;
+
+Deno.test("only the AMQP connection that publishes to a queue without memory is blocked, and it can still consume", async () => {
+  await using amqp = await AmqpCluster.start(1, { memoryLimitBytes: 4 << 20 });
+  await using client = await amqp.cluster.connect();
+  await client.createQueue("small");
+  await fillMemory(amqp.cluster, client);
+  const [blocked, other] = [await amqp.connect(), await amqp.connect()];
+  const events: string[] = [];
+  other.on("blocked", (reason) => events.push(reason));
+  const publishing = await blocked.createConfirmChannel();
+  const isBlocked = once(blocked, "blocked");
+  for (let i = 0; i < EXCESS; i++) publishing.sendToQueue("large", Buffer.from("a"));
+  assertMatch((await amqp.cluster.advanceDuring(isBlocked))[0], /"large" .* share of memory/);
+
+  const otherChannel = await other.createConfirmChannel();
+  otherChannel.sendToQueue("small", Buffer.from("b"));
+  await amqp.cluster.advanceDuring(otherChannel.waitForConfirms());
+
+  const isUnblocked = once(blocked, "unblocked");
+  const consuming = await blocked.createChannel();
+  await consuming.consume("large", (message) => message && consuming.ack(message));
+  await amqp.cluster.advanceDuring(Promise.all([isUnblocked, publishing.waitForConfirms()]));
+  await consuming.close();
+  assertEquals(events, []);
+});
+
+Deno.test("HTTP and SQS report a memory shortage after a second, and serve other queues meanwhile", async () => {
+  await using node = await HttpNode.start({ memoryLimitBytes: 4 << 20 });
+  const { cluster } = node;
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("small");
+  await fillMemory(cluster, client);
+  const startMs = cluster.now();
+  const rejected = Promise.all([
+    node.ask("POST /v1/queues/large/messages?key=k", { body: "a" }),
+    node.ask("POST /", {
+      headers: {
+        "x-amz-target": "AmazonSQS.SendMessage",
+        "content-type": "application/x-amz-json-1.0",
+      },
+      body: { QueueUrl: `${node.url}/000000000000/large`, MessageBody: "a", MessageGroupId: "g" },
+    }),
+  ]);
+  assertEquals((await node.ask("POST /v1/queues/small/messages", { body: "b" })).status, 201);
+  for (const response of await rejected) {
+    const text = await response.text();
+    assertEquals([response.status, response.headers.get("retry-after")], [503, "1"], text);
+    assertMatch(text, /within 1000 ms.*share of memory/);
+  }
+  assert(cluster.now() - startMs < 10_000);
+});
