@@ -69,10 +69,14 @@ export class CopyLimitReconciler extends Reconciler<number> {
   rejection(partitionId: number): string | undefined {
     if (!this.appliesTo(partitionId)) return undefined;
     const identity = this.shard.machine.identity(partitionId)!;
-    const bytesMax = this.shard.machine.catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
+    const { catalog } = this.shard.machine;
+    const ownMax = catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
       Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
+    const policy = identity.isTopic && catalog?.policies.topicLimit(identity.queueName);
+    const bytesMax = Math.min(ownMax, policy?.limits.maxBytes ?? Infinity);
     const bytes = this.#estimate(identity, bytesMax) + (this.#proposed.get(partitionId) ?? 0);
-    return bytes < bytesMax ? undefined : fullMessage(identity, bytes, bytesMax);
+    if (bytes < bytesMax) return undefined;
+    return fullMessage(identity, bytes, bytesMax, bytesMax < ownMax ? policy!.name : undefined);
   }
 
   protected override tasks(): Iterable<number> {
@@ -163,10 +167,14 @@ function fullMessage(
   { queueName, isTopic }: PartitionIdentity,
   bytes: number,
   max: number,
+  policy: string | undefined,
 ): string {
   const topic = topicNameOf(queueName);
+  const raise = policy === undefined
+    ? `raise it with: flowmq topic edit ${topic} --max-pending-bytes SIZE`
+    : `raise the maxBytes limit of policy "${policy}"`;
   const [subject, otherFix] = isTopic
-    ? [`Topic "${topic}"`, `raise it with: flowmq topic edit ${topic} --max-pending-bytes SIZE`]
+    ? [`Topic "${topic}"`, raise]
     : [`Queue "${queueName}"`, "free disk space"];
   return `${subject} is full: copies that wait for full or slow queues keep ` +
     `${formatBytes(Math.round(bytes))} on disk, and the limit is ${formatBytes(max)}. Consume or ` +

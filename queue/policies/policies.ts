@@ -50,6 +50,8 @@ export class Policies {
   readonly #rows = new Map<string, Row>();
   /** By the length and then the text of the part of a pattern before its first `*`. */
   readonly #byPrefix = new Map<number, Map<string, Set<Row>>>();
+  /** Caches `topicLimit`, which every publish to a topic needs. */
+  readonly #topicLimits = new Map<string, Policy | undefined>();
   #exceedingCount = 0;
 
   /** @param entries Lists the queues and topics of the catalog. */
@@ -70,6 +72,22 @@ export class Policies {
   /** The policies that cover a name, most specific first. */
   of(name: string): Policy[] {
     return this.#rowsOf(name).map(({ policy }) => policy);
+  }
+
+  /**
+   * The policy with the lowest `maxBytes` limit for a topic, which caps its `maxPendingBytes`. That
+   * only makes publishers wait, so it also applies to existing topics.
+   */
+  topicLimit(name: string): Policy | undefined {
+    if (this.#rows.size === 0) return undefined;
+    if (!this.#topicLimits.has(name)) {
+      const limiting = this.of(name).filter(({ limits }) => limits.maxBytes !== undefined);
+      this.#topicLimits.set(
+        name,
+        limiting.sort((a, b) => a.limits.maxBytes! - b.limits.maxBytes!)[0],
+      );
+    }
+    return this.#topicLimits.get(name);
   }
 
   /** A policy with its counts. */
@@ -105,6 +123,7 @@ export class Policies {
     const row = this.#rows.get(name);
     if (row === undefined) return { kind: "policy", changed: false };
     this.#rows.delete(name);
+    this.#topicLimits.clear();
     this.#exceedingCount -= row.exceeding.size;
     const prefix = prefixOf(row.policy);
     const ofLength = this.#byPrefix.get(prefix.length)!;
@@ -119,6 +138,7 @@ export class Policies {
   restore(policy: Policy): void {
     const row = this.#count(policy);
     this.#rows.set(policy.name, row);
+    this.#topicLimits.clear();
     this.#exceedingCount += row.exceeding.size;
     const prefix = prefixOf(policy);
     const ofLength = this.#byPrefix.get(prefix.length) ?? new Map<string, Set<Row>>();
@@ -128,6 +148,7 @@ export class Policies {
 
   /** Records that a name was added to the catalog (1) or removed from it (-1). */
   countEntry(name: string, change: 1 | -1): void {
+    this.#topicLimits.delete(name);
     for (const row of this.#rowsOf(name)) row.queues += change;
   }
 

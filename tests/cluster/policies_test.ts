@@ -78,6 +78,23 @@ Deno.test("a dead letter waits while a policy forbids its queue, and the error n
   assertEquals((await client.queue("jobs.dead").info()).ready, 1);
 });
 
+Deno.test("a limit on maxBytes caps the pending bytes of an existing topic", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.topics.create("shop.events", { maxPendingBytes: 1 << 30 });
+  await client.createQueue("slow", { maxMessages: 1 });
+  const topic = client.topic("shop.events");
+  await topic.subscribe("slow");
+  for (let at = 0; at < 8; at++) await topic.publish("x".repeat(60_000));
+  const backpressure = async () => (await topic.info()).backpressure;
+  assertEquals(await backpressure(), undefined);
+  await client.policies.set("shop", { pattern: "shop.*", limits: { maxBytes: 100_000 } });
+  await until("the topic is full", async () => !!await cluster.advanceDuring(backpressure()));
+  assertMatch((await backpressure())!, /raise the maxBytes limit of policy "shop"/);
+  await client.policies.delete("shop");
+  assertEquals(await backpressure(), undefined);
+});
+
 Deno.test("policies.set() rejects a misspelled field, and accepts its own result", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
