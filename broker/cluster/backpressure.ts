@@ -113,6 +113,11 @@ export class Backpressure {
     this.#host.memory.pendingBytes += bytes;
   }
 
+  /** Why a restore must stop, if it has exceeded the budget. */
+  restoreRefusal(): string | undefined {
+    return arrivalRefusal(this.#host, 0);
+  }
+
   /** Why a client's command must be rejected for lack of memory or of rows in a table, if it must. */
   refusalOf(command: Command): string | undefined {
     const { memory } = this.#shard.machine;
@@ -182,6 +187,24 @@ export function tableRefusal(use: TableUse | undefined): string | undefined {
   if (used >= capacity || own < fairShare(used, capacity)) return undefined;
   return `${owner} has reached its share of the shard's ${rows}: it has ${own}, and ${used} of ` +
     `${capacity} are in use. Retry when it has fewer`;
+}
+
+/**
+ * Why another `bytes` of a partition that is moved or restored do not fit, if they do not. Shares do
+ * not apply, because a backup of a full cluster must fit into one of the same size.
+ */
+export function arrivalRefusal(
+  { memory, capacity }: Pick<ShardHost, "memory" | "capacity">,
+  bytes: number,
+): string | undefined {
+  const { node, stateBytesMax } = capacity.smallestMemory;
+  if (stateBytesMax === Infinity) return undefined;
+  const usedBytes = memory.measureState();
+  if (usedBytes + bytes <= stateBytesMax) return undefined;
+  const what = bytes === 0 ? "the restored queues" : `another ${formatBytes(bytes)}`;
+  const use = `${formatBytes(usedBytes)} of the ${formatBytes(stateBytesMax)}`;
+  return `There is no memory for ${what}: queues use ${use} that node ${node} has for them. ` +
+    "Free some, or raise --memory-limit";
 }
 
 function memoryFull(problem: string, fix: string): Shortage {

@@ -28,6 +28,7 @@ import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Reconciler } from "./reconciler.ts";
 import { packMessages, packResults, packState } from "./packed_partition.ts";
+import { arrivalRefusal } from "../cluster/backpressure.ts";
 
 /** The maximum number of messages per round of copying. */
 const ROUND_COUNT_MAX = 4_096;
@@ -83,23 +84,26 @@ export class MoveReconciler extends Reconciler<number> {
   }
 
   #begin(partition: number, term: AbortSignal): Move {
-    const checkDiskSpace = () => this.#checkDiskSpace(partition);
+    const checkCapacity = () => this.#checkCapacity(partition);
     const onProgress = () => this.clearFailure(partition);
-    const move = new Move(partition, this.shard, this.host, checkDiskSpace, onProgress, term);
+    const move = new Move(partition, this.shard, this.host, checkCapacity, onProgress, term);
     this.#moves.set(partition, move);
     return move;
   }
 
   /**
-   * Throws unless the remaining messages, plus those of moves that began earlier, fit on every
-   * node's disk. Otherwise several moves could stall halfway.
+   * Throws unless the remaining messages and a copy of the state, plus those of moves that began earlier, fit on every
+   * node. Otherwise several moves could stall halfway.
    */
-  #checkDiskSpace(partitionId: number): void {
-    let bytes = 0;
+  #checkCapacity(partitionId: number): void {
+    let [bytes, memoryBytes] = [0, 0];
     for (const [id, { leftBytes }] of this.#moves) {
       bytes += leftBytes;
+      memoryBytes += this.shard.machine.memory.bytesOf(id);
       if (id === partitionId) break;
     }
+    const refusal = arrivalRefusal(this.host, memoryBytes);
+    if (refusal !== undefined) throw new Error(refusal);
     const { nodeId, disk, capacity } = this.host;
     const full = [
       ...disk.writableBytes < bytes ? [nodeId] : [],
@@ -126,7 +130,7 @@ class Move {
    * wait for them again.
    */
   readonly #stuck = new WeakSet<TransferLane>();
-  readonly #checkDiskSpace: () => void;
+  readonly #checkCapacity: () => void;
   readonly #onProgress: () => void;
   readonly #term: AbortSignal;
   /**
@@ -143,7 +147,7 @@ class Move {
     partitionId: number,
     shard: RunningShard,
     { client, clock }: ShardHost,
-    checkDiskSpace: () => void,
+    checkCapacity: () => void,
     onProgress: () => void,
     term: AbortSignal,
   ) {
@@ -152,7 +156,7 @@ class Move {
     this.#client = client;
     this.#clock = clock;
     this.beganMs = clock.monotonic();
-    this.#checkDiskSpace = checkDiskSpace;
+    this.#checkCapacity = checkCapacity;
     this.#onProgress = onProgress;
     this.#term = term;
   }
@@ -201,7 +205,7 @@ class Move {
       // Find the stuck outbox lanes now, so that they do not delay the move while the partition is
       // closed.
       await this.#awaitOutbox();
-      do this.#checkDiskSpace(); while (!await this.#copy());
+      do this.#checkCapacity(); while (!await this.#copy());
       // An empty partition has copied nothing, so check that the new shard accepts it before
       // closing it.
       if (this.#copiedTo === 0) await this.#probeTarget();

@@ -25,7 +25,7 @@ import {
   type UsedIds,
 } from "../../wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { rejectOutcome, rejectOverloaded, rejectShortage } from "../clients/responses.ts";
+import { rejectOutcome, rejectOverloaded } from "../clients/responses.ts";
 import { firstIds } from "../restore/first_ids.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
 import { changeUsers } from "./access_requests.ts";
@@ -197,14 +197,13 @@ function restorePartition(
   if (result !== "fits") {
     return call.reject("invalidArgument", `Cannot restore this partition: ${result.problem}`);
   }
-  // Restored messages stay on disk, but the parts of the state are kept in memory.
-  const bytes = command.kind === "arriveState" ? arrival.length : 0;
-  const shortage = shard.backpressure.memoryShortage(command.partitionId, bytes);
-  if (shortage !== undefined) return rejectShortage(link, frame, shortage);
   shard.propose(arrival, (outcome) => {
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     const { reply } = outcome;
     if (reply.kind !== "arriving") return call.rejectWithReply(reply);
+    // The size of a part in memory is known only now. The client aborts the restore, which frees it.
+    const refusal = shard.backpressure.restoreRefusal();
+    if (refusal !== undefined) return call.reject("limitReached", refusal);
     if (reply.isThere) shard.flow.arrived(shard.machine, commandPartitionId(arrival));
     const { copiedTo, parts, isThere } = reply;
     call.respond({ kind: "arrivingReply", copiedTo, parts, isThere });

@@ -59,10 +59,10 @@ export class Arrival {
     this.#shard = shard;
   }
 
-  /** It keeps the parts, and the partition that is built from them. */
+  /** Excludes the parts that it keeps. They use the memory that is reserved for a second copy. */
   get memoryBytes(): number {
     return this.#batches.memoryBytes + this.results.memoryBytes +
-      2 * (this.#partition?.memoryBytes ?? 0);
+      (this.#partition?.memoryBytes ?? 0);
   }
 
   get partCount(): number {

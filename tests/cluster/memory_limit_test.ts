@@ -142,3 +142,17 @@ Deno.test("one queue cannot fill the table of schedules", async () => {
   await add("large", 0);
   await add("small", 0);
 });
+
+Deno.test("a move waits until there is memory for a copy of the partition", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards: 2 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const { partitions: [partition] } = await client.createQueue("large", { order: "key" });
+  await fill(cluster, keyed(client, "large"));
+  const queue = client.queue("large");
+  const moved = queue.move({ shards: [1 - partition!.shard], timeoutMs: 60_000 });
+  await cluster.advance(2_000);
+  assertStringIncludes(JSON.stringify(await queue.info()), "There is no memory for another");
+  await queue.purge();
+  assertEquals((await cluster.advanceDuring(moved)).length, 1);
+});

@@ -47,7 +47,7 @@ function backupOf(shards: readonly RunningShard[]): SavedCluster {
 }
 
 /** Starts a node whose shards can be inspected. */
-async function startNode(shards: number) {
+async function startNode(shards: number, memoryLimitBytes = Infinity) {
   const inside: RunningShard[] = [];
   let applied = () => {};
   const observer = {
@@ -56,7 +56,7 @@ async function startNode(shards: number) {
     durable: () => {},
     applied: () => applied(),
   };
-  const cluster = await TestCluster.start(1, { shards, observer });
+  const cluster = await TestCluster.start(1, { shards, observer, memoryLimitBytes });
   /** Calls `capture` right after the entry that grows the outbox, before any transfer can leave. */
   function whenOutboxGrows<T>(count: number, capture: () => T): Promise<T> {
     const size = inside[0]!.machine.outbox.size + count;
@@ -538,4 +538,27 @@ Deno.test("a restore keeps auto-delete queues, and skips temporary and half-dele
   assertEquals(plan.queues.map(({ name }) => name), ["auto"]);
   await consumeOne();
   await assertRejects(() => client.queue("auto").info(), Error, "not found");
+});
+
+Deno.test("a backup of a node with full memory fits a node of that size, and a smaller one says why not", async () => {
+  const { cluster, inside } = await startNode(1, 8 << 20);
+  await using _ = cluster;
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { order: "key" });
+  let count = 0;
+  for (let isStored = true; isStored; count += isStored ? 100 : 0) {
+    const batch = Array.from({ length: 100 }, (_, i) => ({ body: "a", key: `${count + i}` }));
+    const published = client.queue("jobs").publishBatch(batch, { timeoutMs: 1_000 });
+    isStored = await cluster.advanceDuring(published.then(() => true, () => false));
+  }
+
+  await using same = await TestCluster.start(1, { memoryLimitBytes: 8 << 20 });
+  await using restored = await same.connect();
+  await restoreInto(restored, backupOf(inside));
+  assertEquals((await restored.queue("jobs").info()).ready, count);
+
+  await using small = await TestCluster.start(1, { memoryLimitBytes: 2 << 20 });
+  await using refused = await small.connect();
+  await assertRejects(() => restoreInto(refused, backupOf(inside)), Error, "raise --memory-limit");
 });

@@ -192,8 +192,9 @@ export interface NodeStatus {
   readonly memoryLimitBytes?: number;
   /** Whether the process is close to that limit. */
   readonly isMemoryLow?: boolean;
-  /** The memory that queues use on this node, and the cluster's budget for it. */
+  /** The estimated memory that queues use on this node. */
   readonly stateBytes?: number;
+  /** The memory that queues may use: the lowest budget of any node. */
   readonly stateBytesMax?: number;
   /** Free disk space, or `null` if unknown. */
   readonly diskFreeBytes: number | null;
