@@ -54,6 +54,8 @@ export interface ClusterSettings {
   readonly limits: Partial<ShardLimits>;
   /** Disk space kept free. @default {a few messages} */
   readonly diskReserveBytes?: number;
+  /** @default {1 GiB} */
+  readonly memoryLimitBytes?: number;
   /** Whether clients and nodes must authenticate. @default {false} */
   readonly isSecured?: boolean;
   /** Whether a checker reads every replica's log out of order. @default {false} */
@@ -98,6 +100,8 @@ export class SimulatedNode {
   isForgetful = false;
   /** Its disk was rolled back to an older state. */
   isRolledBack = false;
+  /** Its process has reached its memory limit. */
+  isMemoryFull = false;
   /** Its removal has been requested. */
   isLeaving = false;
   /** It has exited because it was removed from the cluster. */
@@ -208,6 +212,7 @@ export class SimulatedNode {
     this.#refusedWrites = this.disk.counts.fullErrors;
     const process = this.machine.spawn(`node ${this.id}`, random.fork());
     this.#process = process;
+    const { memoryLimitBytes = 2 ** 30 } = settings;
     const runtime: NodeRuntime = {
       clock: process.clock,
       dialer: network.dialer(process),
@@ -216,7 +221,8 @@ export class SimulatedNode {
       listen: (address) => network.listen(process, address),
       files: this.disk,
       processId: this.#incarnations,
-      memoryBytes: () => 0,
+      memoryBytes: () => this.isMemoryFull ? memoryLimitBytes : 0,
+      memoryBytesMax: memoryLimitBytes,
       giveBackMemory: () => world.counters.add("memory: released by an idle node"),
       startThread: () => startThread(process, (port) => runShardThread(port, runtime, observer)),
     };

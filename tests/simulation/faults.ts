@@ -168,6 +168,19 @@ const FAULTS: Record<string, Fault> = {
     }
   },
 
+  fillMemory(nemesis) {
+    const { cluster, random } = nemesis;
+    for (const node of random.chance(0.3) ? cluster.nodes : [nemesis.pickNode()]) {
+      nemesis.note(`the memory of node ${node.id} gets full`, "fault: full memory");
+      node.isMemoryFull = true;
+      nemesis.noteRoom();
+      nemesis.later(nemesis.outageMs(), () => {
+        node.isMemoryFull = false;
+        nemesis.noteRoom();
+      });
+    }
+  },
+
   replaceDisk(nemesis) {
     const node = nemesis.unreliableNode();
     if (node === undefined) return;
@@ -288,6 +301,7 @@ export class Nemesis {
         continue;
       }
       node.resume();
+      node.isMemoryFull = false;
       node.disk.capacityBytes = Infinity;
       node.disk.syncMsMax = 2;
       node.disk.failSyncs(0);
@@ -351,10 +365,12 @@ export class Nemesis {
     });
   }
 
-  /** Updates `world.roomSinceMs`, the time since which no disk has been full. */
+  /** Updates `world.roomSinceMs`, the time since which no disk or memory has been full. */
   noteRoom(): void {
     const { world, nodes } = this.cluster;
-    const hasRoom = nodes.every(({ disk }) => disk.capacityBytes === Infinity);
+    const hasRoom = nodes.every(({ disk, isMemoryFull }) =>
+      disk.capacityBytes === Infinity && !isMemoryFull
+    );
     if (!hasRoom) world.roomSinceMs = Infinity;
     else if (world.roomSinceMs === Infinity) world.roomSinceMs = world.nowMs;
   }

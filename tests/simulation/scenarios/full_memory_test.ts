@@ -1,0 +1,50 @@
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { ScenarioHarness } from "./harness.ts";
+
+Deno.test("a flood of keys stays within every node's budget across failovers, and then drains", async () => {
+  const stage = new ScenarioHarness(1, { shards: 2, memoryLimitBytes: 8 << 20 });
+  await stage.start();
+  const { cluster } = stage;
+  const { client } = await stage.connect(cluster.nodes, { name: "client" });
+  for (const name of ["a", "b"]) await stage.wait(client.createQueue(name, { order: "key" }));
+  await stage.wait(client.createQueue("calm"));
+  let confirmed = 0;
+  const errors: string[] = [];
+  for (let round = 0; errors.length < 4; round++) {
+    if (round % 20 === 19) cluster.leaders[0]?.kill();
+    for (const node of cluster.nodes) node.start();
+    const batch = Array.from(
+      { length: 100 },
+      (_, i) => ({ body: `${round}/${i}`, key: `${round}/${i}` }),
+    );
+    const published = client.queue(round % 2 === 0 ? "a" : "b").publishBatch(batch, {
+      timeoutMs: 5_000,
+    });
+    await stage.wait(published.then(() => confirmed += 100, ({ message }) => errors.push(message)));
+    for (const { running } of cluster.nodes) {
+      const { stateBytes = 0, stateBytesMax = Infinity } = running?.status() ?? {};
+      assert(stateBytes <= stateBytesMax, `${stateBytes} of ${stateBytesMax}`);
+    }
+  }
+  for (const error of errors) assertMatch(error, /has reached its share of memory/);
+  await stage.wait(client.queue("calm").publish("calm"));
+
+  for (const node of cluster.nodes) node.losePower();
+  for (const node of cluster.nodes) node.start();
+  let acked = 0;
+  for (const name of ["a", "b"]) {
+    const consuming = async () => {
+      for await (
+        const batch of client.queue(name).consume({ drain: true, prefetch: 500 }).batches(500)
+      ) {
+        await batch.ack();
+        acked += batch.length;
+      }
+    };
+    await stage.wait(consuming());
+  }
+  assertEquals(acked, confirmed);
+  await stage.wait(client.queue("a").publish("again", { key: "again" }));
+  await stage.wait(client.close());
+  await stage.end();
+});
