@@ -40,14 +40,16 @@ interface Measurement {
 export class CopyLimitReconciler extends Reconciler<number> {
   protected override readonly failureMessage = "Failed to measure pending copies; retrying";
   protected override readonly tasksMax = 1;
-  /** An edit of a queue replaces its identity, and so starts afresh. */
-  #measurements = new WeakMap<PartitionIdentity, Measurement>();
+  /** By partition. */
+  readonly #measurements = new Map<number, Measurement>();
+  /** At this many measurements, those of deleted partitions are dropped. */
+  #pruneAt = 0;
   /** By partition: the bytes of the proposals that are not applied yet. */
   readonly #proposed = new Map<number, number>();
   readonly #due = new Set<number>();
 
   override setLeading(leading: boolean): void {
-    this.#measurements = new WeakMap();
+    this.#measurements.clear();
     this.#due.clear();
     super.setLeading(leading);
   }
@@ -67,14 +69,17 @@ export class CopyLimitReconciler extends Reconciler<number> {
 
   /** Why a partition must reject messages; `undefined` if it is within its limit. */
   rejection(partitionId: number): string | undefined {
-    if (!this.appliesTo(partitionId)) return undefined;
+    // A partition that is frozen for a move has no counts, and rejects messages anyway.
+    const stats = this.appliesTo(partitionId) && this.shard.machine.stats(partitionId);
+    if (!stats) return undefined;
     const identity = this.shard.machine.identity(partitionId)!;
     const { catalog } = this.shard.machine;
     const ownMax = catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
       Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
     const policy = identity.isTopic && catalog?.policies.topicLimit(identity.queueName);
     const bytesMax = Math.min(ownMax, policy?.limits.maxBytes ?? Infinity);
-    const bytes = this.#estimate(identity, bytesMax) + (this.#proposed.get(partitionId) ?? 0);
+    const bytes = this.#estimate(identity, stats.bytesPublished, bytesMax) +
+      (this.#proposed.get(partitionId) ?? 0);
     if (bytes < bytesMax) return undefined;
     return fullMessage(identity, bytes, bytesMax, bytesMax < ownMax ? policy!.name : undefined);
   }
@@ -86,14 +91,15 @@ export class CopyLimitReconciler extends Reconciler<number> {
   protected override async execute(partitionId: number, term: AbortSignal): Promise<void> {
     this.#due.delete(partitionId);
     const { machine, store: { segments } } = this.shard;
-    const identity = machine.identity(partitionId);
-    if (identity === undefined) return;
+    const partition = machine.partition(partitionId);
+    if (partition === undefined) return;
+    const { identity } = partition;
     const { clock } = this.host;
     const startMs = clock.monotonic();
     const copies = this.#countOf(identity);
     const { bytesPublished } = machine.stats(partitionId)!;
     const transfers = this.#transfersOf(identity);
-    const parts = partsWithCopies(machine.partition(partitionId)!.capture(), transfers);
+    const parts = partsWithCopies(partition.capture(), transfers);
     const slices = new Slices(clock);
     const live = await gatherLiveSet(parts, slices);
     let bytes = 0;
@@ -104,17 +110,17 @@ export class CopyLimitReconciler extends Reconciler<number> {
     if (term.aborted) return;
     const nextAtMs = startMs + PAUSE_FACTOR * (clock.monotonic() - startMs);
     this.#due.delete(partitionId);
-    this.#measurements.set(identity, { bytes, copies, bytesPublished, nextAtMs });
+    this.#measurements.set(partitionId, { bytes, copies, bytesPublished, nextAtMs });
   }
 
   /** An upper bound for the bytes, except before the first measurement of a term. */
-  #estimate(identity: PartitionIdentity, bytesMax: number): number {
-    const { bytesPublished } = this.shard.machine.stats(identity.id)!;
+  #estimate(identity: PartitionIdentity, bytesPublished: number, bytesMax: number): number {
     const copies = this.#countOf(identity);
-    let last = this.#measurements.get(identity);
+    let last = this.#measurements.get(identity.id);
+    if (last === undefined && this.#measurements.size >= this.#pruneAt) this.#prune();
     if (last === undefined || copies === 0) {
       last = { bytes: 0, copies: 0, bytesPublished, nextAtMs: 0 };
-      this.#measurements.set(identity, last);
+      this.#measurements.set(identity.id, last);
     }
     const added = bytesPublished - last.bytesPublished;
     const isUnmeasured = added === 0 && copies > last.copies;
@@ -124,6 +130,13 @@ export class CopyLimitReconciler extends Reconciler<number> {
       this.check();
     }
     return last.bytes + added;
+  }
+
+  #prune(): void {
+    for (const id of this.#measurements.keys()) {
+      if (!this.appliesTo(id)) this.#measurements.delete(id);
+    }
+    this.#pruneAt = 2 * this.#measurements.size;
   }
 
   /** The pending copies. The outbox does not record which queue a copy of `feeds` is from. */

@@ -98,6 +98,8 @@ export function estimateLiveBytes(segment: ArchivedSegment, live: IndexSet): num
   if (sparse) return bytes * count / records;
   let liveBytes = 0;
   for (const { nextIndex, position, endIndex, endPosition } of places.ranges(lastIndex, bytes)) {
+    // The newest segment may have grown since it was described.
+    if (nextIndex > lastIndex) break;
     const share = live.countIn(nextIndex, endIndex) / (endIndex - nextIndex);
     liveBytes += share * (endPosition - position);
   }

@@ -151,3 +151,30 @@ Deno.test("messages that a blocked subscriber does not match leave the byte limi
   for (let at = 0; at < 40; at++) await cluster.advanceDuring(topic.publish("x".repeat(100_000)));
   assertEquals((await topic.info()).pendingCopies, 1);
 });
+
+Deno.test("the byte limit holds while all copies of a topic are in the outbox", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  await using client = await cluster.connect();
+  await subscribe(client, "slow", 1);
+  await client.topics.edit("events", { maxPendingBytes: 500_000 });
+  const topic = client.topic("events");
+  for (let at = 0; (await topic.info()).backpressure === undefined; at++) {
+    assert(at < 8, "The limit was not reached");
+    await topic.publish("x".repeat(100_000));
+  }
+});
+
+Deno.test("a queue with feeds applies backpressure before its copies fill the disk", async () => {
+  // With this reserve on a disk of 64 GiB, the limit is at its minimum of 4 MiB.
+  await using cluster = await TestCluster.start(1, { shards: 1, diskReserveBytes: 52 * 2 ** 30 });
+  await using client = await cluster.connect();
+  await client.createQueue("slow", { maxMessages: 1 });
+  await client.createQueue("source", { feeds: [{ queue: "slow" }], feedsOnly: true });
+  const publish = (queue: string) =>
+    cluster.advanceDuring(client.queue(queue).publish("x".repeat(900_000), { timeoutMs: 500 }));
+  const flood = async () => {
+    for (let at = 0; at < 8; at++) await publish("source");
+  };
+  await assertRejects(flood, Error, 'Queue "source" is full: copies');
+  await publish("other");
+});
