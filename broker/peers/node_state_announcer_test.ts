@@ -44,6 +44,7 @@ Deno.test("a peer is notified that a disk has recovered, regardless of its backl
   );
   const disk = { isLow: true, writableBytes: Infinity };
   const announcer = new NodeStateAnnouncer({
+    memory: { isLow: false, budgets: { portBytes: Infinity, stateBytes: Infinity } },
     members: membersOf(1, 2),
     disk,
     clusterClock: { clockMs: 1 },
