@@ -37,7 +37,7 @@ export interface DeliveryMemory {
   readonly isOverShare: boolean;
   /** Whether it may buffer another message. */
   admits(bytes: number): boolean;
-  /** Resolves when it may, or the socket has closed. */
+  /** Resolves when memory is reserved for such a message, or the socket has closed. */
   whenAdmitted(bytes: number): Promise<void>;
   /** Accounts for buffered bytes. A negative number releases them. */
   add(bytes: number): void;

@@ -32,6 +32,9 @@ export class ConnectionMemory implements DeliveryMemory {
   #reportedBytes = 0;
   /** Up to this size, they need no further check before the next report. */
   #admittedBytes = 0;
+  /** Set aside for the message that a wait has ended for, so that other waits do not end for the same memory. */
+  #reservedBytes = 0;
+  #hasNewReservation = false;
 
   constructor(account: BufferAccount, output: Output) {
     this.#account = account;
@@ -56,7 +59,9 @@ export class ConnectionMemory implements DeliveryMemory {
   }
 
   admits(bytes: number): boolean {
-    if (this.#bufferedBytes + bytes <= this.#admittedBytes) return true;
+    if (this.#bufferedBytes + bytes <= this.#admittedBytes || bytes <= this.#reservedBytes) {
+      return true;
+    }
     if (this.#bufferedBytes > amqpLimits.bufferedBytesMax) return false;
     const capacity = this.#account.capacityFor(bytes, this.#outboundBytes, TRANSIENT_FACTOR);
     this.#admittedBytes = this.#bufferedBytes + Math.min(capacity, STEP_BYTES);
@@ -64,11 +69,24 @@ export class ConnectionMemory implements DeliveryMemory {
   }
 
   whenAdmitted(bytes: number): Promise<void> {
-    return this.#account.when(() => this.admits(bytes));
+    return this.#account.when(() => {
+      if (!this.admits(bytes)) return false;
+      this.#reservedBytes = Math.max(this.#reservedBytes, bytes);
+      this.#hasNewReservation = true;
+      this.#report();
+      return true;
+    });
+  }
+
+  /** Releases a reservation that has not been used since the last call. */
+  check(): void {
+    if (!this.#hasNewReservation) this.#reservedBytes = 0;
+    this.#hasNewReservation = false;
   }
 
   add(bytes: number): void {
     this.#bufferedBytes += bytes;
+    if (bytes > 0) this.#reservedBytes = Math.max(0, this.#reservedBytes - bytes);
     if (Math.abs(this.#bufferedBytes - this.#reportedBytes) > STEP_BYTES) this.#report();
   }
 
@@ -91,6 +109,6 @@ export class ConnectionMemory implements DeliveryMemory {
   #report(): void {
     this.#reportedBytes = this.#bufferedBytes;
     this.#admittedBytes = 0;
-    this.#account.set(this.#inboundBytes + this.#outboundBytes);
+    this.#account.set(this.#inboundBytes + this.#outboundBytes + this.#reservedBytes);
   }
 }

@@ -167,6 +167,7 @@ export class Transport implements MemoryHolder {
     if (output.unsentBytes === 0 && idleMs + checkMs > sendMs / 2) {
       output.frames().heartbeat();
     }
+    this.memory.check();
     this.#update();
     // The share may have shrunk, and a congested channel returns its buffered messages only when called.
     if (this.memory.isOverShare) this.#callWritable(true);

@@ -133,7 +133,7 @@ export class ChannelConsumers {
     const recipient: Recipient = {
       limit: this.#consumerLimit,
       noAck,
-      windowPolicy: windowPolicyOf(info.settings),
+      windowPolicy: windowPolicyOf(info.settings, this.#host.memory),
       routes: [],
       unacked: 0,
       isActive: false,

@@ -27,11 +27,19 @@ const OPEN: WindowPolicy = { first: WINDOW_MAX, bytes: 16 << 20 };
 /** With a longer TTL, a burst can wait for the window to grow. */
 const SHORT_TTL_MS = 1_000;
 
-export function windowPolicyOf({ maxReady, maxReadyBytes, ttlMs }: QueueSettings): WindowPolicy {
+/** Until it has sent any, a window that grows must fit messages of this size into the connection's share. */
+const ASSUMED_BYTES = 512 << 10;
+
+export function windowPolicyOf(
+  { maxReady, maxReadyBytes, ttlMs }: QueueSettings,
+  { shareBytes }: DeliveryMemory,
+): WindowPolicy {
   const dropsBursts = maxReady >= 0 && maxReady < WINDOW_MAX ||
     maxReadyBytes >= 0 && maxReadyBytes < OPEN.bytes ||
     ttlMs > 0 && ttlMs <= SHORT_TTL_MS;
-  return dropsBursts ? OPEN : GROWING;
+  if (dropsBursts) return OPEN;
+  const fitting = Math.max(1, Math.floor(shareBytes / ASSUMED_BYTES));
+  return { ...GROWING, first: Math.min(GROWING.first, fitting) };
 }
 
 export class CreditWindow {

@@ -23,6 +23,9 @@ import type { ChannelContext, DeliveryMemory } from "../common/context.ts";
 import { CreditWindow, type WindowPolicy } from "./credit_window.ts";
 import type { PartitionReader } from "./partition_reader.ts";
 
+/** In a shortage, larger messages get their memory one at a time, before they are requested. */
+const LARGE_BYTES = 16 << 10;
+
 /** How long a message may wait for a free slot before it is returned, at least. */
 const EXCESS_WAIT_MS = 100;
 
@@ -193,8 +196,14 @@ export class DeliveryScheduler {
       recipient.unacked += count;
       this.#unacked += count;
     }
-    route.window.sent(count, bytes, this.#memory);
-    this.#updateCredit(route, false);
+    const memory = this.#memory;
+    route.window.sent(count, bytes, memory);
+    const meanBytes = Math.ceil(bytes / count);
+    if (meanBytes > LARGE_BYTES && meanBytes > memory.shareBytes / 2) {
+      // The next message would only be copied here, and returned.
+      partition.rejectedBytes ||= meanBytes;
+      this.#overflowing.add(route);
+    } else this.#updateCredit(route, false);
     return true;
   }
 

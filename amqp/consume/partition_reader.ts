@@ -62,7 +62,7 @@ export class PartitionReader {
   /** The numbers of messages that have entered and left the buffer. */
   bufferedCount = 0;
   takenCount = 0;
-  /** The size of the message that did not fit, or 0. The reader must then be paused and resumed. */
+  /** The size of a message that does not fit, or 0. The reader must then be paused and resumed. */
   rejectedBytes = 0;
   readonly #host: ReaderHost;
   readonly #events: ReaderEvents;
