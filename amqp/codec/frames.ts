@@ -146,6 +146,12 @@ export class FrameWriter extends ByteWriter {
     this.longlong(body.length);
     this.raw(properties);
     this.#end(header);
+    if (body.length > payloadMax) {
+      // Grow once, because growing for each frame would allocate twice the body.
+      this.length = this.reserve(
+        body.length + Math.ceil(body.length / payloadMax) * FRAME_OVERHEAD,
+      );
+    }
     for (let sent = 0; sent < body.length; sent += payloadMax) {
       const at = this.#begin(FrameType.body, channel);
       this.raw(body.length <= payloadMax ? body : body.subarray(sent, sent + payloadMax));

@@ -96,9 +96,11 @@ export class ConnectionMemory implements DeliveryMemory {
     this.#inboundBytes = inboundBytes;
     this.#report();
     const { scarceBytes, congestedBytes } = amqpLimits;
+    const shareBytes = this.#account.shareBytes(UNSENT_FACTOR);
+    this.#output.keptBytesMax = shareBytes / UNSENT_FACTOR;
     this.unsentBytesMax = Math.max(
       scarceBytes,
-      Math.min(this.#account.shareBytes(UNSENT_FACTOR), congestedBytes),
+      Math.min(shareBytes, congestedBytes),
     );
   }
 

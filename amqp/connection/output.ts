@@ -23,6 +23,8 @@ export class Output {
   waitingSinceMs: number | undefined;
   /** When the socket last accepted bytes. */
   wroteAtMs: number;
+  /** Lowers the size of a buffer that is kept for reuse, which no limit counts. */
+  keptBytesMax: number = Infinity;
   readonly #stream: ByteStream;
   readonly #clock: Clock;
   readonly #events: OutputEvents;
@@ -96,7 +98,7 @@ export class Output {
           this.wroteAtMs = this.#clock.monotonic();
           if (this.#writingBytes > 0) this.#events.progressed();
         }
-        if (bytes.length <= KEPT_BYTES_MAX) this.#spare = bytes;
+        if (bytes.length <= Math.min(this.keptBytesMax, KEPT_BYTES_MAX)) this.#spare = bytes;
         this.waitingSinceMs = undefined;
         this.#events.progressed();
       }

@@ -276,7 +276,8 @@ export class DeliverySender {
         return false;
       }
       // The frame's buffer is sized for this count, and must not be much larger than the credit.
-      const count = Math.min(batch.count - batch.next, Math.ceil(bytesMax / (firstBytes + 1)));
+      const fitting = Math.max(1, Math.floor(bytesMax / (firstBytes + 1)));
+      const count = Math.min(batch.count - batch.next, fitting);
       const memory = link.keepsNoFrames && count >= POOLED_COUNT_MIN ? FRAMES.acquire() : undefined;
       const builder = new DeliverBuilder({ shard, term, consumerId, partitionId }, count, memory);
       const first = batch.next;
