@@ -29,6 +29,18 @@ async function assertResults(client: Client, ids: readonly string[]): Promise<vo
   assertEquals(await Promise.all(ids.map((id) => client.waitForJob(id))), ids.map(resultOf));
 }
 
+/** Reads the results from the log of each replica, which no client can do for a follower. */
+function assertInLogs(shards: readonly RunningShard[], ids: readonly string[]): void {
+  const texts = new TextDecoder();
+  for (const shard of shards) {
+    const partition = shard.machine.partitions().find(({ results }) => results !== undefined)!;
+    const found = partition.results!.storedResults(0).map(({ entryIndex, position, length }) =>
+      texts.decode(shard.store.entry(entryIndex).data.subarray(position + 1, position + length))
+    );
+    assertEquals([...found].sort(), ids.map(resultOf).filter(({ length }) => length > 16).sort());
+  }
+}
+
 /** Starts nodes, and collects the shards that they open. */
 async function start(nodes: number, settings: Partial<NodeConfig>) {
   const shards: RunningShard[] = [];
@@ -43,7 +55,8 @@ async function start(nodes: number, settings: Partial<NodeConfig>) {
 async function compact(cluster: TestCluster, client: Client, shards: readonly RunningShard[]) {
   const indexes = shards.map(({ machine }) => machine.appliedIndex);
   const filler = client.queue("filler");
-  while (shards.some(({ store }, at) => store.firstIndex() <= indexes[at]!)) {
+  for (let round = 0; shards.some(({ store }, at) => store.firstIndex() <= indexes[at]!); round++) {
+    assert(round < 200, "The log was not compacted");
     await filler.publish(new Uint8Array(20_000));
     await filler.purge();
     await cluster.advance(100);
@@ -57,6 +70,7 @@ Deno.test("results survive compaction, a restart and a snapshot transfer to a ne
   await client.createQueue("jobs", RECORDS);
   const ids = await complete(client, 30);
   await compact(cluster, client, running());
+  assertInLogs(running(), ids);
   await assertResults(client, ids);
 
   await cluster.stopNode(2);
@@ -67,14 +81,7 @@ Deno.test("results survive compaction, a restart and a snapshot transfer to a ne
     "all nodes have caught up",
     () => running().filter(({ machine }) => machine.appliedIndex >= index).length === 3,
   );
-  const texts = new TextDecoder();
-  for (const shard of running()) {
-    const partition = shard.machine.partitions().find(({ results }) => results !== undefined)!;
-    const found = partition.results!.storedResults(0).map(({ entryIndex, position, length }) =>
-      texts.decode(shard.store.entry(entryIndex).data.subarray(position + 1, position + length))
-    );
-    assertEquals([...found].sort(), ids.map(resultOf).filter(({ length }) => length > 16).sort());
-  }
+  assertInLogs(running(), ids);
 });
 
 Deno.test("results move with their queue, there and back", async () => {

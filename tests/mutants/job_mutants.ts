@@ -48,8 +48,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
       find: "return this.#takeResults(part.records);",
       replace: "return;",
     }],
-    foundBy: "cluster",
-    needs: ["jobResults", "shortLog"],
+    foundBy: { file: "queue/machine/stored_results_test.ts" },
+    why: "the simulator's check of rewritten logs uses the same live set",
   },
   {
     name: "progress-overwrites-the-result",
