@@ -35,6 +35,10 @@ export interface Shortage {
 const LEASES_MIN = 1_024;
 const PREFETCH_MIN = 16;
 
+/** A partition below this fraction of the budget may grow until all exceed it by the second. */
+const SMALL_FRACTION = 1 / 2_000;
+const MARGIN_FRACTION = 1 / 16;
+
 /** Reports name this many queues, if they use this much, or a thousandth of the budget. */
 const LARGEST_COUNT = 5;
 const LARGE_BYTES = 1 << 20;
@@ -161,6 +165,9 @@ export class Backpressure {
     // One batch must not take all that is left.
     const fits = bytes <= (stateBytesMax - usedBytes) / 2;
     if (fits && ownBytes + bytes <= fairShare(usedBytes, stateBytesMax)) return undefined;
+    // Estimates can jump, and retries cannot be rejected, so small queues may use a margin.
+    const isSmall = ownBytes + bytes <= SMALL_FRACTION * stateBytesMax;
+    if (isSmall && usedBytes + bytes <= (1 + MARGIN_FRACTION) * stateBytesMax) return undefined;
     const use = `${formatBytes(ownBytes)}, and all queues ${formatBytes(usedBytes)} of the ${
       formatBytes(stateBytesMax)
     } that node ${node} has for them`;
