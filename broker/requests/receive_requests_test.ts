@@ -48,6 +48,11 @@ class Rig {
       leading: true,
       hasBegunTerm: true,
       full: false,
+      backpressure: {
+        refusalOf: () => undefined,
+        leasesAllowed: (_partitionId: number, count: number) => count,
+      },
+      reportDamage: () => false,
       machine,
       clusterFacts: { includes: (level: number) => level === this.machine.level + 1 && level > 1 },
       access: { isOpen: true, whenOpen: (goOn: () => void) => goOn() },

@@ -16,6 +16,7 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
   const shard = {
     calendarMs: Date.UTC(2027, 0),
     machine: { identity: () => undefined, schedules: { find: () => there && { timing: there } } },
+    backpressure: { refusalOf: () => undefined },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),
   };
   const message = { headers: {}, body: new Uint8Array() };
@@ -67,6 +68,7 @@ Deno.test("schedule fields that older nodes would ignore are rejected until all 
     access: { isOpen: true },
     authorizer: { denial: () => undefined },
     clients: { moved: { tryForward: () => false } },
+    backpressure: { refusalOf: () => undefined },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),
   } as unknown as Shard;
   const ask = (request: RequestOf<"addSchedule" | "ensureSchedule">) => {
