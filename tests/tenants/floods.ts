@@ -158,7 +158,7 @@ export const FLOODS: Record<string, (ports: Ports) => Promise<void>> = {
   async prioritized(ports) {
     await ports.client.ensureQueue("noisy.prioritized", { fairKeys: true });
     ports.native("noisy.prioritized", (i) => ({ priority: i % 10, key: `${i % 1_000}` }));
-    ports.httpLines("noisy.prioritized", (i) => ({ priority: i % 10 }));
+    ports.httpLines("noisy.prioritized", (i) => ({ options: { priority: i % 10 } }));
     ports.amqpPublish("noisy.prioritized", (i) => ({ priority: i % 10 }));
   },
 
@@ -170,11 +170,11 @@ export const FLOODS: Record<string, (ports: Ports) => Promise<void>> = {
     ports.http((n) => `queues/noisy.windows/messages?unique=http-${n}&unique-for=1d`);
     ports.sqs(
       "CreateQueue",
-      () => ({ QueueName: "noisy.sqs.fifo", Attributes: { FifoQueue: "true" } }),
+      () => ({ QueueName: "noisy-sqs.fifo", Attributes: { FifoQueue: "true" } }),
       1,
     );
     ports.sqsSend(
-      "noisy.sqs.fifo",
+      "noisy-sqs.fifo",
       (i) => ({ MessageGroupId: `${i}`, MessageDeduplicationId: `${i}` }),
     );
   },
@@ -193,7 +193,7 @@ export const FLOODS: Record<string, (ports: Ports) => Promise<void>> = {
     repeat(32, (n) => ports.client.createQueue(`noisy.native-${n}`, { tags }));
     repeat(8, (n) => ports.client.queue(`noisy.auto-${n}`).publish("a", { timeoutMs: 2_000 }));
     ports.http((n) => `queues/noisy.http-${n}`, () => "{}", "PUT");
-    ports.sqs("CreateQueue", (n) => ({ QueueName: `noisy.sqs-${n}` }));
+    ports.sqs("CreateQueue", (n) => ({ QueueName: `noisy-sqs-${n}` }));
     ports.amqp(async (channel, n) => {
       for (let i = 0;; i++) await channel.assertQueue(`noisy.amqp-${n}-${i}`);
     });

@@ -59,7 +59,7 @@ async function report(name: string, cluster: SharedCluster, calm: CalmTenant): P
 }
 
 async function deleteNoisy(admin: Client): Promise<void> {
-  const isNoisy = ({ name }: { name: string }): boolean => name.startsWith("noisy.");
+  const isNoisy = ({ name }: { name: string }): boolean => name.startsWith("noisy");
   for (const { name } of (await admin.topics.list()).filter(isNoisy)) {
     await admin.topics.delete(name, { force: true });
   }
@@ -75,7 +75,7 @@ async function run(): Promise<void> {
   const noisy = await cluster.addTenant("noisy");
   if (flags.policy) {
     const limits = { maxMessages: 100_000, maxBytes: 256 << 20, partitions: 4 };
-    await admin.policies.set("noisy", { pattern: "noisy.*", maxQueues: 100, limits });
+    await admin.policies.set("noisy", { pattern: "noisy*", maxQueues: 100, limits });
   }
   const calmTenant = await cluster.addTenant("calm");
   const calm = await CalmTenant.start(calmTenant);

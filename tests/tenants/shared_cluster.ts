@@ -13,7 +13,7 @@ import { program } from "../process/program.ts";
 const HTTP_PORT = 7401;
 const AMQP_PORT = 5672;
 
-/** What a tenant's programs need. Its queues and topics start with `NAME.`. */
+/** What a tenant's programs need. Its queues and topics start with its name. */
 export interface Tenant {
   readonly servers: readonly string[];
   readonly httpUrls: readonly string[];
@@ -67,7 +67,7 @@ export class SharedCluster implements AsyncDisposable {
 
   async addTenant(name: string): Promise<Tenant> {
     const allow = ["publish", "consume", "manage"]
-      .flatMap((verb) => [`${verb}=${name}.*`, `${verb}=topic:${name}.*`]);
+      .flatMap((verb) => [`${verb}=${name}*`, `${verb}=topic:${name}*`]);
     const { token } = await this.admin.users.add(name, allow);
     const key = await this.admin.users.addToken(name, { sqs: true });
     // The other nodes learn of the user.

@@ -136,7 +136,7 @@ async function startPorts({ httpUrls, amqpUrls, token, sqsKey }: Tenant): Promis
       body: JSON.stringify(request),
     }));
   const { QueueUrl } = await sqs("CreateQueue", {
-    QueueName: "soak.sqs.fifo",
+    QueueName: "soak-sqs.fifo",
     Attributes: { FifoQueue: "true" },
   });
   every(500, async (n) => {
