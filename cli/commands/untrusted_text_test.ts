@@ -127,6 +127,18 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tellBoth("topic rm", topic);
       for (const name of ["add", "info", "route", "rm"]) await tell(`topic ${name}`, nasty);
 
+      const policy = ["--pattern", `${queue}*`, "--limit", "max-messages=1000"];
+      await tellBoth("policy set", "tenant", ...policy);
+      await tellBoth("policy ls");
+      await tellBoth("policy ls", "--queue", queue);
+      assert((await tell("policy info", "tenant")).includes("above a limit"));
+      await tellBoth("policy info", "tenant");
+      await tell("policy set", "other", "--pattern", nasty);
+      await tell("policy set", nasty, ...policy);
+      await tell("queue edit", queue, "--max-messages", "2000");
+      for (const name of ["tenant", nasty]) await tellBoth("policy rm", name);
+      await tellBoth("policy info", nasty);
+
       // Keep one message leased.
       const deliveries = client.queue(queue).consume({ prefetch: 1 })[Symbol.asyncIterator]();
       const { offset } = (await deliveries.next()).value!;

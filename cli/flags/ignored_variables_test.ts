@@ -40,6 +40,8 @@ Deno.test("every variable that a command does not read stops it, unless it is li
       "batch seal --count",
       "cluster recover --undo",
       "import --producer",
+      "policy set --limit",
+      "policy set --pattern",
       "queue add --rate",
       "queue dlq redrive --rate",
       "queue edit --rate",

@@ -96,6 +96,7 @@ const QUEUE_SETTINGS: Table<GivenSettings> = {
 const TOPIC_OPTIONS: Table<TopicOptions> = {
   fallback: oneOf("", "topic:t", ...QUEUES),
   autoDelete: flag,
+  maxPendingBytes: oneOf(0, 1, 2_000),
   tags: QUEUE_SETTINGS.tags,
   changeTags: QUEUE_SETTINGS.changeTags,
 };

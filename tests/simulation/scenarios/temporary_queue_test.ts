@@ -120,11 +120,12 @@ Deno.test("ifEmpty keeps a queue while a topic's confirmed copy is in transit to
   await stage.wait(client.createTopic("news"));
   await stage.wait(client.createQueue("slow", { maxMessages: 1 }));
   await stage.wait(topic.subscribe("slow"));
-  await stage.wait(client.queue("slow").publish("first"));
+  const first = await stage.wait(client.queue("slow").publish("first"));
   await stage.wait(topic.publish("second"));
   // The full queue rejects the copy, whose retries back off.
   await stage.pass(4_000);
-  assertEquals(await stage.wait(client.queue("slow").purge()), 1);
+  // A purge would also remove the copy.
+  assert(await stage.wait(client.removeMessage(first.id)));
   const error = await stage.wait(client.deleteQueue("slow", { ifEmpty: true }).catch((e) => e));
   assertInstanceOf(error, FlowMQError);
   assertEquals(error.code, ErrorCode.queueNotEmpty);
