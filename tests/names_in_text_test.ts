@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "./paths.ts";
 
@@ -40,4 +40,16 @@ Deno.test("documents and comments name only files that exist", () => {
       .map((name) => `${path} names ${name}`);
   });
   assertEquals(missing, []);
+});
+
+Deno.test("the table of shared resources names only metrics that exist", () => {
+  const sources = [...filesIn("http/health/")].filter((path) => !path.endsWith("_test.ts"))
+    .map((path) => Deno.readTextFileSync(repositoryRoot + path)).join("");
+  const metrics = proseOf("docs/design/shared-resources.md").split("\n")
+    .flatMap((row) => row.split("|")[4]?.match(/(?<=`)\w+(?=`)/g) ?? []);
+  assert(metrics.length > 0);
+  // Topic metrics get their prefix at run time.
+  const isDeclared = (name: string): boolean =>
+    sources.includes(`"${name.replace(/^topic_/, "")}"`);
+  assertEquals(metrics.filter((name) => !isDeclared(name)), []);
 });
