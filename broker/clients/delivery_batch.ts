@@ -12,8 +12,8 @@ export interface Delivered {
   readonly position: number;
 }
 
-/** The numbers per delivery: those of {@linkcode Delivered}, in that order. */
-const FIELDS = 4;
+/** The numbers per delivery: those of {@linkcode Delivered}, in that order, and its epoch. */
+const FIELDS = 5;
 
 /** Deliveries in the order in which they are sent. */
 export class DeliveryBatch {
@@ -50,13 +50,21 @@ export class DeliveryBatch {
       this.partitionId === partitionId;
   }
 
-  add(offset: number, deliveryCount: number, entryIndex: number, position: number): void {
+  /** @param epoch The number of barriers that precede the delivery. */
+  add(
+    offset: number,
+    deliveryCount: number,
+    entryIndex: number,
+    position: number,
+    epoch = 0,
+  ): void {
     const fields = this.#fields;
     const at = FIELDS * this.count++;
     fields[at] = offset;
     fields[at + 1] = deliveryCount;
     fields[at + 2] = entryIndex;
     fields[at + 3] = position;
+    fields[at + 4] = epoch;
   }
 
   offset(i: number): number {
@@ -75,6 +83,15 @@ export class DeliveryBatch {
     return this.#fields[FIELDS * i + 3]!;
   }
 
+  epoch(i: number): number {
+    return this.#fields[FIELDS * i + 4]!;
+  }
+
+  /** Whether it has something to send before the barrier that ends an epoch. */
+  precedes(epoch: number): boolean {
+    return this.drained || this.next < this.count && this.epoch(this.next) <= epoch;
+  }
+
   /** Keeps only the unsent deliveries that pass `isKept`. */
   keepUnsent(isKept: (offset: number, deliveryCount: number) => boolean): void {
     const { next, count } = this;
@@ -82,12 +99,18 @@ export class DeliveryBatch {
     this.count = 0;
     for (let i = next; i < count; i++) {
       if (!isKept(this.offset(i), this.deliveryCount(i))) continue;
-      this.add(this.offset(i), this.deliveryCount(i), this.entryIndex(i), this.position(i));
+      this.add(
+        this.offset(i),
+        this.deliveryCount(i),
+        this.entryIndex(i),
+        this.position(i),
+        this.epoch(i),
+      );
     }
   }
 }
 
-/** The batches of one session, oldest first. */
+/** The batches of one session, in the order of their turns. */
 export class SessionBatches {
   readonly all: DeliveryBatch[] = [];
   /** The newest batch of each partition. Its siblings are the others. */
@@ -105,7 +128,11 @@ export class SessionBatches {
     this.all.push(batch);
   }
 
-  /** Removes the oldest `count` batches, except those that are stalled. */
+  moveToEnd(batch: DeliveryBatch): void {
+    this.all.push(...this.all.splice(this.all.indexOf(batch), 1));
+  }
+
+  /** Removes the first `count` batches, except those that are stalled. */
   drop(count: number): void {
     if (count === 0) return;
     this.#byPartition.clear();

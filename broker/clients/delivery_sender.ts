@@ -43,6 +43,15 @@ const EMPTY_COUNT_MAX = 2_000;
 /** How often a delivery from a corrupt segment is retried. */
 const STALL_MS = 100;
 
+/** A response for a slow client, which must not overtake earlier deliveries. */
+interface Barrier {
+  readonly link: ClientLink;
+  readonly send: () => void;
+  /** The epoch that it ends, and the client's sessions that had deliveries then. */
+  readonly epoch: number;
+  readonly sessionIds: readonly number[];
+}
+
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */
 export class DeliverySender {
   readonly #shard: RunningShard;
@@ -57,8 +66,9 @@ export class DeliverySender {
   readonly #withheld = new Set<ClientLink>();
   /** Slow clients whose send buffer has drained since the last flush. */
   readonly #caughtUp = new Set<ClientLink>();
-  /** Responses for slow clients, which must not overtake earlier deliveries. */
-  #heldResponses: { readonly link: ClientLink; readonly send: () => void }[] = [];
+  readonly #barriers: Barrier[] = [];
+  /** The number of barriers so far. */
+  #epoch = 0;
 
   constructor(shard: RunningShard, bindings: SessionBindings) {
     this.#shard = shard;
@@ -78,7 +88,7 @@ export class DeliverySender {
         if (this.#bindings.link(sessionId[i]!) === undefined) continue;
         batch = this.#batch(sessionId[i]!, consumerId[i]!, partitionId[i]!);
       }
-      batch.add(offset[i]!, deliveryCount[i]!, entryIndex[i]!, position[i]!);
+      batch.add(offset[i]!, deliveryCount[i]!, entryIndex[i]!, position[i]!, this.#epoch);
     }
   }
 
@@ -86,7 +96,7 @@ export class DeliverySender {
   addOne(sessionId: number, consumerId: number, partitionId: number, one: Delivered): void {
     const batch = this.#batch(sessionId, consumerId, partitionId);
     batch.repeats = true;
-    batch.add(one.offset, one.deliveryCount, one.entryIndex, one.position);
+    batch.add(one.offset, one.deliveryCount, one.entryIndex, one.position, this.#epoch);
   }
 
   /** Queues the notice that a draining consumer has received all ready messages. */
@@ -106,8 +116,9 @@ export class DeliverySender {
 
   /** Calls `send` once all earlier deliveries to the client have been sent. */
   respondAfterDeliveries(link: ClientLink, send: () => void): void {
-    if (this.#isWaiting(link) || this.#caughtUp.has(link)) this.#heldResponses.push({ link, send });
-    else send();
+    if (!this.#isWaiting(link) && !this.#caughtUp.has(link)) return send();
+    const sessionIds = [...this.#batches.keys()].filter((id) => this.#bindings.link(id) === link);
+    this.#barriers.push({ link, send, epoch: this.#epoch++, sessionIds });
   }
 
   /**
@@ -125,7 +136,7 @@ export class DeliverySender {
 
   /** Sends this turn's deliveries, except to slow clients. */
   flush(): void {
-    if (this.#batches.size === 0 && this.#caughtUp.size === 0 && this.#heldResponses.length === 0) {
+    if (this.#batches.size === 0 && this.#caughtUp.size === 0 && this.#barriers.length === 0) {
       return;
     }
     for (const [sessionId, batches] of this.#batches) {
@@ -143,10 +154,11 @@ export class DeliverySender {
       }
     }
     this.#caughtUp.clear();
-    if (this.#heldResponses.length === 0) return;
-    const responses = this.#heldResponses;
-    this.#heldResponses = responses.filter(({ link }) => this.#isWaiting(link));
-    for (const { link, send } of responses) if (!this.#isWaiting(link)) send();
+    if (this.#barriers.length === 0) return;
+    for (const barrier of this.#barriers.splice(0)) {
+      if (this.#isBlocked(barrier)) this.#barriers.push(barrier);
+      else barrier.send();
+    }
   }
 
   /**
@@ -166,6 +178,12 @@ export class DeliverySender {
     return this.#slow.has(link) || this.#withheld.has(link);
   }
 
+  /** Later deliveries do not count, because a busy client may always have some waiting. */
+  #isBlocked({ link, epoch, sessionIds }: Barrier): boolean {
+    return this.#isWaiting(link) &&
+      sessionIds.some((id) => this.#batches.get(id)?.all.some((batch) => batch.precedes(epoch)));
+  }
+
   /** Whether a client was under backpressure, and can accept deliveries again. */
   #hasWaited(link: ClientLink): boolean {
     return this.#caughtUp.has(link) ||
@@ -177,8 +195,11 @@ export class DeliverySender {
     let sent = 0;
     let isStalled = false;
     for (const batch of batches.all) {
+      const { next } = batch;
       if (!this.#send(link, batch)) {
         batches.drop(sent);
+        // A busy consumer's batch may never end, so the others get the next credit.
+        if (batch.next !== next) batches.moveToEnd(batch);
         return false;
       }
       if (batch.stalledUntilMs > 0) isStalled = true;

@@ -1,4 +1,4 @@
-import { assertEquals, assertStrictEquals } from "@std/assert";
+import { assert, assertEquals, assertStrictEquals } from "@std/assert";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { decodeFrame, encodePublishCommand, PushType, visitDeliveries } from "../../wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
@@ -12,6 +12,7 @@ const consumer = { sessionId: 2, consumerId: 1, partitionId: 5 };
 class Rig {
   readonly #machine = new ShardMachine({ shard: 0 });
   readonly #clients: ShardClients;
+  readonly #link: ClientLink;
   /** The offset and delivery count of each delivery sent since the last check. */
   #sent: [number, number][] = [];
   #index = 0;
@@ -23,14 +24,23 @@ class Rig {
     ]);
     const store = { borrowEntry: (index: number) => ({ index, term: 1, data }) };
     const dateOf = (ms: number) => ms;
-    const shard = { id: 0, term: 1, machine: this.#machine, store, dateOf } as unknown as Shard;
+    const wake = () => {};
+    const shard = {
+      id: 0,
+      term: 1,
+      machine: this.#machine,
+      store,
+      dateOf,
+      wake,
+    } as unknown as Shard;
     this.#clients = new ShardClients(shard, {} as ShardHost);
     const settings = queueSettings({ backoffFirstMs: 0 });
     const identity = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
     this.apply({ kind: "createPartition", partitionId: 5, ...identity });
     this.apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test" });
     const quick = { closed: false, waitingBytes: 0, send: (frame: Uint8Array) => this.#see(frame) };
-    this.#clients.bind(consumer.sessionId, { ...quick, ...link } as ClientLink, this.#index);
+    this.#link = { ...quick, ...link } as ClientLink;
+    this.#clients.bind(consumer.sessionId, this.#link, this.#index);
   }
 
   apply(command: Command, answer = () => {}): void {
@@ -61,6 +71,10 @@ class Rig {
       offsets: [offset],
       deliveryCounts: [1],
     });
+  }
+
+  respondAfterDeliveries(send: () => void): void {
+    this.#clients.deliveries.respondAfterDeliveries(this.#link, send);
   }
 
   endTurn(): [number, number][] {
@@ -136,4 +150,53 @@ Deno.test("a link that retains frames gets a new buffer for each", async () => {
   const kept = next();
   await flush();
   assertEquals([next(), kept].map(firstOffsetIn), [50, 0]);
+});
+
+/** A consumer with a backlog, over a link that gets credit for one delivery in each turn. */
+function shortOfCredit(): { rig: Rig; turn(): Promise<number[]> } {
+  let grant = Promise.withResolvers<void>();
+  let granted = 0;
+  const rig = new Rig({
+    credit: {
+      bytesFor: (bytes) => granted-- > 0 ? bytes : 0,
+      whenAvailable: () => (grant = Promise.withResolvers()).promise,
+      reserve() {},
+    },
+  });
+  rig.attach([], 100);
+  let sequence = 0;
+  while (sequence < 3) rig.publish(sequence++);
+  rig.endTurn();
+  return {
+    rig,
+    async turn() {
+      rig.publish(sequence++);
+      granted = 1;
+      grant.resolve();
+      await grant.promise;
+      return rig.endTurn().map(([offset]) => offset);
+    },
+  };
+}
+
+Deno.test("a barrier waits for earlier deliveries only, while a consumer stays short of credit", async () => {
+  const { rig, turn } = shortOfCredit();
+  let isAnswered = false;
+  rig.respondAfterDeliveries(() => isAnswered = true);
+  assertEquals([await turn(), isAnswered], [[0], false]);
+  // Dropping a later delivery must not count as sending an earlier one.
+  rig.settle(0, 3);
+  assertEquals([await turn(), isAnswered], [[1], false]);
+  assertEquals([await turn(), isAnswered], [[2], true]);
+});
+
+Deno.test("the consumers of a connection take turns at its credit", async () => {
+  const { rig, turn } = shortOfCredit();
+  // It gets one message, and the first consumer all others.
+  rig.apply({ kind: "attachConsumer", ...consumer, consumerId: 2, prefetch: 1, drain: false });
+  const offsets: number[] = [];
+  for (let i = 0; i < 5; i++) offsets.push(...await turn());
+  const ofSecond = offsets.findIndex((offset, i) => offset > i);
+  assert(ofSecond === 1 || ofSecond === 2, `${offsets}`);
+  assertEquals(offsets.toSorted(), [0, 1, 2, 3, 4]);
 });

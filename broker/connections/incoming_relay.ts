@@ -16,6 +16,7 @@ import {
 import { closeOnError } from "../clients/responses.ts";
 import type { ClientLink, DeliveryCredit } from "../cluster/client_link.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";
+import { usesCredit } from "./send_buffer.ts";
 
 /** The credit that a client's node has granted. */
 class GrantedCredit implements DeliveryCredit {
@@ -119,7 +120,7 @@ class RelayedLink implements ClientLink {
   send(head: Uint8Array, body?: Uint8Array): void {
     if (this.closed) return;
     const length = head.length + (body?.length ?? 0);
-    if (this.credit !== undefined) this.credit.bytes -= length;
+    if (this.credit !== undefined && usesCredit(head)) this.credit.bytes -= length;
     const address = { connectionId: this.#connectionId, toLeader: false };
     const parts = [encodeRelayHead(address, length), head];
     if (body !== undefined) parts.push(body);

@@ -5,6 +5,7 @@ import {
   decodeRelayAddress,
   encodeFrame,
   encodePeerHello,
+  encodeReply,
   type Frame,
   frameHeaderBytes,
   FrameParser,
@@ -20,7 +21,9 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { silentLogger } from "../common/logger.ts";
 import { PeerNetwork } from "../peers/peer_network.ts";
+import { BufferPool } from "../listeners/buffer_pool.ts";
 import { Relays } from "./relay.ts";
+import { SendBuffer } from "./send_buffer.ts";
 import type { RelayHost } from "./relay_host.ts";
 import { IncomingRelay } from "./incoming_relay.ts";
 import { OutgoingRelay } from "./outgoing_relay.ts";
@@ -320,4 +323,55 @@ Deno.test("a leader pauses deliveries to a relayed client that is not reading", 
   isTaken.resolve();
   await turn();
   assertEquals([isFlushed, served[0]!.waitingBytes], [true, 0]);
+});
+
+/** Returns a function that relays one more client, whose node has `buffers`, and returns the leader's link. */
+function relayedClients(buffers: BufferPool): () => ClientLink {
+  const connectionsTo = (receive: (frame: Frame) => boolean) => ({
+    connected: () => true,
+    hasIncoming: () => true,
+    waitingBytes: () => 0,
+    flushed: () => Promise.resolve(),
+    send: (_: number, parts: Uint8Array[]) => receive(frameOf(concatBytes(parts))),
+  });
+  const served: ClientLink[] = [];
+  const leader: Relays = new Relays({
+    connections: connectionsTo((frame) => node.receive(2, frame)),
+    random: () => 0,
+    request: (link: ClientLink) => void served.push(link),
+  } as unknown as RelayHost);
+  const node = new Relays({
+    connections: connectionsTo((frame) => leader.receive(1, frame)),
+    levels: { of: () => 1 },
+    random: () => 0,
+  } as unknown as RelayHost);
+  return () => {
+    const stream = { write: (bytes: Uint8Array) => Promise.resolve(bytes.length) } as ByteStream;
+    const credit = new SendBuffer(stream, buffers.open(), () => {});
+    const link = { ...connectClient(), credit, send: (bytes: Uint8Array) => credit.send(bytes) };
+    node.outgoing.forward(link, 2, frameOf(encodeFrame(RequestType.ping, 0, 1, new Uint8Array(1))));
+    return served.pop()!;
+  };
+}
+
+Deno.test("a response does not use up the credit that was granted for a large message", async () => {
+  const link = relayedClients(new BufferPool(4 << 20))();
+  await link.credit!.whenAvailable(1 << 20);
+  link.send(encodeReply({ kind: "pong" }, 0, 1));
+  assertEquals(link.credit!.bytesFor(1 << 20), 1 << 20);
+});
+
+Deno.test("the credit of busy consumers of small messages does not starve a large message", async () => {
+  const relay = relayedClients(new BufferPool(1 << 20));
+  const busy = Array.from({ length: 4 }, relay);
+  const deliverAll = async (link: ClientLink): Promise<void> => {
+    link.send(encodeFrame(PushType.deliver, 0, 0, new Uint8Array(link.credit!.bytesFor(100))));
+    await turn();
+    await link.credit!.whenAvailable(100);
+  };
+  for (const link of busy) await deliverAll(link);
+  const { credit } = relay();
+  void credit!.whenAvailable(1 << 20);
+  for (const link of busy) await deliverAll(link);
+  assertEquals(credit!.bytesFor(1 << 20), 1 << 20);
 });

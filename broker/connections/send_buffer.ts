@@ -15,6 +15,11 @@ import { type BufferAccount, EXEMPT_BYTES } from "../listeners/buffer_pool.ts";
 /** The offset of the type in a frame. */
 const TYPE_AT = 4;
 
+/** Whether a frame carries deliveries. */
+export function usesCredit(head: Uint8Array): boolean {
+  return head[TYPE_AT] === PushType.deliver;
+}
+
 export class SendBuffer implements DeliveryCredit {
   readonly writer: FrameWriter;
   readonly #account: BufferAccount;
@@ -41,7 +46,7 @@ export class SendBuffer implements DeliveryCredit {
   send(head: Uint8Array, body?: Uint8Array): void {
     this.writer.send(head, body);
     const bytes = head.length + (body?.length ?? 0);
-    if (head[TYPE_AT] !== PushType.deliver) this.#responseBytes += bytes;
+    if (!usesCredit(head)) this.#responseBytes += bytes;
     else if (this.#reservedBytes > 0) {
       this.#reservedBytes = Math.max(0, this.#reservedBytes - bytes);
     }
@@ -57,7 +62,7 @@ export class SendBuffer implements DeliveryCredit {
     while (!this.#account.isClosed && this.bytesFor(messageBytes) === 0) {
       // The pool does not see the exempt bytes leave.
       if (this.writer.waitingBytes > 0) await this.writer.flushed();
-      else await this.#account.when(() => this.#isWaitOver(messageBytes));
+      else await this.#account.whenFreed(() => this.#isWaitOver(messageBytes));
     }
   }
 

@@ -43,6 +43,8 @@ export class BufferPool implements BufferMeasures {
   /** Oldest first. All pools of a node use the same set. */
   readonly #waiters: Set<Waiter>;
   #isWakeScheduled = false;
+  /** For {@linkcode BufferAccount}: by owner, the connections that wait for others to free memory. */
+  readonly starved = new Map<string, number>();
 
   constructor(bytesMax: number, parent?: BufferPool) {
     this.#bytesMax = bytesMax;
@@ -144,6 +146,7 @@ export class BufferAccount implements Holder {
    * @param factor Above 1 for bytes that can be taken back, or that the cluster will free.
    */
   shareBytes(factor = 1): number {
+    if (this.#pool.starved.has(this.owner)) return EXEMPT_BYTES;
     const bytes = this.#pool.availableTo(this.owner) * CONNECTION_FRACTION * factor;
     return Math.max(EXEMPT_BYTES, Math.floor(bytes));
   }
@@ -165,6 +168,20 @@ export class BufferAccount implements Holder {
   /** Resolves when `isAdmitted()` holds after memory was freed, or the account is closed. */
   when(isAdmitted: () => boolean): Promise<void> {
     return this.#pool.waitFor(this, isAdmitted);
+  }
+
+  /**
+   * Like `when()`, for a connection that holds nothing. Meanwhile its owner's connections get only
+   * the exempt bytes as their share, or they would keep taking the memory that it waits for.
+   */
+  async whenFreed(isAdmitted: () => boolean): Promise<void> {
+    const { owner } = this;
+    const { starved } = this.#pool;
+    starved.set(owner, (starved.get(owner) ?? 0) + 1);
+    await this.when(isAdmitted);
+    const count = starved.get(owner)! - 1;
+    if (count === 0) starved.delete(owner);
+    else starved.set(owner, count);
   }
 
   /** Releases everything, and counts nothing from now on. */
