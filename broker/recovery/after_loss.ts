@@ -10,7 +10,8 @@
  *
  * Clients have seen offsets that would be reused too: a stored job id would name another job.
  *
- * All of these counters are therefore advanced by a large margin.
+ * All of these counters are therefore advanced by a large margin. Log indexes are reused, so an
+ * unfinished move discards the job results and the state that it has received, and gets them again.
  *
  * @module
  */
@@ -59,8 +60,14 @@ export function machineAfterLoss(
     restorer.take(part);
     count++;
   };
+  let isArriving = false;
   for (const part of machine.capture().parts()) {
-    if (part.kind === "shard") {
+    if (isArriving && part.kind === "carried") continue;
+    isArriving = part.kind === "arrival" && part.sealed === undefined;
+    if (part.kind === "arrival" && isArriving) {
+      const { results: _, ...messages } = part;
+      take(messages);
+    } else if (part.kind === "shard") {
       const { catalog, access, shards } = part;
       take({
         ...part,

@@ -1,5 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { FEATURE_LEVEL, queueSettings, SettleOperation, ShardMachine } from "../../queue/mod.ts";
+import { JobsShard } from "../../queue/_model/jobs_shard.ts";
+import { movePartition } from "../../queue/_model/partition_mover.ts";
+import { ARRIVED_RESULTS_AT } from "../../queue/format/commands.ts";
 import { machineAfterLoss } from "./after_loss.ts";
 
 type Command = Parameters<ShardMachine["apply"]>[1];
@@ -146,5 +149,37 @@ for (const level of [3, FEATURE_LEVEL]) {
     const { published, ready } = rig.machine.stats(1)!;
     assertEquals([published, ready], [2, 2]);
     assertEquals((offsetFloor ?? 0) > 1e9, level === 4);
+  });
+}
+
+for (const hasParts of [false, true]) {
+  Deno.test(`a move discards the results${hasParts ? " and state" : ""} that its source has lost`, () => {
+    const settings = queueSettings({ resultTtlMs: 60_000 });
+    const source = new JobsShard();
+    source.apply({ kind: "raiseLevel", level: 4 });
+    const sessionId = source.session(600_000);
+    const queue = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
+    source.apply({ kind: "createPartition", partitionId: 1, ...queue });
+    source.publish(sessionId, 0, 1, 1);
+    source.attach(sessionId, { partitionId: 1, prefetch: 1 });
+    const moving = { partitionId: 1, revision: 1 };
+    source.apply({ kind: "updatePartition", ...moving, settings, paused: false, movingTo: 1 });
+
+    // These are from entries that the survivor of the source lacks, whose indexes are used again.
+    const target = new Rig(1);
+    target.apply({ kind: "arriveResults", ...moving, after: 0, end: 1_000, bytes: 300 });
+    const parts = [...source.machine.capture().parts()].filter(({ kind }) => kind === "partition");
+    const head = { ...moving, after: 0, isLast: false, from: 0, closedMs: 0, calendarAheadMs: 0 };
+    if (hasParts) target.apply({ kind: "arriveState", ...head, parts });
+    target.recover(target.machine);
+    const entryIndex = target.machine.appliedIndex + 1;
+
+    source.settle(sessionId, [0], { partitionId: 1, results: [new Uint8Array(99)], resultsAt: 56 });
+    movePartition(source, target, 1);
+    assertEquals(target.machine.partition(1)!.job(0).storedResult, {
+      entryIndex,
+      position: ARRIVED_RESULTS_AT,
+      length: 99,
+    });
   });
 }

@@ -8,8 +8,8 @@ import { LiveEntries } from "../partition/live_entries.ts";
 const settings = queueSettings({ resultTtlMs: 5_000, leaseMs: 600_000 });
 
 /** A shard at level 4 with 100 leased jobs in each of the partitions 1 and 2. */
-function setUp(jobRecordBytes: number) {
-  const shard = new JobsShard({ jobRecordBytes });
+function setUp(jobRecordBytes: number, dueAtOnce = 1_000) {
+  const shard = new JobsShard({ jobRecordBytes, dueAtOnce });
   shard.apply({ kind: "raiseLevel", level: 4 });
   const sessionId = shard.session(600_000);
   for (const partitionId of [1, 2]) {
@@ -121,4 +121,23 @@ Deno.test("a move locates each result, although records expired after their resu
     { entryIndex, position: ARRIVED_RESULTS_AT + 100, length: 200 },
     { entryIndex: entryIndex + 2, position: ARRIVED_RESULTS_AT, length: 400 },
   ]);
+});
+
+Deno.test("lowering maxResults drops the excess records over several commands", () => {
+  const { shard, ack } = setUp(1 << 20, 40);
+  for (let offset = 0; offset < 100; offset++) ack(offset, 20);
+  shard.pass(2_000);
+  const lowered = { ...settings, maxResults: 1 };
+  shard.apply({
+    kind: "updatePartition",
+    partitionId: 1,
+    revision: 1,
+    settings: lowered,
+    paused: false,
+  });
+  const counts = [1, 2, 3].map(() => {
+    shard.pass(1);
+    return shard.machine.partition(1)!.results!.storedBytes / 20;
+  });
+  assertEquals(counts, [60, 20, 1]);
 });

@@ -6,6 +6,7 @@ import type { NodeConfig } from "../../broker/common/config.ts";
 import { type Client, FlowMQError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
+import { Machines } from "../../broker/recovery/_testing.ts";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 
 const RECORDS = { resultTtlMs: 3_600_000 };
@@ -170,4 +171,31 @@ Deno.test("maxResults keeps the newest records, and waiting clients still get ev
   await cluster.advance(2_500);
   await assertResults(client, ids.slice(4));
   await assertRejects(() => client.job(ids[3]!), FlowMQError, "maxResults");
+});
+
+Deno.test("results survive a recovery, and a cluster at level 3 rejects their backup", async () => {
+  await using machines = await Machines.start(1);
+  const { cluster } = machines;
+  const ids: string[] = [];
+  {
+    await using client = await cluster.connect();
+    await client.createQueue("jobs", RECORDS);
+    ids.push(...await complete(client, 30));
+  }
+  await machines.stop(1);
+  const survivor = machines.inspect(1);
+  await machines.recover(machines.plan(survivor), survivor);
+  assertEquals((await flowmq(["log", "verify", machines.path(1)])).code, 0);
+  await cluster.startNode(1);
+  await using client = await cluster.connect();
+  ids.push(...await complete(client, 3));
+  await assertResults(client, ids);
+
+  await using old = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 3 });
+  await withDirectory(async (directory) => {
+    const path = `${directory}/jobs.backup`;
+    assertEquals((await flowmq(["backup", path, "--server", cluster.server()])).code, 0);
+    const { code, stderr } = await flowmq(["restore", path, "--server", old.server()]);
+    assert(code !== 0 && stderr.join().includes("0.5.0"), stderr.join("\n"));
+  });
 });
