@@ -147,8 +147,34 @@ export class Backpressure {
     return Math.max(PREFETCH_MIN, this.leasesAllowed(partitionId, prefetch));
   }
 
-  /** Set if a partition, or without one the definitions of queues, may not grow by `bytes`. */
-  memoryShortage(partitionId: MemoryCost["partitionId"], bytes: number): Shortage | undefined {
+  /**
+   * Set if a new partition may not inherit `count` more deduplication windows. They have a share of
+   * their own, because the messages that it holds back cannot be consumed until all have arrived.
+   */
+  inheritanceShortage(partitionId: number, count: number): Shortage | undefined {
+    const dedupBytes = this.#shard.machine.partition(partitionId)?.dedupBytes ?? 0;
+    const bytes = this.batchBytes(partitionId, count, true);
+    return this.memoryShortage(partitionId, bytes, () => dedupBytes);
+  }
+
+  /**
+   * Set if a partition's windows may not be shortened, which copies them. It frees memory later, so
+   * it continues up to twice the share.
+   */
+  shorteningShortage(partitionId: number): Shortage | undefined {
+    return this.memoryShortage(partitionId, 0, (ownBytes) => ownBytes / 2);
+  }
+
+  /**
+   * Set if a partition, or without one the definitions of queues, may not grow by `bytes`.
+   *
+   * @param counted The part of its memory that counts toward its share; by default all.
+   */
+  memoryShortage(
+    partitionId: MemoryCost["partitionId"],
+    bytes: number,
+    counted?: (ownBytes: number) => number,
+  ): Shortage | undefined {
     const { memory, capacity, nodeId } = this.#host;
     const low = memory.isLow ? [nodeId] : capacity.nodesLowOnMemory(this.#shard.configuration);
     if (low.length > 0) {
@@ -164,7 +190,8 @@ export class Backpressure {
       : machine.memory.bytesOf(partitionId);
     // One batch must not take all that is left.
     const fits = bytes <= (stateBytesMax - usedBytes) / 2;
-    if (fits && ownBytes + bytes <= fairShare(usedBytes, stateBytesMax)) return undefined;
+    const countedBytes = counted?.(ownBytes) ?? ownBytes;
+    if (fits && countedBytes + bytes <= fairShare(usedBytes, stateBytesMax)) return undefined;
     // Estimates can jump, and retries cannot be rejected, so small queues may use a margin.
     const isSmall = ownBytes + bytes <= SMALL_FRACTION * stateBytesMax;
     if (isSmall && usedBytes + bytes <= (1 + MARGIN_FRACTION) * stateBytesMax) return undefined;

@@ -78,8 +78,7 @@ function inheritanceProblem(shard: Shard, command: CommandOf<"inheritTexts">): s
     return `Shard ${shard.id} has not finished its upgrade`;
   }
   if (texts.length === 0) return undefined;
-  const bytes = shard.backpressure.batchBytes(partitionId, texts.length, true);
-  return shard.backpressure.memoryShortage(partitionId, bytes)?.message;
+  return shard.backpressure.inheritanceShortage(partitionId, texts.length)?.message;
 }
 
 function responseOf(reply: Reply): CommandResponse {

@@ -69,7 +69,7 @@ export const partitionDeclarations: Declarations<PartitionKind> = {
     belowLevel: "unknown",
     serve: (call, request) => call.propose(request),
   },
-  // A publisher gains nothing by this: it could also store a duplicate under another key.
+  // The publishers of a queue share its keys: one could also take another's key in advance.
   shortenWindows: {
     permission: ["partition", "publish"],
     isAudited: false,
@@ -155,7 +155,8 @@ function replyQueueOf(shard: Shard, partitionId: number, offset: number): string
 function shortenWindows(call: ShardCall, request: RequestOf<"shortenWindows">): void {
   const { keys } = request;
   if (keys.length <= shortenedKeysMax && keys.every(({ length }) => length <= uniqueBytesMax)) {
-    return call.propose(request);
+    const shortage = call.shard.backpressure.shorteningShortage(request.partitionId);
+    return shortage ? call.reject("limitReached", shortage.message) : call.propose(request);
   }
   call.reject(
     "invalidArgument",

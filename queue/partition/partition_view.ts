@@ -187,6 +187,11 @@ export class PartitionView {
     return { texts: dedup?.capture().remembered?.entries() ?? [], hashed: dedup?.hashedWindows() };
   }
 
+  /** The memory of its deduplication keys and windows. */
+  get dedupBytes(): number {
+    return this.features.get(DEDUPLICATION)?.memoryBytes ?? 0;
+  }
+
   flow(): PartitionFlow {
     return flowOf(this.stats(), this.#partition.delivered);
   }
