@@ -29,3 +29,15 @@ Deno.test("an upload cuts off another user's response only after it has waited",
   assert(open("shop").tryHold(20 * MIB, "upload"));
   assertEquals(evicted, ["worker"]);
 });
+
+Deno.test("a user's stalled consumers and uploads together leave memory for another user", () => {
+  const node = new BufferPool(64 * MIB);
+  const memory = new MemoryLimit(node.forPort(64 * MIB), { ...denoClock, monotonic: () => 0 });
+  const open = (owner: string) => Object.assign(memory.open(() => {}), { owner });
+  Object.assign(node.open(), { owner: "shop" }).set(node.availableTo("shop"));
+  let uploads = 0;
+  while (open("shop").tryHold(MIB, "upload")) uploads++;
+  assertEquals(uploads, 10);
+  assert(open("mail").tryHold(MIB, "upload"));
+  assert(node.open().capacityFor(MIB, 0) >= MIB);
+});

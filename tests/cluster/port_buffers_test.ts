@@ -4,7 +4,8 @@ import { once } from "node:events";
 import type { PortConnection, RunningNode } from "../../broker/mod.ts";
 import { type Client, connect } from "../../mod.ts";
 import { localDialer } from "../../runtime/local_streams.ts";
-import type { ByteStream } from "../../runtime/runtime.ts";
+import { denoTcp } from "../../runtime/platforms/deno_client_runtime.ts";
+import type { ByteStream, Dialer } from "../../runtime/runtime.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
@@ -134,6 +135,58 @@ Deno.test("AMQP consumers that do not read stay within the buffers, and are not 
   assertEquals(server.measure().errors.size, 0);
   sockets.dispose();
   await ended;
+});
+
+Deno.test("WebSocket consumers that do not read stay within the buffers, and are not disconnected", async () => {
+  await using node = await HttpNode.start({ memoryLimitBytes: 128 << 20 });
+  const { cluster } = node;
+  cluster.ignoreStalls();
+  const { buffers } = cluster.nodes.get(1)!;
+  await using client = await cluster.connect();
+  const gate = Promise.withResolvers<void>();
+  let isStalled = false;
+  let dialed = 0;
+  const dialer: Dialer = {
+    async connect(address) {
+      const socket = await denoTcp.connect(address);
+      dialed++;
+      return {
+        remoteAddress: "node",
+        read: (buffer) =>
+          isStalled ? gate.promise.then(() => socket.read(buffer)) : socket.read(buffer),
+        write: (bytes) => socket.write(bytes),
+        close: () => socket.close(),
+      };
+    },
+  };
+  const options = { runtime: { ...cluster.portRuntime, dialer }, pingTimeoutMs: 60_000 };
+  await client.createQueue("large");
+  const slow = await Promise.all(Array.from({ length: 4 }, () => connect(node.url, options)));
+  const consumers = await Promise.all(
+    slow.map((one) => one.queue("large").consume({ prefetch: 15, leaseMs: 60_000 })),
+  );
+  await until("all are attached", async () => (await client.queue("large").info()).consumers === 4);
+  const dialedBefore = dialed;
+  isStalled = true;
+  await publishLarge(client, "large", 60, new Uint8Array(1_000_000));
+  await until("the sockets are congested", () => buffers.bytes > 1e6);
+  await cluster.advance(2_000);
+  assert(buffers.bytes <= 0.75 * buffers.bytesMax, `${buffers.bytes}`);
+  const upload = await node.ask("POST /v1/queues/other/messages", { body: BODY });
+  assertEquals(upload.status, 201);
+
+  const counts: number[] = [];
+  const loops = consumers.map(async (consumer) => {
+    for await (const delivery of consumer) {
+      await delivery.ack();
+      counts.push(delivery.deliveryCount);
+    }
+  });
+  gate.resolve();
+  await until("all are delivered", () => counts.length === 60);
+  assertEquals([new Set(counts), dialed], [new Set([1]), dialedBefore]);
+  await Promise.all(consumers.map((consumer) => consumer.close()));
+  await Promise.all([...loops, ...slow.map((one) => one.close())]);
 });
 
 /** Publishes to the queue `large` until it has reached its share of memory. */
