@@ -6,6 +6,9 @@
  * mid-write. Log files get a shared lock, which stops the node from truncating them to reclaim
  * space (`trash.ts`). The lock does not block writes.
  *
+ * The hard state is overwritten in place, so it is copied, before the log is opened. Its commit
+ * index is then never past the end of the log.
+ *
  * After a crash, the journal may hold writes that the logs lack (`journal.ts`). The view shows the
  * logs as they will be after replay.
  *
@@ -14,6 +17,7 @@
 
 import { readMeta, saltOf } from "../shard/data_dir.ts";
 import { CorruptFileError } from "../files/errors.ts";
+import { hardStateNames, readHardState } from "../shard/hard_state.ts";
 import type { Finding } from "./findings.ts";
 import type { JournalWrite } from "../log/journal_format.ts";
 import { isJournal, readJournal } from "../log/journal_recovery.ts";
@@ -60,7 +64,8 @@ export class ReadOnlyView implements FileSystem, Disposable {
         const journals = this.#readJournals(files, directory);
         this.#open(files, directory, journals);
         // The view must not show an old file together with its replacement.
-        if (this.#isListingCurrent(files) || attempt === attemptsMax) return;
+        const isCurrent = this.#isListingCurrent(files) && this.#areTermsCurrent(files);
+        if (isCurrent || attempt === attemptsMax) return;
         this[Symbol.dispose]();
       } catch (error) {
         this[Symbol.dispose]();
@@ -155,6 +160,17 @@ export class ReadOnlyView implements FileSystem, Disposable {
     });
   }
 
+  /** Whether no election has happened, after which a log could be ahead of the copied term. */
+  #areTermsCurrent(files: FileSystem): boolean {
+    return this.#directories.keys().every((directory) => {
+      try {
+        return readHardState(files, directory)?.term === readHardState(this, directory)?.term;
+      } catch {
+        return true; // reading it through the view reports the error
+      }
+    });
+  }
+
   /** The writes that the next start would replay, by log file path. */
   #readJournals(files: FileSystem, directory: string): Map<string, readonly JournalWrite[]> {
     const found = new Map<string, readonly JournalWrite[]>();
@@ -183,14 +199,34 @@ export class ReadOnlyView implements FileSystem, Disposable {
     const entries = files.list(directory).filter(({ name }) => !isForeign(name));
     this.#directories.set(directory, entries);
     const newest = entries.findLast(({ name }) => segmentFirstIndex(name) !== undefined)?.name;
+    const copies = new Map(hardStateNames.map((name) => {
+      const path = joinPath(directory, name);
+      return [path, copyOf(files, path)];
+    }));
     for (const { name, isDirectory } of entries) {
       const path = joinPath(directory, name);
       if (isDirectory) this.#open(files, path, journals);
       else {
         const file = openShared(files, path);
-        this.#files.set(path, new FrozenFile(path, file, name === newest, journals.get(path)));
+        const frozen = new FrozenFile(
+          path,
+          file,
+          name === newest,
+          journals.get(path),
+          copies.get(path),
+        );
+        this.#files.set(path, frozen);
       }
     }
+  }
+}
+
+/** Returns `undefined` if the file is missing or unreadable, which a later read reports. */
+function copyOf(files: FileSystem, path: string): Uint8Array | undefined {
+  try {
+    return files.exists(path) ? files.readFile(path) : undefined;
+  } catch {
+    return undefined;
   }
 }
 
@@ -215,6 +251,8 @@ class FrozenFile implements FileHandle {
   readonly #path: string;
   readonly #file: FileHandle;
   readonly #size: number;
+  /** The whole content, for a file that is overwritten in place. */
+  readonly #copy: Uint8Array | undefined;
   /** Journal writes that the file lacks. */
   readonly #missing: readonly JournalWrite[];
   /**
@@ -228,13 +266,15 @@ class FrozenFile implements FileHandle {
     file: FileHandle,
     isNewestSegment: boolean,
     journaled: readonly JournalWrite[] = [],
+    copy?: Uint8Array,
   ) {
     this.#path = path;
     this.#file = file;
+    this.#copy = copy;
     // While a node is running this is empty, because the page cache has every journaled write.
     this.#missing = journaled.filter((write) => !containsWrite(file, write));
     const ends = this.#missing.map(({ position, parts }) => position + parts[0]!.length);
-    this.#size = Math.max(file.size(), ...ends);
+    this.#size = copy?.length ?? Math.max(file.size(), ...ends);
     this.#preallocatedFrom = isNewestSegment ? this.#findPreallocated() : this.#size;
   }
 
@@ -277,6 +317,10 @@ class FrozenFile implements FileHandle {
   }
 
   #read(buffer: Uint8Array, position: number): number {
+    if (this.#copy !== undefined) {
+      buffer.set(this.#copy.subarray(position, position + buffer.length));
+      return buffer.length;
+    }
     if (this.#missing.length === 0) return this.#file.readSync(buffer, position);
     buffer.fill(0, readFull(this.#file, buffer, position));
     for (const { position: start, parts: [bytes] } of this.#missing) {

@@ -88,8 +88,13 @@ function verifySlot(
   if (slot.shard !== shard) return damage(`it belongs to shard ${slot.shard}`);
   if (slot.generation === expected) {
     const twin = all.find((other) => other.generation === expected)!;
-    const isSame = twin.term === slot.term && twin.vote === slot.vote;
-    return isSame ? [] : damage(`generation ${expected} differs from the copy in the other file`);
+    if (hasSameVote(slot, twin)) return [];
+    const reason = `generation ${expected} differs from the copy in the other file`;
+    // The process died between the two files, and one still has the slot that was written ahead.
+    const previous = all.find(({ generation }) => generation === newest - 1);
+    const isAhead = expected === newest && previous !== undefined &&
+      (hasSameVote(previous, slot) || hasSameVote(previous, twin));
+    return isAhead ? [{ kind: "remark", path, offset, reason }] : damage(reason);
   }
   // The process died between writing the two files. Nothing is acknowledged until both are written.
   if (expected === newest && slot.generation === expected - 2) {
@@ -97,4 +102,8 @@ function verifySlot(
     return [{ kind: "remark", path, offset, reason }];
   }
   return damage(`it has generation ${slot.generation}, expected ${expected}`);
+}
+
+function hasSameVote(a: Slot, b: Slot): boolean {
+  return a.term === b.term && a.vote === b.vote;
 }

@@ -6,6 +6,7 @@ import type { Finding } from "./findings.ts";
 import { IndexSet } from "../segments/index_set.ts";
 import { ShardStore } from "../shard/shard_store.ts";
 import { markBytes } from "../files/record.ts";
+import { ReadOnlyView } from "./read_only_view.ts";
 import { verifyDataDirectory } from "./verify.ts";
 
 const directory = "data";
@@ -209,4 +210,37 @@ Deno.test("verifyDataDirectory() reports unused files as remarks", async () => {
     ["remark", `data/${trash}`, "an unused leftover file"],
     ["remark", "data/shard-0/log-7", "an unused leftover file"],
   ]);
+});
+
+/** A running node's shard with five entries. */
+async function running() {
+  const { disk, clock } = newDisk();
+  const options = { nodeId: 1, pid: 77, random: () => 0.5 };
+  const data = await clock.run(DataDirectory.open(disk, directory, options));
+  const store = await clock.run(ShardStore.open(disk, data.shardDirectory(0), {
+    shard: 0,
+    replica: 1,
+    configuration: soloConfiguration,
+    salt: data.salt,
+  }));
+  await clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, entriesFrom(1, 6)));
+  return { disk, clock, store };
+}
+
+Deno.test("verifyDataDirectory() reports nothing for a node that commits meanwhile", async () => {
+  const { disk, clock, store } = await running();
+  using view = new ReadOnlyView(disk, directory);
+  await clock.run(store.persist(undefined, entriesFrom(6, 10)));
+  store.noteCommit(9, { index: 0, term: 0 });
+  assertEquals(verifyDataDirectory(view, directory, needsNothing).findings, []);
+});
+
+Deno.test("verifyDataDirectory() accepts a vote that reached one file after a commit was written ahead", async () => {
+  const { disk, clock, store } = await running();
+  store.noteCommit(5, { index: 0, term: 0 });
+  const path = "data/shard-0/hard-state-b";
+  const before = disk.readFile(path);
+  await clock.run(store.persist({ term: 2, vote: 1, commit: 5 }, []));
+  change(disk, path, () => before);
+  assertEquals(verify(disk).map(({ kind }) => kind), ["remark"]);
 });
