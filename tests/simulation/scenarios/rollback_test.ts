@@ -264,3 +264,48 @@ Deno.test("a client notices that a single node was rolled back, and the node onl
   node.machine.wallOffsetMs += 25 * 3_600_000;
   assertEquals(stage.findings.includes("dataLossReported"), false);
 });
+
+for (const tail of ["a committed", "an uncommitted"]) {
+  Deno.test(`both sides keep their data if the witness has a later term and ${tail} last entry`, async () => {
+    const stage = await Stage.start();
+    const { harness } = stage;
+    const [lagging, ...others] = await stage.elected();
+    const backups = new Map(others.map((node) => [node, backUp(node)]));
+    lagging.kill();
+    for (let restarts = 0; restarts < 3; restarts++) {
+      for (const node of others) node.kill();
+      stage.start(...others);
+      await stage.elected();
+    }
+    const client = await stage.connect();
+    await stage.publish(client, "confirmed", 5);
+    const [witness] = await stage.elected();
+    const rolledBack = others.find((node) => node !== witness)!;
+    await harness.pass(200);
+    rolledBack.restore(backups.get(rolledBack)!);
+    if (tail === "an uncommitted") client.queue("queue").publish("unconfirmed").catch(() => {});
+    await harness.pass(50);
+    witness.kill();
+    await harness.wait(client.close({ timeoutMs: 0 }));
+    stage.start(lagging, rolledBack);
+    await stage.publishAndLeave("later");
+
+    stage.start(witness);
+    await harness.until(() => stage.findings.includes("dataLoss"));
+    await harness.until(() => [lagging, rolledBack].every(({ failure }) => failure !== undefined));
+    witness.kill();
+    for (
+      const [node, body, count] of [
+        [witness, "confirmed", 5],
+        [lagging, "later", COUNT],
+        [rolledBack, "later", COUNT],
+      ] as const
+    ) {
+      if (node !== witness) assertInstanceOf(node.failure, DivergedNodeError);
+      await stage.recover(node);
+      node.start();
+      assertEquals(await stage.countOf(body), count);
+      node.kill();
+    }
+  });
+}
