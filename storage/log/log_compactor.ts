@@ -207,8 +207,9 @@ export class LogCompactor {
    */
   async repair(segment: ArchivedSegment, live: IndexSet, work: RepairWork): Promise<void> {
     if (this.#rewriting) return;
-    const current = this.closedSegments(segment.lastIndex).at(-1);
-    if (current?.places !== segment.places) return;
+    const current = this.closedSegments(segment.lastIndex)
+      .find(({ places }) => places === segment.places);
+    if (current === undefined) return;
     this.#rewriting = true;
     try {
       await this.#rewriteGroup([current], live, { ...work, isOver: () => true }, work.fetch);

@@ -22,7 +22,12 @@
  * @module
  */
 
-import { type FileHandle, type FileSystem, writeAll } from "../../runtime/file_system.ts";
+import {
+  errorCode,
+  type FileHandle,
+  type FileSystem,
+  writeAll,
+} from "../../runtime/file_system.ts";
 import { crc32c } from "../files/crc32c.ts";
 import { attempt, openEmpty } from "../files/failures.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
@@ -92,7 +97,10 @@ export function writeSegmentIndex(
   }
 }
 
-/** Reads the index of an open segment. Returns `undefined` if it is missing, stale or corrupt. */
+/**
+ * Reads the index of an open segment. Returns `undefined` if it is missing, stale, corrupt or on a
+ * bad sector.
+ */
 export function readSegmentIndex(
   files: FileSystem,
   segmentPath: string,
@@ -100,7 +108,13 @@ export function readSegmentIndex(
 ): SegmentIndex | undefined {
   const path = indexPathOf(segmentPath);
   if (!files.exists(path)) return undefined;
-  const bytes = files.readFile(path);
+  let bytes: Uint8Array;
+  try {
+    bytes = files.readFile(path);
+  } catch (error) {
+    if (errorCode(error) === "EIO") return undefined;
+    throw error;
+  }
   const isValid = isIntactIndex(bytes, path) &&
     readU32(bytes, 12) === headerChecksumOf(segment) && readU64(bytes, 16) === segment.size();
   if (!isValid) return undefined;

@@ -167,3 +167,33 @@ Deno.test("a corrupt live record without a copy is not served, and its file is k
   assertEquals(rig.disk.readFile(segment.path), before);
   assert(!rig.disk.exists(`${segment.path}.new`));
 });
+
+Deno.test("an index file on a bad sector is ignored", async () => {
+  const rig = await Rig.create();
+  const path = indexPathOf(rig.store.coveredSegments[1]!.path);
+  const readFile = rig.disk.readFile.bind(rig.disk);
+  rig.disk.readFile = (one) => {
+    if (one === path) throw Object.assign(new Error("Input/output error"), { code: "EIO" });
+    return readFile(one);
+  };
+  await rig.restart();
+  rig.assertIntact();
+});
+
+Deno.test("every archived segment can be repaired, not only the newest", async () => {
+  const live = [1, ...IndexSet.range(8, 23).from(0), 30, 40];
+  const rig = await Rig.create(IndexSet.of(live));
+  await rig.compact();
+  const archived = rig.store.coveredSegments.filter(({ lastIndex, records }) => {
+    return lastIndex < rig.store.firstIndex() && records > 0;
+  });
+  assertEquals(new Set(archived.slice(0, -1).map(({ sparse }) => sparse)).size, 2);
+  for (const segment of archived) {
+    rig.disk.flipBit(segment.path, 64 + 40, 0);
+    await rig.repair(segment, true);
+    assert(!rig.store.hasSegment(segment));
+  }
+  rig.assertIntact();
+  await rig.restart();
+  rig.assertIntact();
+});
