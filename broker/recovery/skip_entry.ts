@@ -130,7 +130,7 @@ function earlierResult(
   const report = readCheckedFile(files, joinPath(copy, "report"), "skip", REPORT_VERSION) as
     | SkipReport
     | undefined;
-  const { replica = 0 } = inspectShard(files, joinPath(path, `shard-${shard}`));
+  const { replica = 0 } = inspectShard(files, joinPath(path, `shard-${shard}`), true);
   if (report === undefined || replica < report.replica) return undefined;
   const dropped = report.dropped?.partitionId;
   if (dropped === dropPartition) return { ...report, copy, wasDone: true };
@@ -144,7 +144,7 @@ function earlierResult(
 async function saveCopy(
   files: FileSystem,
   copy: string,
-  { report, entry, droppedMessages }: SkipPlan,
+  { report, entry, droppedMessages, droppedCopies }: SkipPlan,
   store: ShardStore,
   format: MessageFormat,
 ): Promise<void> {
@@ -157,9 +157,9 @@ async function saveCopy(
   function* skippedLines(): Generator<string> {
     for (let at = 0; at < report.skipped.messages; at++) yield lineOf(entry, at);
   }
-  function* droppedLines(): Generator<string> {
+  function* linesOf(messages: SkipPlan["droppedMessages"]): Generator<string> {
     let last: { readonly index: number; readonly data: Uint8Array } | undefined;
-    for (const { entryIndex, position, dueAtMs } of droppedMessages) {
+    for (const { entryIndex, position, dueAtMs } of messages) {
       if (last?.index !== entryIndex) last = store.entry(entryIndex);
       yield lineOf(last.data, position, dueAtMs);
     }
@@ -167,7 +167,8 @@ async function saveCopy(
   await makeDirectoryDurable(files, copy);
   await writeFile(files, joinPath(copy, "entry"), [entry]);
   await writeFile(files, joinPath(copy, "entry.jsonl"), chunksOf(skippedLines()));
-  await writeFile(files, joinPath(copy, "partition.jsonl"), chunksOf(droppedLines()));
+  await writeFile(files, joinPath(copy, "partition.jsonl"), chunksOf(linesOf(droppedMessages)));
+  await writeFile(files, joinPath(copy, "copies.jsonl"), chunksOf(linesOf(droppedCopies)));
   // Written last, because it also syncs the directory.
   await writeCheckedFile(files, joinPath(copy, "report"), "skip", REPORT_VERSION, report);
 }

@@ -323,3 +323,54 @@ Deno.test("a repair that is interrupted at any step can be rerun, and saves the 
   await cluster.startNode(1);
   assertEquals((await stage.recovered()).ready, 2);
 });
+
+Deno.test("dropping a topic's partition saves and counts the copies that wait in it", async () => {
+  await using stage = await Stage.start(1, 0);
+  const { cluster, client, bad } = stage;
+  await client.topics.ensure("events");
+  await client.createQueue("slow", { maxMessages: 1 });
+  await client.queue("slow").publish("first");
+  await client.topic("events").subscribe("slow");
+  const bodies = Array.from({ length: 3_000 }, (_, i) => `${i}`);
+  await client.topic("events").publishBatch(bodies.map((body) => ({ body })));
+  const { source, count } = stage.replicas.get(1)!.machine.pendingCopies()[0]!;
+  using _ = plantCommandBug(purges(bad.name));
+  const request = await stage.purge();
+  await client.close({ timeoutMs: 0 });
+
+  const result = await stage.repair(1, { ...request, dropPartition: source.id });
+  assertEquals(result.dropped!.copies, [{ queue: "slow", count }]);
+  assertEquals(stage.copy(1, result, "copies.jsonl"), `${bodies.slice(-count).join("\n")}\n`);
+  await stage.recovered();
+  await using again = await cluster.connect();
+  await again.editQueue("slow", { maxMessages: 0 });
+  await again.topic("events").publish("after");
+  await cluster.advanceUntil("the other copies arrive", async () => {
+    return (await again.queue("slow").info()).ready === 2 + bodies.length - count;
+  });
+});
+
+Deno.test("dropping a partition frees its stored results and deduplication windows", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, client, bad } = stage;
+  await client.editQueue(bad.name, { resultTtlMs: 60_000 });
+  const unique = { unique: "u", uniqueForMs: 60_000 };
+  await bad.publish("once", unique);
+  await bad.work(() => "r".repeat(2_000), { drain: true });
+  const { partitionId } = (await bad.info()).partitions[0]!;
+  assert(stage.replicas.get(1)!.machine.partition(partitionId)!.results!.storedBytes > 0);
+  using _ = plantCommandBug(purges(bad.name));
+  const request = await stage.purge();
+  await client.close({ timeoutMs: 0 });
+
+  await stage.repair(1, { ...request, dropPartition: partitionId });
+  const { machine } = stage.replicas.get(1)!;
+  machine.checkInvariants();
+  assertEquals(machine.partition(partitionId)!.firstEntryIndex, undefined);
+  await using again = await cluster.connect();
+  const queue = again.queue(bad.name);
+  const { id, offset } = await queue.publish("again", unique);
+  assertEquals(offset, 2);
+  await queue.work(() => "new", { drain: true });
+  assertEquals(await queue.waitForJob(id), "new");
+});

@@ -53,6 +53,8 @@ export interface SkipReport {
     readonly ready: number;
     readonly delayed: number;
     readonly leased: number;
+    /** The fan-out copies that waited in it, by target queue; absent if there were none. */
+    readonly copies?: readonly { readonly queue: string; readonly count: number }[];
   };
   /** The number of later entries in this replica's log. They are kept. */
   readonly laterEntries: number;
@@ -73,6 +75,8 @@ export interface SkipPlan {
   readonly entry: Uint8Array;
   /** The live messages of the dropped partition, by offset. */
   readonly droppedMessages: readonly DroppedMessage[];
+  /** Its messages with pending fan-out copies, by offset. */
+  readonly droppedCopies: readonly DroppedMessage[];
 }
 
 const PAGE_MESSAGES = 10_000;
@@ -89,9 +93,9 @@ const REJOINS = "Start this node as usual: once a majority of the nodes is repai
 export function planSkip(files: FileSystem, directory: string, request: SkipRequest): SkipPlan {
   const { shard, index, term, dropPartition } = request;
   const path = joinPath(directory, `shard-${shard}`);
-  const summary = files.exists(path) ? inspectShard(files, path) : undefined;
+  const summary = files.exists(path) ? inspectShard(files, path, true) : undefined;
   if (summary?.configuration === undefined) throw noReplicaError(directory, shard);
-  const before = new LogReplay(files, path, shard, index);
+  const before = new LogReplay(files, path, shard, index, { skipsCovered: true });
   const { configuration, found } = readUpTo(before, summary.configuration, request);
   const { machine } = before;
   const skipped = describe(found.command, found.data, machine);
@@ -113,8 +117,8 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   const neededIndex = Math.min(machine.lowestLiveEntryIndex() ?? Infinity, index + 1);
   // Decoding also checks the invariants of the new state.
   const after = new LogReplay(files, path, shard, Infinity, {
-    index,
-    open: () => decodeMachine(shard, state),
+    base: { index, open: () => decodeMachine(shard, state) },
+    skipsCovered: true,
   });
   let laterEntries = 0;
   for (const { entry } of after.entries()) if (entry.index > index) laterEntries++;
@@ -131,6 +135,7 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
     state,
     entry: found.data,
     droppedMessages: drop?.messages ?? [],
+    droppedCopies: drop?.uncopied ?? [],
   };
 }
 
@@ -227,7 +232,11 @@ function messageCount(command: Command, data: Uint8Array): number {
 function dropFrom(
   machine: ShardMachine,
   partitionId: number,
-): { dropped: NonNullable<SkipReport["dropped"]>; messages: DroppedMessage[] } {
+): {
+  dropped: NonNullable<SkipReport["dropped"]>;
+  messages: DroppedMessage[];
+  uncopied: DroppedMessage[];
+} {
   const view = machine.partition(partitionId);
   if (view === undefined) {
     throw new RecoveryError(
@@ -236,9 +245,11 @@ function dropFrom(
     );
   }
   const messages: DroppedMessage[] = [];
+  const uncopied: DroppedMessage[] = [];
   let page = view.needed(0, PAGE_MESSAGES);
   while (page.length > 0) {
     for (const { offset, entryIndex, position } of page) {
+      if (view.hasPendingCopy(offset)) uncopied.push({ offset, entryIndex, position });
       if (view.stateOf(offset) === undefined) continue;
       messages.push({ offset, entryIndex, position, dueAtMs: view.find(offset)?.dueAtMs });
     }
@@ -246,8 +257,13 @@ function dropFrom(
   }
   const { queueName: queue, number: partition } = view.identity;
   const { ready, delayed, leased } = view.stats();
+  const lanes = machine.pendingCopies().filter(({ source }) => source.id === partitionId);
+  const copies = Array.from(Map.groupBy(lanes, ({ target }) => target.queue), ([queue, all]) => {
+    return { queue, count: all.reduce((sum, { count }) => sum + count, 0) };
+  });
   machine.dropPartition(partitionId);
-  return { dropped: { partitionId, queue, partition, ready, delayed, leased }, messages };
+  const counts = { ready, delayed, leased, ...(copies.length > 0 && { copies }) };
+  return { dropped: { partitionId, queue, partition, ...counts }, messages, uncopied };
 }
 
 function renamed(

@@ -38,13 +38,19 @@ export interface ReplayBase {
   open(): ShardMachine;
 }
 
+export interface ReplayOptions {
+  readonly base?: ReplayBase;
+  /** Skips the segments that startup does not read either. A running node repairs those. */
+  readonly skipsCovered?: boolean;
+}
+
 /** A single-use replay of one log. */
 export class LogReplay {
   /** The snapshot that the replay starts from. */
   readonly snapshot: StoredSnapshot | undefined;
   readonly #files: FileSystem;
   readonly #directory: string;
-  readonly #base: ReplayBase | undefined;
+  readonly #options: ReplayOptions;
   #machine: ShardMachine;
   #stopIndex: number;
   #failure: ApplyError | undefined;
@@ -60,12 +66,13 @@ export class LogReplay {
     directory: string,
     shard: number,
     stopIndex = Infinity,
-    base?: ReplayBase,
+    options: ReplayOptions = {},
   ) {
     this.#files = files;
     this.#directory = directory;
     this.#stopIndex = stopIndex;
-    this.#base = base;
+    this.#options = options;
+    const { base } = options;
     const found = base === undefined ? readShardSnapshot(files, directory) : undefined;
     this.snapshot = found?.stored;
     this.#machine = base?.open() ?? openMachine(shard, found?.state);
@@ -88,8 +95,10 @@ export class LogReplay {
    * @throws {CorruptFileError} At a corrupt header.
    */
   *entries(): Generator<ReplayedEntry, void> {
-    const known = (this.#base ?? this.snapshot)?.index ?? 0;
-    for (const located of readShardRecords(this.#files, this.#directory)) {
+    const { base, skipsCovered } = this.#options;
+    const known = (base ?? this.snapshot)?.index ?? 0;
+    const coveredIndex = skipsCovered ? known : 0;
+    for (const located of readShardRecords(this.#files, this.#directory, coveredIndex)) {
       const { index, kind, data } = located.entry;
       const command = kind === EntryKind.command && data.length > 0 ? decode(located) : undefined;
       const isDue = command !== undefined && index > known && index < this.#stopIndex;
@@ -105,7 +114,7 @@ export class LogReplay {
     } catch (error) {
       if (!(error instanceof ApplyError)) throw error;
       // The state is undefined now, so build it again.
-      const again = new LogReplay(this.#files, this.#directory, error.shard, index, this.#base);
+      const again = new LogReplay(this.#files, this.#directory, error.shard, index, this.#options);
       this.#machine = again.finish();
       this.#failure = again.failure ?? error;
       this.#stopIndex = index;

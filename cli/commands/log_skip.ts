@@ -107,12 +107,15 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
     `, with ${formatMany(skipped.messages, "message")}.`,
   ];
   if (dropped !== undefined) {
-    const { queue, partition, ready, delayed, leased } = dropped;
+    const { queue, partition, ready, delayed, leased, copies = [] } = dropped;
     lines.push(
       `${isPreview ? "Would drop" : "Dropped"} the contents of partition ${partition} of queue ` +
         `"${queue}": ${formatCount(ready)} ready, ${formatCount(delayed)} delayed and ` +
         `${formatCount(leased)} leased messages, and its job records, deduplication keys, ` +
         "history, batches and pending copies.",
+      ...copies.map(({ queue, count }) =>
+        `Pending copies for queue "${queue}": ${formatCount(count)}. See copies.jsonl.`
+      ),
     );
   }
   lines.push(`Later entries on this node, which are kept: ${formatCount(laterEntries)}.`);

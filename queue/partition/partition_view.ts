@@ -42,6 +42,7 @@ import { replacementId } from "../features/debounce.ts";
 import { findCustomJob, findJob } from "./job_view.ts";
 import { CANCELLATIONS } from "../features/cancellations.ts";
 import { DEDUPLICATION } from "../features/deduplication.ts";
+import { FAN_OUT } from "../features/fan_out.ts";
 import type { FeatureStates } from "../features/feature.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
@@ -153,6 +154,11 @@ export class PartitionView {
   /** The number of dead letters that wait for outbox capacity. */
   get parked(): number {
     return this.features.get(PARKING)?.count ?? 0;
+  }
+
+  /** Whether a fan-out copy of a message waits for outbox capacity. */
+  hasPendingCopy(offset: number): boolean {
+    return this.features.get(FAN_OUT)?.nextKept(offset, offset + 1) === offset;
   }
 
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */

@@ -42,17 +42,29 @@ export interface ShardSummary {
 }
 
 /**
- * Reads a whole shard and summarizes it.
+ * Reads a shard and summarizes it.
  *
+ * @param skipsCovered Whether to skip the segments that startup does not read either.
  * @throws {CorruptRecordError} when a record is corrupt.
  * @throws {CorruptFileError} when a file is corrupt or missing.
  */
-export function inspectShard(files: FileSystem, directory: string): ShardSummary {
+export function inspectShard(
+  files: FileSystem,
+  directory: string,
+  skipsCovered = false,
+): ShardSummary {
   const hardState = readHardState(files, directory);
   const shardFile = readShardFile(files, directory);
   const logDirectory = joinPath(directory, shardFile?.log ?? "");
-  const { archive, segments, terms, tornTails } = readLog(files, logDirectory, undefined, 0);
   const { newest: snapshot } = findSnapshots(files, logDirectory, undefined);
+  const coveredIndex = skipsCovered ? snapshot?.index : 0;
+  const { archive, segments, terms, tornTails } = readLog(
+    files,
+    logDirectory,
+    undefined,
+    0,
+    coveredIndex,
+  );
   return {
     hardState: hardState && {
       term: hardState.term,
@@ -103,6 +115,7 @@ export interface LocatedEntry {
 /**
  * Iterates over a shard's records. A record's data is valid until the next iteration.
  *
+ * @param coveredIndex Closed segments up to this index are skipped if they have an index file.
  * @throws {CorruptRecordError} at a corrupt record, except in the newest segment, where iteration
  *   just ends.
  * @throws {CorruptFileError} at a corrupt header of any other segment.
@@ -110,9 +123,10 @@ export interface LocatedEntry {
 export function* readShardRecords(
   files: FileSystem,
   directory: string,
+  coveredIndex = 0,
 ): Generator<LocatedEntry, void> {
   const logDirectory = logDirectoryOf(files, directory);
-  for (const found of walkLog(files, logDirectory, { shard: undefined, salt: 0 })) {
+  for (const found of walkLog(files, logDirectory, { shard: undefined, salt: 0, coveredIndex })) {
     if (found.kind === "records") {
       const { path, chunk: { bytes, position, offsets } } = found;
       for (const offset of offsets) {
