@@ -102,6 +102,7 @@ export { replaceState } from "./shard/replaced_state.ts";
 export { readCheckedFile, writeCheckedFile } from "./files/checked_file.ts";
 export { makeDirectoryDurable } from "./files/failures.ts";
 export { makeSoleMember } from "./shard/sole_member.ts";
+export { isUnreadable } from "./segments/segment_check.ts";
 export type { ArchivedSegment } from "./segments/sparse_segment.ts";
 export { StagedShard } from "./shard/staged_shard.ts";
 export { type ReadState, shardsIn, verifyDataDirectory } from "./check/verify.ts";

@@ -5,8 +5,8 @@
  * are grouped by consumer. At the end of the turn each consumer gets one frame, or a few large
  * ones, with the message bytes copied directly from their log entries.
  *
- * Deliveries for a client without credit stay in the log. That need not be the client's fault, so
- * their leases are extended meanwhile.
+ * Deliveries for a client without credit, or behind a corrupt message, stay in the log. That need
+ * not be the client's fault, so their leases are extended meanwhile.
  *
  * @module
  */
@@ -162,15 +162,18 @@ export class DeliverySender {
   }
 
   /**
-   * Extends the leases of deliveries that wait for credit, because a client cannot extend what it
-   * has not received. Call periodically.
+   * Extends the leases of deliveries that wait for credit or for a repair, because a client cannot
+   * extend what it has not received. Call periodically.
    */
   extendWithheld(): void {
-    if (this.#withheld.size === 0 || !this.#shard.leading) return;
+    if (this.#batches.size === 0 || !this.#shard.leading) return;
     for (const [id, batches] of this.#batches) {
       const link = this.#bindings.link(id);
-      if (link === undefined || !this.#withheld.has(link)) continue;
-      for (const batch of batches.all) this.#extend(batch);
+      if (link === undefined) continue;
+      const isWithheld = this.#withheld.has(link);
+      for (const batch of batches.all) {
+        if (isWithheld || batch.stalledUntilMs > 0) this.#extend(batch);
+      }
     }
   }
 

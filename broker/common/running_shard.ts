@@ -16,6 +16,7 @@ import type {
   RaftStatus,
 } from "../../raft/mod.ts";
 import type { ShardStore, StagedShard } from "../../storage/mod.ts";
+import type { FailedEntry } from "../../wire/mod.ts";
 import type { ReplicaId } from "./replica_id.ts";
 import type { ReplicaName } from "./replica_id.ts";
 
@@ -55,6 +56,8 @@ export interface RunningShard extends ReplicaName, LogDates {
   readonly store: ShardStore;
   readonly installer: SnapshotSink;
   readonly isClosed: boolean;
+  /** The entry at which this replica has halted. A halted replica is also closed. */
+  readonly failedEntry: FailedEntry | undefined;
 
   // Raft.
 
@@ -106,6 +109,8 @@ export interface RunningShard extends ReplicaName, LogDates {
   proposeOwn(command: CommandFrom<"leader">, done?: OutcomeCallback): void;
   /** Reads an entry of the log, for work outside the loop. Errors go to `failOnCorruption` too. */
   entry(index: number): Entry;
+  /** Like `entry()`, but returns `undefined` while the entry awaits repair. */
+  intactEntry(index: number): Entry | undefined;
   /** Schedules a repair if an error is corruption that the shard can outlive. Returns whether it is. */
   reportDamage(error: unknown): boolean;
   /** Stops the node after a read outside the loop failed, unless `reportDamage` accepts the error. */

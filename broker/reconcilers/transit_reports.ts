@@ -30,7 +30,7 @@ interface Backlog {
 }
 
 export class TransitReports {
-  readonly #shard: Pick<RunningShard, "machine" | "entry">;
+  readonly #shard: Pick<RunningShard, "machine" | "intactEntry">;
   readonly #outbox: OutboxReconciler;
   readonly #clock: Clock;
   /** The partitions whose acks published these transfers. Finding one reads the log. */
@@ -38,7 +38,7 @@ export class TransitReports {
   #cached: { readonly status: TransitStatus; readonly atMs: number } | undefined;
 
   constructor(
-    shard: Pick<RunningShard, "machine" | "entry">,
+    shard: Pick<RunningShard, "machine" | "intactEntry">,
     outbox: OutboxReconciler,
     clock: Clock,
   ) {
@@ -124,9 +124,13 @@ export class TransitReports {
       else others[Math.min(1, others.length)] = transfer;
     }
     for (const transfer of others) {
-      const id = this.#publishers.get(transfer) ??
-        commandPartitionId(this.#shard.entry(transfer.entryIndex).data);
-      this.#publishers.set(transfer, id);
+      let id = this.#publishers.get(transfer);
+      if (id === undefined) {
+        // A corrupt entry may be what blocks the transfer.
+        const entry = this.#shard.intactEntry(transfer.entryIndex);
+        if (entry === undefined) continue;
+        this.#publishers.set(transfer, id = commandPartitionId(entry.data));
+      }
       const identity = this.#shard.machine.identity(id);
       if (identity !== undefined) yield identity.queueName;
     }

@@ -130,7 +130,7 @@ function cancelJob(call: ShardCall, request: RequestOf<"cancelJob">): void {
     });
   };
   // A new leader may not have applied the message's publish yet.
-  if (shard.hasBegunTerm) propose();
+  if (shard.hasBegunTerm) call.readLog(propose);
   else call.read(propose);
 }
 

@@ -85,7 +85,8 @@ function likelyCount({ machine }: Shard, partitionId: number): number {
 }
 
 /**
- * Sends the leased messages. Releases those that do not fit, or all if the client has disconnected.
+ * Sends the leased messages. Releases those that do not fit, those from a corrupt one on, or all if
+ * the client has disconnected.
  */
 function sendReceived(
   call: ShardCall,
@@ -97,9 +98,16 @@ function sendReceived(
   const builder = new DeliverBuilder(target, messages.length);
   const copier = new MessageCopier(shard);
   let sent = 0;
-  while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
-    const { offset, deliveryCount, entryIndex, position } = messages[sent++]!;
-    copier.add(builder, offset, deliveryCount, entryIndex, position);
+  let isDamaged = false;
+  try {
+    while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
+      const { offset, deliveryCount, entryIndex, position } = messages[sent]!;
+      copier.add(builder, offset, deliveryCount, entryIndex, position);
+      sent++;
+    }
+  } catch (error) {
+    isDamaged = shard.reportDamage(error);
+    if (!isDamaged) throw error;
   }
   const unsent = messages.slice(sent);
   if (unsent.length > 0) {
@@ -113,6 +121,7 @@ function sendReceived(
       deliveryCounts: unsent.map(({ deliveryCount }) => deliveryCount),
     });
   }
+  if (isDamaged && sent === 0) return call.rejectDamaged();
   const deliveries = builder.finish().subarray(frameHeaderBytes);
   const { receiveWaitMs: waitMs = 0 } = shard.machine.identity(partitionId)?.settings ?? {};
   const wait = sent === 0 && waitMs > 0 ? { waitMs } : {};

@@ -233,9 +233,13 @@ export class ShardCall {
   /** Rejects the request if it failed on a segment that awaits repair. Returns whether it did. */
   #rejectIfDamaged(error: unknown): boolean {
     if (!this.shard.reportDamage(error)) return false;
+    this.rejectDamaged();
+    return true;
+  }
+
+  rejectDamaged(): void {
     const problem =
       `Cannot read a message: the log of shard ${this.shard.id} has a corrupt segment`;
     this.reject("overloaded", `${problem}. Retry once it is repaired: see flowmq cluster status`);
-    return true;
   }
 }

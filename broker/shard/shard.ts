@@ -238,7 +238,6 @@ export class Shard implements RunningShard {
     return this.#closed;
   }
 
-  /** The entry at which this replica has halted. A halted replica is also closed. */
   get failedEntry(): FailedEntry | undefined {
     return this.#failedEntry;
   }
@@ -498,7 +497,6 @@ export class Shard implements RunningShard {
     }
   }
 
-  /** Like `entry()`, but returns `undefined` while the entry awaits repair. */
   intactEntry(index: number): Entry | undefined {
     try {
       return this.entry(index);

@@ -141,7 +141,7 @@ export class ShardPeers {
    * @throws {MalformedFrameError} If it is not a valid shard frame.
    */
   receive(from: NodeId, { type, payload }: Frame): void {
-    if (this.#shard.failedEntry !== undefined) {
+    if (this.#shard.failedEntry !== undefined && type !== PeerFrameType.entriesRequest) {
       if (type === PeerFrameType.raft) this.#receiveWhileHalted(from, payload);
       return;
     }

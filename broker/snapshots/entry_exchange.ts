@@ -46,12 +46,17 @@ export class EntryExchange {
   /**
    * Fetches the entries of a prefix of `indexes` from the first peer that has any. Only one call may
    * be pending.
+   *
+   * @param termMax Their highest possible term, because the terms of archived entries are unknown.
    */
-  async fetch(indexes: readonly number[]): Promise<readonly RecordEntry[]> {
+  async fetch(indexes: readonly number[], termMax: number): Promise<readonly RecordEntry[]> {
+    // After a disk rollback, a peer may have committed other entries at these indexes.
+    const isOwn = ({ index, term }: RecordEntry): boolean =>
+      term <= termMax && term === (this.#shard.store.term(index) ?? term);
     for (const node of this.#host.members.others) {
       if (this.#shard.isClosed) break;
       const entries = await this.#fetchFrom(node, indexes.slice(0, requestedEntriesMax));
-      if (entries.length > 0) return entries;
+      if (entries.length > 0 && entries.every(isOwn)) return entries;
     }
     return [];
   }
@@ -70,10 +75,10 @@ export class EntryExchange {
     });
   }
 
-  /** Responds to a peer's request. */
+  /** Responds to a peer's request. A halted replica does too: it may have the only intact copy. */
   requested(from: NodeId, indexes: readonly number[]): void {
     const shard = this.#shard;
-    if (shard.isClosed) return;
+    if (shard.isClosed && shard.failedEntry === undefined) return;
     const { store } = shard;
     const { appliedIndex } = shard.status();
     const entries: RecordEntry[] = [];

@@ -10,7 +10,12 @@
  */
 
 import { hasFeature } from "../../queue/mod.ts";
-import { type ArchivedSegment, CorruptRecordError, type RepairWork } from "../../storage/mod.ts";
+import {
+  type ArchivedSegment,
+  CorruptRecordError,
+  isUnreadable,
+  type RepairWork,
+} from "../../storage/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { EntryExchange } from "./entry_exchange.ts";
@@ -63,9 +68,13 @@ export class SegmentRepair {
     return this.#damages.some(({ segment }) => segment.places === places);
   }
 
-  /** Schedules a repair if the error is corruption in a covered segment. Returns whether it is. */
+  /**
+   * Schedules a repair if the error is corruption or a bad sector in a covered segment. Returns
+   * whether it is.
+   */
   report(error: unknown): boolean {
-    if (!(error instanceof CorruptRecordError) || !this.isEnabled) return false;
+    const isDamage = error instanceof CorruptRecordError || isUnreadable(error);
+    if (!isDamage || !this.isEnabled) return false;
     if (this.#current.some(({ segment }) => segment.path === error.path)) return true;
     const segment = this.#shard.store.coveredSegments.find(({ path }) => path === error.path);
     if (segment === undefined) return false;
@@ -109,7 +118,7 @@ export class SegmentRepair {
   async #attempt(damage: Damage, work: Omit<RepairWork, "fetch">): Promise<void> {
     const { id: shard, store } = this.#shard;
     const { segment, lostIndex } = damage;
-    const fetch = (indexes: readonly number[]) => this.exchange.fetch(indexes);
+    const fetch = (indexes: readonly number[]) => this.exchange.fetch(indexes, segment.lastTerm);
     // Do not copy the segment again only to fail at the same entry.
     const isNeeded = lostIndex !== undefined && store.isLive(lostIndex);
     if (isNeeded && (await fetch([lostIndex])).length === 0) return;

@@ -1,20 +1,29 @@
 /** Corruption that startup does not find, with whole nodes. */
 
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import type { Client, NodeStatus } from "../../client/mod.ts";
-import { readShardRecords } from "../../storage/mod.ts";
+import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
+import { decodeRecords, encodeRecords, readShardRecords } from "../../storage/mod.ts";
+import { plantCommandBug } from "../../tests/cluster/planted_bug.ts";
 import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
+import { until } from "../../tests/waiting.ts";
+import { skipEntry } from "../recovery/skip_entry.ts";
 import type { Shard } from "../shard/shard.ts";
 
 const directory = "/data/shard-0";
 const texts = Array.from({ length: 60 }, (_, i) => `message ${i};`.padEnd(500));
+
+async function publishAll(client: Client): Promise<void> {
+  for (const text of texts) await client.queue("jobs").publish(text);
+}
 
 /** A cluster with a backlog in indexed segments. */
 class Rig implements AsyncDisposable {
   cluster!: TestCluster;
   readonly #shards = new Map<number, Shard>();
 
-  static async start(nodes: number): Promise<Rig> {
+  static async start(nodes: number, fill = publishAll): Promise<Rig> {
     const rig = new Rig();
     rig.cluster = await TestCluster.start(nodes, {
       shards: 1,
@@ -28,7 +37,7 @@ class Rig implements AsyncDisposable {
       },
     });
     await using client = await rig.cluster.connect();
-    for (const text of texts) await client.queue("jobs").publish(text);
+    await fill(client);
     await rig.cluster.advanceUntil("the segments have index files", () => {
       return [...rig.#shards.keys()].every((id) => {
         return rig.cluster.disk(id).exists(rig.locate(id, 30).path.replace(".seg", ".idx"));
@@ -61,6 +70,35 @@ class Rig implements AsyncDisposable {
     });
     await Promise.all(ids.map((id) => this.cluster.startNode(id)));
     return paths;
+  }
+
+  /** Restarts all nodes and waits for the scrubber, so that only a read finds later damage. */
+  async scrub(): Promise<number> {
+    await this.corrupt(() => undefined);
+    await this.cluster.advanceUntil("all nodes have scrubbed", () => {
+      return this.#shards.values().every(({ scrubber }) => scrubber.endedAtMs !== undefined);
+    });
+    return await this.cluster.leader();
+  }
+
+  flip(id: number, message: number): void {
+    const { path, offset } = this.locate(id, message);
+    this.cluster.disk(id).flipBit(path, offset + 200, 0);
+  }
+
+  /** Makes reads of a message fail with EIO until its file is replaced. */
+  breakSector(id: number, message: number): void {
+    const { path, offset } = this.locate(id, message);
+    const disk = this.cluster.disk(id);
+    const read = disk.read.bind(disk);
+    let broken: object | undefined;
+    disk.read = (file, buffer, position) => {
+      if (disk.lastRead?.path === path) broken ??= file;
+      if (file === broken && position <= offset && offset < position + buffer.length) {
+        throw Object.assign(new Error("Input/output error"), { code: "EIO" });
+      }
+      return read(file, buffer, position);
+    };
   }
 
   async status(id: number): Promise<NodeStatus["shards"][0]> {
@@ -100,13 +138,8 @@ Deno.test("replicas that are all corrupt in different places repair each other i
 Deno.test("a delivery that hits corruption waits for the repair, and keeps its order", async () => {
   await using rig = await Rig.start(3);
   const { cluster } = rig;
-  await rig.corrupt(() => undefined);
-  await cluster.advanceUntil("all nodes have scrubbed", () => {
-    return [1, 2, 3].every((id) => rig.shard(id).scrubber.endedAtMs !== undefined);
-  });
-  const leader = await cluster.leader();
-  const { path, offset } = rig.locate(leader, 20);
-  cluster.disk(leader).flipBit(path, offset + 200, 0);
+  const leader = await rig.scrub();
+  rig.flip(leader, 20);
   await using client = await cluster.connect(leader);
   assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
   assertEquals(rig.shard(leader).repair.repaired, 1);
@@ -136,6 +169,175 @@ Deno.test("a single node reports a corrupt segment, keeps it, and serves other q
   await consuming;
   await client.queue("jobs").purge();
   await cluster.advanceUntil("it is gone", () => rig.shard(1).repair.damagedFiles.length === 0);
+});
+
+Deno.test("a receive that hits corruption waits for the repair, and the leader keeps its replica", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const leader = await rig.scrub();
+  rig.flip(leader, 20);
+  await using client = await cluster.connect(leader);
+  const received: string[] = [];
+  while (received.length < texts.length) {
+    const messages = await cluster.advanceDuring(client.queue("jobs").receive({ max: 15 }));
+    assert(!rig.shard(leader).isClosed);
+    received.push(...messages.map((one) => one.text()));
+  }
+  assertEquals(received, texts);
+  assertEquals(rig.shard(leader).repair.repaired, 1);
+});
+
+Deno.test("messages that cannot be read use up no attempts, and reads of them fail", async () => {
+  await using rig = await Rig.start(1, async (client) => {
+    const settings = { maxDeliveries: 1, leaseMs: 1_500, discardDeadLetters: true };
+    await client.createQueue("jobs", { ...settings, ttlMs: 3_600_000 });
+    await publishAll(client);
+  });
+  const { cluster } = rig;
+  await rig.corrupt(() => 0);
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 1_000 });
+  const jobs = client.queue("jobs");
+  const fails = async (request: Promise<unknown>) => {
+    const error = await assertRejects(() => cluster.advanceDuring(request), Error);
+    assertStringIncludes(Deno.inspect(error), "corrupt segment");
+  };
+  await fails(jobs.receive({ max: 5 }));
+  await fails(Array.fromAsync(jobs.peek()));
+  await fails(client.cancelJob("jobs/0/0"));
+  await withDirectory(async (path) => {
+    const backup = flowmq(["backup", `${path}/backup`, "--server", cluster.server()]);
+    const { code, stderr } = await cluster.advanceDuring(backup);
+    assert(code !== 0);
+    assertStringIncludes(stderr.join(), "corrupt segment");
+  });
+  const consumer = jobs.consume();
+  const next = consumer.next();
+  await cluster.advanceUntil("they are leased", async () => (await jobs.info()).leased > 0);
+  await cluster.advance(5_000);
+  await consumer.close();
+  assertEquals((await next).done, true);
+  assertEquals((await jobs.info()).ready, texts.length);
+});
+
+Deno.test("a transfer that cannot be read is reported as blocked, and arrives after the repair", async () => {
+  await using rig = await Rig.start(3, async (client) => {
+    await client.createQueue("jobs", { maxMessages: 1 });
+    await client.queue("jobs").publish("first");
+    await client.queue("source").publishBatch(texts.map(() => ({ body: "x" })));
+    for await (const delivery of client.queue("source").consume({ drain: true })) {
+      await delivery.ack({ publish: [{ queue: "jobs", body: texts[delivery.offset]! }] });
+    }
+  });
+  const { cluster } = rig;
+  for (const id of [1, 2, 3]) await cluster.stopNode(id);
+  const { path, offset } = rig.locate(1, 0);
+  await rig.corrupt(() => 0);
+  await using client = await cluster.connect();
+  await cluster.advanceDuring(client.editQueue("jobs", { maxMessages: 0 }));
+  const leader = await cluster.leader();
+  const blocked = () => cluster.nodes.get(leader)!.status().shards[0]!.transit?.blocked[0];
+  await cluster.advanceUntil("it is reported", () => blocked() !== undefined);
+  assertEquals([blocked()!.queue, blocked()!.count], ["jobs", texts.length]);
+  cluster.disk(1).flipBit(path, offset + 200, 0);
+  const jobs = client.queue("jobs");
+  await cluster.advanceUntil("all arrive", async () => (await jobs.info()).ready > texts.length);
+  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), ["first", ...texts]);
+});
+
+Deno.test("a bad sector that a delivery or a peer's request hits is repaired, and stops no node", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const leader = await rig.scrub();
+  const [first] = [1, 2, 3].filter((id) => id !== leader);
+  for (const id of [leader, first!]) rig.breakSector(id, 20);
+  await using client = await cluster.connect(leader);
+  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+  assertEquals([1, 2, 3].filter((id) => rig.shard(id).isClosed), []);
+  assertEquals(rig.shard(leader).repair.repaired, 1);
+});
+
+Deno.test("a halted replica sends its intact copy of an entry", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const leader = await rig.scrub();
+  const [halted, other] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
+  const { machine } = rig.shard(halted);
+  using _ = plantCommandBug((_, one) => one === machine);
+  await using client = await cluster.connect(leader);
+  await client.queue("other").publish("x");
+  await cluster.advanceUntil("it halts", () => rig.shard(halted).failedEntry !== undefined);
+  for (const id of [leader, other]) rig.flip(id, 20);
+  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+});
+
+Deno.test("a repair rejects the entry of a peer whose log has diverged", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const leader = await rig.scrub();
+  const { store } = rig.shard(leader === 1 ? 2 : 1);
+  const entry = store.entry.bind(store);
+  store.entry = (index) => {
+    const { kind, term, data } = entry(index);
+    const other = data.map((byte) => byte === 0x3b ? 0x21 : byte);
+    return decodeRecords(encodeRecords([{ index, kind, term: term + 1, data: other }]))[0]!;
+  };
+  rig.flip(leader, 20);
+  await using client = await cluster.connect(leader);
+  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+});
+
+Deno.test("replicas with latent corruption can skip an entry, and then repair each other", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const leader = await rig.scrub();
+  using _ = plantCommandBug(({ kind }) => kind === "purgePartition");
+  {
+    await using client = await cluster.connect(leader);
+    await assertRejects(() => cluster.advanceDuring(client.queue("jobs").purge()));
+  }
+  const request = { shard: 0, ...rig.shard(leader).failedEntry! };
+  await cluster.advanceUntil("a second node halts", () => {
+    return [1, 2, 3].filter((id) => rig.shard(id).failedEntry !== undefined).length > 1;
+  });
+  for (const node of [1, 2, 3]) await cluster.stopNode(node);
+  for (const node of [1, 2, 3]) {
+    rig.flip(node, 10 * node);
+    const runtime = { files: cluster.disk(node), random: Math.random, processId: 1 };
+    await skipEntry(runtime, { directory: "/data", node }, request, () => "");
+  }
+  await Promise.all([1, 2, 3].map((id) => cluster.startNode(id)));
+  await using client = await cluster.connect();
+  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+});
+
+Deno.test("a shard on another thread is scrubbed and repaired", async () => {
+  await withDirectory(async (root) => {
+    let nodes = 0;
+    await using cluster = await TestCluster.startOnDisk(2, {
+      shards: 2,
+      threads: 2,
+      limits: { snapshotBytes: 2_000, scrubIntervalMs: 50 },
+      storage: { segmentBytesMax: 4_000, reserveBytes: 0 },
+    }, () => Promise.resolve({ dataDirectory: `${root}/${++nodes}` }));
+    await using client = await cluster.connect();
+    let name = "jobs";
+    while ((await client.createQueue(name)).partitions[0]!.shard !== 1) name += "-";
+    for (const text of texts) await client.queue(name).publish(text);
+    const files = denoFileSystem();
+    const find = () =>
+      readShardRecords(files, `${root}/1/shard-1`)
+        .find(({ entry }) => new TextDecoder().decode(entry.data).includes(texts[20]!));
+    await until("it is indexed", () => files.exists(find()?.path.replace(".seg", ".idx") ?? ""));
+    const { path, offset } = find()!;
+    const file = files.open(path, { write: true });
+    file.writeSync(Uint8Array.of(0), offset + 200);
+    file.close();
+    await until(
+      "it is repaired",
+      () => new TextDecoder().decode(files.readFile(path)).includes(texts[20]!),
+    );
+    assertEquals(await drain(client, name), texts);
+  });
 });
 
 Deno.test("the entries that a large snapshot needs are computed after startup", async () => {

@@ -21,10 +21,15 @@
 export class StorageFailedError extends Error {
   override name = "StorageFailedError";
 
-  /** `operation` is what failed, such as `write` or `sync`. */
+  /** What failed, such as `write` or `sync`. */
+  readonly operation: string;
+  readonly path: string;
+
   constructor(operation: string, path: string, cause: unknown) {
     const reason = cause instanceof Error ? cause.message : String(cause);
     super(`Cannot ${operation} ${path}: ${reason}`, { cause });
+    this.operation = operation;
+    this.path = path;
   }
 }
 

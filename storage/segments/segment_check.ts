@@ -65,6 +65,7 @@ export function* checkSegment(
 }
 
 /** Whether a read failed on a bad sector. Like corruption, it is repaired by replacing the file. */
-export function isUnreadable(error: unknown): boolean {
-  return error instanceof StorageFailedError && errorCode(error.cause) === "EIO";
+export function isUnreadable(error: unknown): error is StorageFailedError {
+  return error instanceof StorageFailedError && error.operation === "read" &&
+    errorCode(error.cause) === "EIO";
 }
