@@ -223,10 +223,14 @@ export class FastForward {
    */
   #occupancy(queues?: ReadonlySet<string>): string {
     const { machine } = this.#shard;
-    let occupancy = "";
-    for (const { name, partitions, settings } of machine.catalog!.list()) {
+    // A policy can block a topic, or the creation of a dead-letter queue.
+    const { policies } = machine.catalog!;
+    let occupancy = queues?.size === 0
+      ? ""
+      : policies.list().map(({ name }) => JSON.stringify(policies.info(name))).join();
+    for (const { name, partitions, settings, topic } of machine.catalog!.list()) {
       if (queues?.has(name) === false) continue;
-      occupancy += `;${settings.maxMessages} ${settings.maxBytes}`;
+      occupancy += `;${settings.maxMessages} ${settings.maxBytes} ${topic?.maxPendingBytes}`;
       occupancy += ` ${settings.maxReady} ${settings.maxReadyBytes}`;
       for (const { id } of partitions) {
         const { nextOffset = 0, ready = 0, delayed = 0, leased = 0 } = machine.stats(id) ?? {};

@@ -109,3 +109,17 @@ Deno.test("idle() resumes a redrive when a worker drains its target", async () =
   await broker.idle();
   assertEquals(done, ["x", "dead"]);
 });
+
+Deno.test("idle() returns while a policy blocks a dead letter, and delivers it afterward", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.policies.set("one", { pattern: "*", maxQueues: 1 });
+  await client.queue("jobs").publish("x");
+  await using consumer = client.queue("jobs").consume();
+  await (await consumer.next()).value!.reject();
+  await broker.idle();
+  assertEquals((await client.queue("jobs.dead").incoming({ limit: 0 })).count, 1);
+  await client.policies.delete("one");
+  await broker.idle();
+  assertEquals((await client.queue("jobs.dead").info()).ready, 1);
+});

@@ -17,6 +17,7 @@ import {
   ROW_BYTES,
   type SettleCommand,
   type TableUse,
+  type TransferTarget,
 } from "../../queue/mod.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { NodeId } from "../../raft/mod.ts";
@@ -145,6 +146,42 @@ export class Backpressure {
   prefetchAllowed(partitionId: number, prefetch: number): number {
     if (prefetch <= PREFETCH_MIN) return prefetch;
     return Math.max(PREFETCH_MIN, this.leasesAllowed(partitionId, prefetch));
+  }
+
+  /**
+   * Set if a partition has no memory for a transfer. It may fill twice the share. Otherwise publishers
+   * would take all that consumers free, and a queue whose acks publish to itself would stop for good.
+   */
+  transferShortage(partitionId: number, count: number, hasOptions: boolean): Shortage | undefined {
+    const bytes = this.batchBytes(partitionId, count, hasOptions);
+    return this.memoryShortage(partitionId, bytes, (ownBytes) => ownBytes / 2);
+  }
+
+  /**
+   * Set if the outbox has no memory for the messages of an ack. Those in transit to one queue have a
+   * share of their own. A queue without any may use half of the margin, so that a pipeline can drain.
+   */
+  transitShortage(targetsOf: () => readonly TransferTarget[]): Shortage | undefined {
+    const { memory, capacity } = this.#host;
+    const { stateBytesMax } = capacity.smallestMemory;
+    if (memory.stateBytes + memory.pendingBytes < stateBytesMax / 2) return undefined;
+    const targets = targetsOf();
+    const usedBytes = memory.measureState() + memory.pendingBytes +
+      targets.length * ROW_BYTES.transfer;
+    const share = fairShare(usedBytes, stateBytesMax);
+    const { outbox } = this.#shard.machine;
+    for (const queue of new Set(targets.map(({ queue }) => queue))) {
+      const waiting = outbox.lanesTo(queue).reduce((sum, { transfers }) => sum + transfers.size, 0);
+      const fits = waiting === 0
+        ? usedBytes <= (1 + MARGIN_FRACTION / 2) * stateBytesMax
+        : waiting * ROW_BYTES.transfer <= share;
+      if (fits) continue;
+      return memoryFull(
+        `There is no memory for more messages in transit to queue "${queue}": ${waiting} are waiting`,
+        "Consume or purge that queue or the largest ones",
+      );
+    }
+    return undefined;
   }
 
   /**

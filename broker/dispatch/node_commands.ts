@@ -5,6 +5,7 @@
  */
 
 import { type CommandOf, declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
+import type { TransferCommand } from "../../queue/format/commands.ts";
 import { commandPartitionId, decodeCborMap, decodeCommand, type Frame } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
@@ -29,15 +30,15 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     );
   }
   if (shard.backups.defer(() => proposeForNode(link, frame, shard))) return;
+  let bytes = 0;
   // A transfer with the last id 0 only asks for the partition's mark.
   if (command.kind === "transfer" && command.lastId > 0) {
-    const { partitionId, count, details } = command;
-    const bytes = shard.backpressure.batchBytes(partitionId, count, details?.hasOptions ?? false);
-    const refused = shard.backpressure.memoryShortage(partitionId, bytes)?.message ??
-      shard.reconcilers.copyLimits.rejection(partitionId);
-    if (refused !== undefined) {
-      return link.send(encodeCommandReply(frame.correlationId, { refused }));
+    const rejection = transferRejection(shard, command);
+    if (rejection !== undefined) {
+      return link.send(encodeCommandReply(frame.correlationId, rejection));
     }
+    const { partitionId, count, details } = command;
+    bytes = shard.backpressure.batchBytes(partitionId, count, details?.hasOptions ?? false);
   }
   if (command.kind === "inheritTexts") {
     const refused = inheritanceProblem(shard, command);
@@ -47,7 +48,9 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
   }
   const activates = command.kind === "createPartition" &&
     shard.machine.arrived(command.partitionId).length > 0;
+  shard.backpressure.reserve(bytes);
   shard.propose(frame.payload, (outcome) => {
+    shard.backpressure.reserve(-bytes);
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     if (activates) shard.flow.arrived(shard.machine, command.partitionId);
     if (outcome.reply.kind === "arriving" && outcome.reply.isThere) {
@@ -69,6 +72,26 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
       (error) => respondWith({ refused: messageOf(error) }),
     );
   });
+}
+
+/** Rejects a transfer that exceeds a limit of the leader, or asks for a smaller one that would not. */
+function transferRejection(
+  { backpressure, machine, reconcilers }: Shard,
+  { partitionId, count, details }: TransferCommand,
+): CommandResponse | undefined {
+  const refused = reconcilers.copyLimits.rejection(partitionId);
+  if (refused !== undefined) return { refused };
+  const shortageOf = (some: number) =>
+    backpressure.transferShortage(partitionId, some, details?.hasOptions ?? false);
+  const shortage = shortageOf(count);
+  if (shortage === undefined) return undefined;
+  // An older reconciler would ignore the capacity.
+  if (hasFeature(machine.level, "exactTransfers")) {
+    for (let capacity = count >>> 1; capacity > 0; capacity >>>= 1) {
+      if (shortageOf(capacity) === undefined) return { takenId: 0, capacity };
+    }
+  }
+  return { refused: shortage.message };
 }
 
 /** Why a new partition cannot take deduplication windows yet. Their sender retries. */

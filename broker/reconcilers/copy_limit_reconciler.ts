@@ -76,12 +76,12 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const { catalog } = this.shard.machine;
     const ownMax = catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
       Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
-    const policy = identity.isTopic && catalog?.policies.topicLimit(identity.queueName);
-    const bytesMax = Math.min(ownMax, policy?.limits.maxBytes ?? Infinity);
+    const policy = identity.isTopic ? catalog?.policies.topicLimit(identity.queueName) : undefined;
+    const bytesMax = Math.min(ownMax, policy?.limits.maxBytes ?? feedBytesMax(identity));
     const bytes = this.#estimate(identity, stats.bytesPublished, bytesMax) +
       (this.#proposed.get(partitionId) ?? 0);
     if (bytes < bytesMax) return undefined;
-    return fullMessage(identity, bytes, bytesMax, bytesMax < ownMax ? policy!.name : undefined);
+    return fullMessage(identity, bytes, bytesMax, fixOf(identity, bytesMax < ownMax, policy?.name));
   }
 
   protected override tasks(): Iterable<number> {
@@ -176,19 +176,30 @@ function* partsWithCopies(
   }
 }
 
+/** The queue's own `maxBytes` caps the copies of `feeds`, because only shard 0 has the policies. */
+function feedBytesMax({ settings: { maxBytes, partitions } }: PartitionIdentity): number {
+  return maxBytes === 0 ? Infinity : Math.max(DEFAULT_BYTES_MIN, Math.ceil(maxBytes / partitions));
+}
+
+/** How to raise the limit. `isCapped` is set if it comes from a `maxBytes`. */
+function fixOf(
+  { queueName, isTopic }: PartitionIdentity,
+  isCapped: boolean,
+  policy?: string,
+): string {
+  if (!isTopic) return isCapped ? "raise its maxBytes" : "free disk space";
+  return isCapped
+    ? `raise the maxBytes limit of policy "${policy}"`
+    : `raise it with: flowmq topic edit ${topicNameOf(queueName)} --max-pending-bytes SIZE`;
+}
+
 function fullMessage(
   { queueName, isTopic }: PartitionIdentity,
   bytes: number,
   max: number,
-  policy: string | undefined,
+  otherFix: string,
 ): string {
-  const topic = topicNameOf(queueName);
-  const raise = policy === undefined
-    ? `raise it with: flowmq topic edit ${topic} --max-pending-bytes SIZE`
-    : `raise the maxBytes limit of policy "${policy}"`;
-  const [subject, otherFix] = isTopic
-    ? [`Topic "${topic}"`, raise]
-    : [`Queue "${queueName}"`, "free disk space"];
+  const subject = isTopic ? `Topic "${topicNameOf(queueName)}"` : `Queue "${queueName}"`;
   return `${subject} is full: copies that wait for full or slow queues keep ` +
     `${formatBytes(Math.round(bytes))} on disk, and the limit is ${formatBytes(max)}. Consume or ` +
     `purge the queues that flowmq explain ${queueName} names, or ${otherFix}`;

@@ -162,8 +162,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   }
 
   protected override execute(target: TransferTarget, term: AbortSignal): Promise<void> {
+    // A suspended lane gives up its turn, because other queues need its slot.
+    for (const { queue, promise } of this.#suspensions) if (queue === target.queue) return promise;
     return this.#scheduler.run(target, async () => {
-      for (const { queue, promise } of this.#suspensions) if (queue === target.queue) await promise;
       this.#inFlight.add(target);
       try {
         await this.#moveBatch(target, term);

@@ -3,6 +3,7 @@ import { FEATURE_LEVEL, queueSettings, SettleOperation, ShardMachine } from "../
 import { JobsShard } from "../../queue/_model/jobs_shard.ts";
 import { movePartition } from "../../queue/_model/partition_mover.ts";
 import { ARRIVED_RESULTS_AT } from "../../queue/format/commands.ts";
+import { FEATURES } from "../../queue/format/feature_level.ts";
 import { machineAfterLoss } from "./after_loss.ts";
 
 type Command = Parameters<ShardMachine["apply"]>[1];
@@ -183,3 +184,20 @@ for (const hasParts of [false, true]) {
     });
   });
 }
+
+Deno.test("a policy still counts and limits its queues after a recovery", () => {
+  const catalog = new Rig(0);
+  catalog.apply({ kind: "raiseLevel", level: FEATURES.policies });
+  const policy = { name: "all", pattern: "*", defaults: {}, limits: {}, maxQueues: 1 };
+  catalog.apply({ kind: "setPolicy", policy });
+  const create = (name: string) =>
+    catalog.apply({ kind: "createQueue", name, settings, shardCount: 1, acceptExisting: false });
+  create("old");
+  catalog.recover(copyOf(catalog.machine), members);
+  assertEquals(create("new").kind, "refused");
+  assertEquals(catalog.machine.catalog!.policies.info("all"), {
+    ...policy,
+    queues: 1,
+    exceeding: 0,
+  });
+});

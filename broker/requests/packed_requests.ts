@@ -12,6 +12,7 @@ import {
   checkSettleCommand,
   commandPartitionId,
   decodeSettle,
+  decodeSettleAndPublish,
   encodePublished,
   encodeSettled,
   failsWhenFull,
@@ -31,7 +32,6 @@ import {
   publishSessionId,
   type WireLimits,
 } from "../../wire/mod.ts";
-import { ROW_BYTES } from "../../queue/memory/memory_costs.ts";
 import type { PendingPublish } from "../../queue/machine/admission.ts";
 import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
 import {
@@ -76,7 +76,10 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   const hasOptions = publishDetails(frame.payload)?.hasOptions ?? false;
   const bytes = backpressure.batchBytes(partitionId, publishCount(frame.payload), hasOptions);
   const shortage = backpressure.memoryShortage(partitionId, bytes);
-  if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
+  if (shortage !== undefined) {
+    advanceLogTime(shard, partitionId);
+    return rejectForShortage(link, frame, shard, shortage);
+  }
   const { copyLimits } = shard.reconcilers;
   const copiedBytes = copyLimits.appliesTo(partitionId) ? frame.payload.length : 0;
   if (copiedBytes > 0) {
@@ -114,6 +117,16 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     };
     link.send(encodePublished(published, frame.shard, frame.correlationId));
   });
+}
+
+const LOG_TIME_LAG_MS = 1_000;
+
+/** Rate limits refill in log time, which stands still while a shard rejects all that it gets. */
+function advanceLogTime(shard: Shard, partitionId: number): void {
+  const { memory, timestampMs } = shard.machine;
+  if (memory.isReclaimable(partitionId) && shard.nowMs - timestampMs >= LOG_TIME_LAG_MS) {
+    shard.proposeOwn({ kind: "tick" });
+  }
 }
 
 /** The first feature that a publish uses and the level lacks. */
@@ -207,14 +220,10 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
   const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
-  // Every target has room for one ack, so only memory bounds the outbox of very many blocked ones.
-  const excess = shard.machine.outbox.size - shard.machine.limits.outboxTransfers;
-  const shortage = excess > 0 &&
-    shard.backpressure.memoryShortage(
-      commandPartitionId(frame.payload),
-      excess * ROW_BYTES.transfer,
-    );
-  if (shortage) return rejectForShortage(link, frame, shard, shortage);
+  const shortage = shard.backpressure.transitShortage(() =>
+    decodeSettleAndPublish(frame.payload).targets
+  );
+  if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
   proposeSettle(link, frame, shard);
 }
 

@@ -9,7 +9,12 @@
  */
 
 import { requestedSettings } from "../../queue/ports/reserved_tags.ts";
-import { queueSettings, queueSettingsProblem, settingsConflict } from "../../queue/mod.ts";
+import {
+  isReplyQueue,
+  queueSettings,
+  queueSettingsProblem,
+  settingsConflict,
+} from "../../queue/mod.ts";
 import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import type { Denial } from "../clients/permissions.ts";
@@ -25,8 +30,10 @@ export function isForQueue(request: ClientRequest): request is QueueRequest {
 
 /** The names of the settings that the client chose for a new queue. Policies supply only others. */
 export function chosenSettings(
-  { settings, implied = [] }: RequestOf<"createQueue" | "createTemporaryQueue">,
+  { name, settings, implied = [] }: RequestOf<"createQueue" | "createTemporaryQueue">,
 ): string[] {
+  // The settings of a reply queue are fixed by the client library, so a limit must lower them.
+  if (isReplyQueue(name)) return [];
   return Object.entries(settings)
     .filter(([name, value]) => value !== undefined && !implied.includes(name)).map(([name]) =>
       name

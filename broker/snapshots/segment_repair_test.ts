@@ -379,3 +379,26 @@ Deno.test("a follower catches up although the leader's copy of an entry is corru
   });
   assertEquals([rig.shard(leader).repair.repaired, rig.shard(leader).leading], [1, true]);
 });
+
+Deno.test("the status reports a transfer that waits for a corrupt entry", async () => {
+  await using rig = await Rig.start(1);
+  const { cluster } = rig;
+  await using client = await cluster.connect();
+  await client.createQueue("full", { maxMessages: 1 });
+  await client.queue("full").publish("first");
+  await client.queue("source").publish("a");
+  const { store } = rig.shard(1);
+  await using consumer = client.queue("source").consume();
+  const body = "in transit".padEnd(500);
+  await (await consumer.next()).value!.ack({ publish: [{ queue: "full", body }] });
+  const index = store.lastIndex();
+  for (const text of texts) await client.queue("later").publish(text);
+  const isCovered = () => store.coveredSegments.some(({ firstIndex }) => firstIndex > index);
+  await cluster.advanceUntil("a snapshot covers the entry", isCovered);
+  const { path, offset } = readShardRecords(cluster.disk(1), directory)
+    .find(({ entry }) => new TextDecoder().decode(entry.data).includes(body))!;
+  store.evictThrough(store.lastIndex());
+  cluster.disk(1).flipBit(path, offset + 200, 0);
+  await cluster.advance(6_000);
+  assertEquals((await rig.status(1)).transit!.blocked.map(({ queue }) => queue), ["full"]);
+});

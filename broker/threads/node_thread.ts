@@ -303,6 +303,7 @@ export class NodeThread {
   watchCapacity(): void {
     const check = (): void => {
       this.disk.check();
+      for (const { machine } of this.runner.list()) machine.memory.reclaim();
       this.memory.check();
     };
     check();

@@ -31,6 +31,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
   parked: null,
   due: null,
   ending(dedup, { identity, shard }, offset, { counter }) {
+    dedup.shrinkLiveKeys();
     if (counter !== "acked" || !dedup.hasWindows || !hasFeature(shard.level, "memberKeys")) return;
     // A batch member has now run, so its window can apply to all messages.
     dedup.shareWindow(identity.number, offset, shard.nowMs);

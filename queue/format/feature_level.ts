@@ -184,6 +184,8 @@ export const FEATURES = {
   transitPurges: 4,
   /** A topic has a setting for the bytes that its waiting copies retain (`topic.ts`). */
   topicByteLimits: 4,
+  /** The deduplication keys of ended messages are freed as a backlog drains (`dedup_key_table.ts`). */
+  drainedKeySweeps: 4,
   /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
   segmentIndexes: 4,
   /** Replicas check each other (`replica_notices.ts`), and the state records when terms began. */

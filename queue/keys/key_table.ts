@@ -107,6 +107,11 @@ export class KeyTable {
     this.#free = key;
   }
 
+  /** Frees the unused keys in the next `count` slots. */
+  sweep(count: number): void {
+    for (let left = Math.min(count, this.hashes.length); left > 0; left--) this.#sweep();
+  }
+
   clear(): void {
     this.#indexes = NO_INDEXES;
     this.#resize(0);

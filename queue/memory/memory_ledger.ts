@@ -25,6 +25,7 @@ import type { QueueMemory } from "../format/queue_info.ts";
 
 /** The tables that use memory. */
 export interface ChargedTables {
+  readonly nowMs: number;
   readonly partitions: PartitionTable;
   readonly publishers: PublisherTable;
   readonly schedules: ScheduleTable;
@@ -37,12 +38,17 @@ export interface ChargedTables {
   readonly outbox: { readonly size: number };
 }
 
+/** The key slots that one call of `reclaim` visits. */
+const RECLAIM_SLOTS = 32_768;
+
 export class MemoryLedger {
   readonly #tables: ChargedTables;
   /** By id: the charges of the partitions that are not idle. */
   readonly #charges = new Counts<number>();
   /** The partitions to measure again. That happens on demand, to keep it out of the hot path. */
   readonly #changed = new Set<number>();
+  /** The partitions with many unused keys, in the order of their turns. */
+  readonly #reclaimable = new Set<number>();
 
   constructor(tables: ChargedTables) {
     this.#tables = tables;
@@ -64,6 +70,24 @@ export class MemoryLedger {
     for (const { partition } of departures.closed) bytes += partition.memoryBytes;
     for (const arrival of arrivals.values()) bytes += arrival.memoryBytes;
     return bytes;
+  }
+
+  /**
+   * Frees some keys that a rate limit has left behind. New keys would do that, but a queue that waits
+   * for memory gets none. Every replica calls it periodically, between commands.
+   */
+  reclaim(): void {
+    const [id] = this.#reclaimable;
+    if (id === undefined) return;
+    this.#reclaimable.delete(id);
+    const { partitions, nowMs } = this.#tables;
+    partitions.findBusy(id)?.unusedKeys?.freeUnusedKeys(nowMs, RECLAIM_SLOTS);
+    this.#charge(id);
+  }
+
+  /** Whether `reclaim` may free memory of a partition once log time has advanced. */
+  isReclaimable(partitionId: number): boolean {
+    return this.#reclaimable.has(partitionId);
   }
 
   /** The memory that queues, topics and subscriptions use even without messages. */
@@ -138,6 +162,7 @@ export class MemoryLedger {
     const bytes = partition?.memoryBytes ?? 0;
     this.#charges.add(id, bytes - this.#charges.of(id));
     if (partition !== undefined) partition.isCharged = true;
+    if (partition?.unusedKeys !== undefined) this.#reclaimable.add(id);
     return bytes;
   }
 }

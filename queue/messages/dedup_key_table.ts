@@ -4,7 +4,8 @@
  * The table is not notified when a message is gone: lookups check whether the key still applies, so
  * acks cost nothing here. Stale entries are swept incrementally: each new key examines the two
  * oldest entries, and drops them or moves them to the end of the list. There are therefore never
- * many more entries than live messages with a key.
+ * many more entries than live messages with a key. A queue that waits for memory gets no new keys,
+ * so ended messages sweep too, once most entries are stale.
  *
  * ```text
  *          start                                        end
@@ -23,6 +24,10 @@ import type { DedupKeySnapshot } from "../format/machine_snapshot.ts";
 
 const CHUNK = 256;
 const SWEPT_AT_ONCE = 2;
+
+/** `shrink` sweeps this many entries, unless the list is short. */
+const SWEPT_TO_SHRINK = 8;
+const SIZE_KEPT = CHUNK;
 
 /** The measured memory of an entry without its key, with the map at its emptiest. */
 const ENTRY_BYTES = 130;
@@ -81,6 +86,13 @@ export class DedupKeyTable {
     this.#append(text, message);
     for (let swept = 0; swept < SWEPT_AT_ONCE && this.#start < this.#end - 1; swept++) {
       this.#sweep(isActive);
+    }
+  }
+
+  /** Sweeps a few entries, if there are many more than the partition's `liveCount` messages. */
+  shrink(liveCount: number, isLive: (message: DedupKeyOwner) => boolean): void {
+    for (let swept = 0; swept < SWEPT_TO_SHRINK && this.size > SIZE_KEPT + 2 * liveCount; swept++) {
+      this.#sweep(isLive);
     }
   }
 

@@ -72,6 +72,7 @@ export class Deduplicator {
   #liveKeys: DedupKeyTable | undefined;
   #windows: DedupWindows | undefined;
   #hashed: HashedWindows | undefined;
+  readonly #isLive = ({ offset }: DedupKeyOwner): boolean => this.#messages.has(offset);
 
   constructor(ranges: MessageRanges, messages: Messages, shard: DedupShard) {
     this.#ranges = ranges;
@@ -202,6 +203,12 @@ export class Deduplicator {
    */
   clearLiveKeys(): void {
     this.#liveKeys = undefined;
+  }
+
+  /** Frees some keys of ended messages. Called when a message ends. */
+  shrinkLiveKeys(): void {
+    if (this.#liveKeys === undefined || !hasFeature(this.#shard.level, "drainedKeySweeps")) return;
+    this.#liveKeys.shrink(this.#messages.count, this.#isLive);
   }
 
   /** Ends all deduplication windows. */

@@ -40,8 +40,19 @@ export interface KeysCapture {
 /** The methods that a partition may call directly. */
 export type VisibleKeys = Pick<
   KeyedMessages,
-  "blockOf" | "returned" | "counts" | "runFrom" | "nextInRun" | "mayLeaseAgain" | "firstDueMs"
+  | "blockOf"
+  | "returned"
+  | "counts"
+  | "runFrom"
+  | "nextInRun"
+  | "mayLeaseAgain"
+  | "firstDueMs"
+  | "hasUnusedKeys"
+  | "freeUnusedKeys"
 >;
+
+/** Fewer keys without messages are left to the sweep that new keys cause. */
+const UNUSED_KEYS_KEPT = 256;
 
 export class KeyedMessages {
   readonly #table: MessageTable;
@@ -276,6 +287,18 @@ export class KeyedMessages {
   shrink(): void {
     this.#keys.shrink();
     this.#links.shrink(this.#table);
+  }
+
+  /** Whether most keys have no messages, and were kept for their rate limit. */
+  get hasUnusedKeys(): boolean {
+    return this.#keys.size > UNUSED_KEYS_KEPT + 2 * this.#size;
+  }
+
+  /** Frees those in the next `slots` slots whose limit has refilled. This does not change the state. */
+  freeUnusedKeys(nowMs: number, slots: number): void {
+    this.nowMs = nowMs;
+    this.#keys.sweep(slots);
+    this.shrink();
   }
 
   capture(nowMs: number): KeysCapture {

@@ -28,6 +28,7 @@ import { isDeadLetterQueue } from "../format/queue_name.ts";
 import { hasSizeLimit, type QueueSettings, sharedSettings } from "../format/settings.ts";
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import { MessageRanges } from "../messages/message_ranges.ts";
+import type { VisibleKeys } from "../messages/keyed_messages.ts";
 import { Messages } from "../messages/messages.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { changesDestination } from "../routing/dead_letter_route.ts";
@@ -176,6 +177,12 @@ export class Partition {
   get memoryBytes(): number {
     return PARTITION_BYTES + this.consumers.size * CONSUMER_BYTES + this.#messages.memoryBytes +
       this.#ranges.memoryBytes + this.lifecycle.memoryBytes;
+  }
+
+  /** Its keys, if many of them only use memory until their rate limit has refilled. */
+  get unusedKeys(): Pick<VisibleKeys, "freeUnusedKeys"> | undefined {
+    const { keyed } = this.#messages;
+    return keyed?.hasUnusedKeys ? keyed : undefined;
   }
 
   get isAtLimit(): boolean {

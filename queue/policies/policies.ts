@@ -175,7 +175,7 @@ export class Policies {
       Object.assign(settings, defaults);
     }
     if (given.autoDelete) settings.partitions = given.partitions;
-    for (const [setting, limit] of policies.flatMap(limitsOf)) {
+    for (const [setting, limit] of policies.flatMap((policy) => limitsFor(policy, name))) {
       if (magnitude(setting, settings[setting]) > limit) settings[setting] = limit;
     }
     return { ...settings, ...pick(given, chosen) };
@@ -271,14 +271,19 @@ function prefixOf({ pattern }: Policy): string {
   return pattern.split("*", 1)[0]!;
 }
 
+/** Replies are never dead-lettered, so their deliveries stay unlimited. */
+function limitsFor(policy: Policy, queue: string): [LimitName, number][] {
+  return limitsOf(policy).filter(([name]) => name !== "maxDeliveries" || !isReplyQueue(queue));
+}
+
 /** The first setting that is above its limit, and above its `current` value. */
 function exceededLimit(
   policy: Policy,
-  { settings, topic }: Entry,
+  { name: queue, settings, topic }: Entry,
   current?: QueueSettings,
 ): LimitName | undefined {
   if (topic !== undefined) return undefined;
-  return limitsOf(policy).find(([name, limit]) =>
+  return limitsFor(policy, queue).find(([name, limit]) =>
     magnitude(name, settings[name]) > Math.max(limit, current ? magnitude(name, current[name]) : 0)
   )?.[0];
 }

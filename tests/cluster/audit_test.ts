@@ -96,3 +96,20 @@ Deno.test("the HTTP API and SQS log the user and the address of the caller", asy
     "bob deleteQueue queue:jobs success",
   ]);
 });
+
+Deno.test("a change of a policy is logged with its limits, and a repetition is not", async () => {
+  const { lines, log, take } = recorder();
+  await using cluster = await TestCluster.start(1, { log });
+  await using anonymous = await cluster.connect();
+  const { token } = await anonymous.users.add("ann", ["admin"]);
+  await using ann = await connect(cluster.server(), { token });
+  take();
+  const policy = { pattern: "shop.*", limits: { maxMessages: 9 }, maxQueues: 2 };
+  for (let i = 0; i < 2; i++) await ann.policies.set("shop", policy);
+  for (let i = 0; i < 2; i++) await ann.policies.delete("shop");
+  assertMatch(JSON.stringify(lines[0]), /shop\.\*.*maxMessages=9.*maxQueues=2/);
+  assertEquals(take(), [
+    "ann setPolicy policy:shop success",
+    "ann deletePolicy policy:shop success",
+  ]);
+});

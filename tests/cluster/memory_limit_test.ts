@@ -156,3 +156,92 @@ Deno.test("a move waits until there is memory for a copy of the partition", asyn
   await queue.purge();
   assertEquals((await cluster.advanceDuring(moved)).length, 1);
 });
+
+Deno.test("a drained queue does not wait for the deduplication keys of its acked messages", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  // This keeps the queue from becoming empty, which would free all keys.
+  await queue.publish("later", { delayMs: 86_400_000 });
+  const add = (i: number) =>
+    queue.publishBatch(
+      Array.from({ length: 100 }, (_, j) => ({ body: "a", unique: `${i}/${j}` })),
+      { timeoutMs: 1_000 },
+    );
+  const { count } = await fill(cluster, add);
+  await queue.work(() => {}, { maxJobs: 100 * count, concurrency: 100 });
+  const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
+  assert(stateBytes! < stateBytesMax! / 4, `${stateBytes}`);
+  await cluster.advanceDuring(add(count));
+});
+
+Deno.test("a drained queue does not wait for the keys whose rate limit has refilled", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("large", { keyRatePerSecond: 0.5 });
+  const queue = client.queue("large");
+  await queue.publish("later", { delayMs: 86_400_000 });
+  const { count } = await fill(cluster, keyed(client, "large"));
+  await queue.work(() => {}, { maxJobs: 50 * count, concurrency: 100 });
+  // This batch fits only once the keys are freed.
+  const batch = Array.from({ length: 2_000 }, (_, i) => ({ body: "a", key: `${i}` }));
+  await cluster.advanceDuring(queue.publishBatch(batch, { timeoutMs: 8_000 }));
+});
+
+/** Acks one message of the queue "source", and publishes `count` keyed messages with the ack. */
+async function forward(client: Client, queue: string, count: number): Promise<void> {
+  await client.queue("source").publish("a");
+  await using consumer = client.queue("source").consume();
+  const publish = Array.from({ length: count }, (_, i) => ({ queue, body: "a", key: `new/${i}` }));
+  await (await consumer.next()).value!.ack({ publish });
+}
+
+Deno.test("transfers precede the publishers of a queue at its share, and then wait without loss", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards: 2 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("large", { fairKeys: true });
+  const large = client.queue("large");
+  const { count } = await fill(cluster, keyed(client, "large"));
+  const incoming = () => large.incoming({ limit: 0 });
+  let total = 50 * count;
+  while ((await incoming()).obstacle === undefined) {
+    await forward(client, "large", 50);
+    total += 50;
+    await cluster.advanceUntil("they arrive or wait", async () => {
+      const { count, obstacle } = await incoming();
+      return count === 0 || obstacle !== undefined;
+    });
+  }
+  assertStringIncludes(
+    (await incoming()).obstacle!,
+    'Queue "large" has reached its share of memory',
+  );
+  assert((await large.info()).ready > 50 * count);
+  await cluster.advanceDuring(large.work(() => {}, { maxJobs: total, concurrency: 100 }));
+  assertEquals([(await large.info()).published, (await incoming()).count], [total, 0]);
+});
+
+Deno.test("a transfer that is too large for the free memory arrives in parts", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("large", { order: "key" });
+  await client.createQueue("small", { order: "key" });
+  await fill(cluster, keyed(client, "large"));
+  await forward(client, "small", 250);
+  const hasSome = async () => (await client.queue("small").info()).ready > 0;
+  await cluster.advanceUntil("some arrive", hasSome);
+});
+
+Deno.test("acks that publish to a full queue leave memory for the other queues", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 1_000 });
+  await client.createQueue("full", { maxMessages: 1 });
+  const { error } = await fill(cluster, () => forward(client, "full", 200));
+  assertStringIncludes(error.message, 'no memory for more messages in transit to queue "full"');
+  await client.queue("other").publish("a");
+});

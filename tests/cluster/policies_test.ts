@@ -1,5 +1,7 @@
 import { assertEquals, assertMatch, assertObjectMatch, assertRejects } from "@std/assert";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
+import { REPLY_QUEUE_SETTINGS } from "../../client/request/reply_queue.ts";
+import { replyQueueOf } from "../../queue/format/reply_queue.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
@@ -151,4 +153,50 @@ Deno.test("an SQS queue gets the values of a policy, and cannot exceed it", asyn
   }
   const metrics = await (await fetch(`${url}/metrics`)).text();
   assertMatch(metrics, /^flowmq_policy_queues\{policy="all"\} 1$/m);
+});
+
+Deno.test("requests work under limits that the fixed settings of a reply queue exceed", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const limits = { maxDeliveries: 5, removeUnusedMs: 60_000 };
+  await client.policies.set("all", { pattern: "*", limits });
+  const working = client.queue("jobs").work(() => "pong", { maxJobs: 1 });
+  const name = replyQueueOf("0".repeat(32));
+  await client.createQueue(name, REPLY_QUEUE_SETTINGS);
+  assertEquals((await client.queue("jobs").request("ping")).text(), "pong");
+  await working;
+  assertObjectMatch(await settingsOf(client, name), { maxDeliveries: 0, removeUnusedMs: 60_000 });
+  assertEquals((await client.policies.info("all")).exceeding, 0);
+});
+
+Deno.test("a limit on maxBytes caps the copies that wait in a queue with feeds", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.policies.set("all", { pattern: "*", limits: { maxBytes: 1_000 } });
+  await client.createQueue("slow");
+  await client.createQueue("source", { feeds: [{ queue: "slow" }], feedsOnly: true });
+  const flood = async () => {
+    for (let at = 0; at < 8; at++) {
+      const body = "x".repeat(900_000);
+      await cluster.advanceDuring(client.queue("source").publish(body, { timeoutMs: 500 }));
+    }
+  };
+  await assertRejects(flood, FlowMQError, "raise its maxBytes");
+});
+
+Deno.test("SQS takes over a placeholder dead-letter queue that has the values of a policy", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const { url } = node;
+  const limits = { maxMessages: 10, ttlMs: 60_000 };
+  await client.policies.set("all", { pattern: "*", limits });
+  const { QueueUrl } = await sqs(url, "CreateQueue", { QueueName: "failed" });
+  const deadLetterTargetArn = "arn:aws:sqs:us-east-1:000000000000:failed";
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: 1 });
+  await sqs(url, "CreateQueue", { QueueName: "jobs", Attributes: { RedrivePolicy } });
+  await sqs(url, "DeleteQueue", { QueueUrl });
+  await deadLetter(client, "jobs");
+  await until("it exists", async () => (await client.policies.info("all")).queues === 2);
+  await sqs(url, "CreateQueue", { QueueName: "failed", Attributes: { VisibilityTimeout: "7" } });
+  assertObjectMatch(await settingsOf(client, "failed"), { ...limits, leaseMs: 7_000 });
 });

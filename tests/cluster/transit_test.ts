@@ -1,6 +1,7 @@
 /** End-to-end tests of the limits on messages in transit, and of how they are reported. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import type { Shard } from "../../broker/shard/shard.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { nodeMetrics } from "../../http/health/metrics.ts";
 import { type Client, connect, type Queue } from "../../mod.ts";
@@ -177,4 +178,50 @@ Deno.test("a queue with feeds applies backpressure before its copies fill the di
   };
   await assertRejects(flood, Error, 'Queue "source" is full: copies');
   await publish("other");
+});
+
+Deno.test("a purge during a move removes no later message, and stores none twice", async () => {
+  await using cluster = await TestCluster.start(3, SMALL);
+  await using client = await cluster.connect();
+  const slow = await subscribe(client, "slow", 5);
+  const topic = client.topic("events");
+  for (let round = 0; round < 4; round++) {
+    await topic.publishBatch(batchOf(40, "old"));
+    const { shard } = (await slow.info()).partitions[0]!;
+    const moved = slow.move({ shards: [1 - shard] });
+    // Each round purges at another step of the move.
+    for (let step = 0; step < 2 * round; step++) await client.queue("other").publish("x");
+    assertEquals(await cluster.advanceDuring(slow.purge()), 40);
+    const bodies = Array.from({ length: 12 }, (_, at) => `${round}/${at}`);
+    await topic.publishBatch(bodies.map((body) => ({ body })));
+    await cluster.advanceDuring(moved);
+    const received: string[] = [];
+    const options = { maxJobs: bodies.length, concurrency: 1 };
+    await cluster.advanceDuring(slow.work((job) => void received.push(job.text()), options));
+    assertEquals(received, bodies);
+    assertEquals([(await slow.incoming({ limit: 0 })).count, (await slow.info()).ready], [0, 0]);
+  }
+});
+
+Deno.test("the lanes that a purge has suspended leave their slots to other queues", async () => {
+  let outbox: Shard["reconcilers"]["outbox"];
+  const observer = {
+    opened: (shard: unknown) => void (outbox = (shard as Shard).reconcilers.outbox),
+    ready: () => {},
+    durable: () => {},
+    applied: () => {},
+  };
+  await using cluster = await TestCluster.start(1, { shards: 1, observer });
+  await using client = await cluster.connect();
+  await client.createQueue("wide", { partitions: 40 });
+  await client.topics.ensure("wide");
+  await client.topic("wide").subscribe("wide");
+  const other = await subscribe(client, "other");
+  const resume = await outbox!.suspend("wide");
+  await client.topic("wide").publishBatch(batchOf(40));
+  await client.topic("events").publish("x");
+  await until("the other copy arrives", async () => (await other.info()).ready === 1);
+  assertEquals((await client.queue("wide").info()).ready, 0);
+  resume();
+  await until("the rest arrives", async () => (await client.queue("wide").info()).ready === 40);
 });

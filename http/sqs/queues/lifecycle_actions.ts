@@ -40,9 +40,10 @@ export const lifecycleActions = {
     const arnOf = (queue: string) => call.arnOf(queue);
     for (;;) {
       const existing = await findQueue(call, name, "manage");
+      const supplied = existing === undefined ? [] : await suppliedSettings(call, existing);
       if (
         existing !== undefined &&
-        !(isValidName(name, isForFifo) && await isPlaceholder(call, existing))
+        !(isValidName(name, isForFifo) && await isPlaceholder(call, existing, supplied))
       ) {
         const conflict = conflictOf({ ...existing, arnOf }, attributes);
         if (conflict === undefined) return { QueueUrl: call.urlOf(name) };
@@ -61,10 +62,15 @@ export const lifecycleActions = {
         };
         const { queues } = coreOf(call.client);
         const options = { ...call.wait, portTags: true };
+        const implied = impliedSettings(isForFifo, attributes);
         if (existing === undefined) {
-          const implied = impliedSettings(isForFifo, attributes);
           await queues.create(name, settings, false, { ...options, implied });
-        } else await queues.edit(name, { settings }, options);
+        } else {
+          // As for a new queue, the values of policies replace SQS's defaults.
+          const edits = Object.entries(settings)
+            .filter(([one]) => !implied.includes(one) || !supplied.includes(one));
+          await queues.edit(name, { settings: Object.fromEntries(edits) }, options);
+        }
         invalidateCaches(call, name);
         return { QueueUrl: call.urlOf(name) };
       } catch (error) {
@@ -113,11 +119,29 @@ export const lifecycleActions = {
  * Whether the cluster created this queue because a message was dead-lettered after the dead-letter queue of an SQS queue
  * had been deleted. `CreateQueue` then takes it over with its messages.
  */
-async function isPlaceholder(call: Call, { name, settings }: QueueInfo): Promise<boolean> {
-  if (Object.keys(nonDefaultSettings(settings)).join() !== "forDeadLetters") return false;
+async function isPlaceholder(
+  call: Call,
+  { name, settings }: QueueInfo,
+  supplied: readonly string[],
+): Promise<boolean> {
+  const own = Object.keys(nonDefaultSettings(settings)).filter((one) => !supplied.includes(one));
+  if (own.join() !== "forDeadLetters") return false;
   const isSource = (queue: QueueInfo): boolean =>
     isCreatedBySqs(queue) && queue.settings.deadLetterQueue === name;
   return await someQueue(call, isSource);
+}
+
+/** The settings that policies supply, for a queue that may be a placeholder. */
+async function suppliedSettings(call: Call, queue: QueueInfo): Promise<string[]> {
+  if (!queue.settings.forDeadLetters || isCreatedBySqs(queue)) return [];
+  try {
+    const policies = await call.client.policies.list({ queue: queue.name, ...call.wait });
+    return policies.flatMap(({ defaults, limits }) => Object.keys({ ...defaults, ...limits }));
+  } catch (error) {
+    // Below feature level 4, there are no policies.
+    if (error instanceof FlowMQError && error.code === ErrorCode.unknownRequest) return [];
+    throw error;
+  }
 }
 
 /** Validates the name of a new queue. Queues created outside the SQS API may have other names. */
