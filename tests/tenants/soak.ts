@@ -29,7 +29,7 @@ function note({ message }: Error): void {
 /** Calls `step` at a fixed interval, unless its last call is still running. */
 function every(ms: number, step: (n: number) => Promise<unknown>): void {
   void (async () => {
-    for (let n = 0;; n++) await Promise.all([step(n).catch(note), sleep(ms)]);
+    for (let n = 0;; n++) await Promise.all([Promise.try(step, n).catch(note), sleep(ms)]);
   })();
 }
 
@@ -97,8 +97,17 @@ async function startNative(client: Client, { servers, token }: Tenant): Promise<
   every(1_000, async () => client.cancelJob((await jobs!.publish("late", { delayMs: 30_000 })).id));
   every(1_000, () => jobs!.publish("fail"));
   every(30_000, () => jobs!.purgeDeadLetters());
-  every(2_000, async () => {
-    const batch = await client.batches.create({ completion: { queue: "soak.next", body: "done" } });
+  // A finished batch is kept for 7 days, so its completion queue is replaced instead.
+  every(2_000, async (n) => {
+    const generation = Math.floor(n / 30);
+    const queue = `soak.done-${generation}`;
+    if (n % 30 === 0) await client.ensureQueue(queue);
+    if (n % 30 === 15 && generation > 0) await client.deleteQueue(`soak.done-${generation - 1}`);
+    const done = await client.queue(queue).receive({ max: 10, waitMs: 0 });
+    for (const { leaseId } of done) {
+      await client.queue(queue).settle([{ leaseId, operation: "ack" }]);
+    }
+    const batch = await client.batches.create({ completion: { queue, body: "done" } });
     await Promise.all(ten(0, () => batch.add("soak.jobs", "member")));
     await batch.seal();
   });
