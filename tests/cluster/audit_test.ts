@@ -26,8 +26,10 @@ for (const threads of [1, 2]) {
     const follower = await cluster.leader() % 3 + 1;
     await using anonymous = await cluster.connect(follower);
     const { token } = await anonymous.users.add("ann", ["admin"]);
-    // Creating the first user closes anonymous connections, so the logged outcome may be unknown.
-    assertMatch(take()[0]!, /^null setUser user:ann (success|unknown)$/);
+    // Creating the first user closes anonymous connections, so the logged outcome may be unknown,
+    // and the client's retry as that user may be logged first.
+    await until("the first request is logged", () => lines.some(({ user }) => user === null));
+    assertMatch(take().sort().at(-1)!, /^null setUser user:ann (success|unknown)$/);
     await using ann = await connect(cluster.server(follower), { token });
     const { token: bobs } = await ann.users.add("bob", ["publish=jobs"]);
     await using bob = await connect(cluster.server(follower), { token: bobs });
