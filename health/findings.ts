@@ -13,6 +13,7 @@ import { haltProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 import { transitProblems } from "./transit.ts";
+import { diskProblems } from "./disk.ts";
 import { memoryProblems } from "./memory.ts";
 
 /** One problem. */
@@ -28,6 +29,8 @@ export interface Finding {
     | "disconnected"
     | "catchingUp"
     | "diskLow"
+    | "diskFull"
+    | "diskNearlyFull"
     | "memoryFull"
     | "memoryNearlyFull"
     | "corruptSegment"
@@ -78,6 +81,8 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ),
     ...connectionErrorFindings(health),
     ...nodes.flatMap((node) => resourceFindings(node, nowMs)),
+    ...diskProblems(statuses)
+      .map(({ kind, message }) => (kind === "diskFull" ? critical : warning)(kind, message)),
     ...memoryProblems(nodes.flatMap(({ status }) => status ?? []))
       .map(({ kind, message }) => (kind === "memoryFull" ? critical : warning)(kind, message)),
     ...jobMemoryFindings(nodes),

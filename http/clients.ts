@@ -48,12 +48,15 @@ type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 export class Clients {
   readonly #node: RunningNode;
   readonly #runtime: Runtime;
+  readonly #isCongested: () => boolean;
   /** The shared clients by token, oldest first. */
   readonly #entries = new Map<string, Entry>();
   #timer: TimerId | undefined;
   #isClosed = false;
 
-  constructor(node: RunningNode, runtime: Runtime) {
+  /** @param isCongested Whether waiting requests may keep others from the port's buffers. */
+  constructor(node: RunningNode, runtime: Runtime, isCongested: () => boolean) {
+    this.#isCongested = isCongested;
     this.#node = node;
     this.#runtime = runtime;
   }
@@ -140,7 +143,7 @@ export class Clients {
         dialer: localDialer(name, (stream) => void this.#node.serveClient(stream)),
       },
     });
-    coreOf(client).timeoutInShortage = timeoutInShortage;
+    coreOf(client).timeoutInShortage = (ms) => this.#isCongested() ? congestedTimeout(ms) : ms;
     return client;
   }
 
@@ -163,7 +166,7 @@ export class Clients {
 }
 
 /** A request that has raised its timeout wants to wait. */
-function timeoutInShortage(timeoutMs: number): number {
+function congestedTimeout(timeoutMs: number): number {
   const { timeoutMsDefault, shortageMsMax } = httpLimits;
   return timeoutMs > timeoutMsDefault ? timeoutMs : Math.min(timeoutMs, shortageMsMax);
 }

@@ -128,7 +128,7 @@ class Server implements HttpServer, Transport {
       memory: this.memory,
       measureAmqp: options.measureAmqp,
     };
-    const clients = this.#clients = new Clients(node, runtime);
+    const clients = this.#clients = new Clients(node, runtime, () => this.memory.isCongested);
     // The cast is safe, because handlers pass back the `Exchange` that they were given.
     const exchangeOf = (request: HttpRequest) => request as Exchange;
     this.#handler = createHandler({

@@ -73,6 +73,21 @@ export class ClusterCapacity {
     return [...this.#freeBytes].filter(([, room]) => room < bytes).map(([node]) => node);
   }
 
+  /**
+   * The most that a majority can write before its disks are nearly full; `Infinity` if no majority
+   * is reachable.
+   */
+  majorityRoom(configuration: Configuration, self: NodeId, ownBytes: number): number {
+    const roomOf = (node: NodeId): number =>
+      node === self ? ownBytes : this.#low.has(node) ? 0 : this.#freeBytes.get(node) ?? Infinity;
+    const { voters, votersOutgoing } = configuration;
+    const rooms = [...voters, ...votersOutgoing].map((id) => roomOf(nodeOf(id)));
+    return rooms.sort((a, b) => a === b ? 0 : b - a).find((bytes) => {
+      const hasRoom = (node: NodeId) => this.#isReachable(node) && roomOf(node) >= bytes;
+      return quorumVote(configuration, votesOf(configuration, hasRoom)) === "won";
+    }) ?? Infinity;
+  }
+
   /** Whether a node is not known to be low on disk space. */
   hasSpace(node: NodeId): boolean {
     return !this.#low.has(node);

@@ -60,3 +60,14 @@ Deno.test("a node may abstain while a reachable majority without it has disk spa
   // The other two have the entries that it lacks, so they can continue.
   assertEquals([isSpared(), isSpared(true)], [false, true]);
 });
+
+Deno.test("the room for shares is that of the fullest disk that a majority needs", () => {
+  let down = 0;
+  const capacity = new ClusterCapacity((node) => node !== down);
+  capacity.record(2, false, 500);
+  capacity.record(3, false, 10);
+  assertEquals(capacity.majorityRoom(configuration, 1, 900), 500);
+  assertEquals(capacity.majorityRoom(configuration, 1, 100), 100);
+  down = 2;
+  assertEquals(capacity.majorityRoom(configuration, 1, 900), 10);
+});

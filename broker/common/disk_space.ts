@@ -22,6 +22,7 @@
 import type { DiskFullError } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { isDiskFilling, isDiskTight } from "./disk_shares.ts";
 import type { Logger } from "./logger.ts";
 
 /** How often free space is checked, and a failed write is retried. */
@@ -48,6 +49,14 @@ const FILES_MIN = 16;
 /** How long a disk counts as low after a rejected write. The write is retried within that time. */
 const WRITE_FAILURE_MS = 5 * DISK_CHECK_MS;
 
+/** While the disk fills, peers are notified when the free space has changed by this fraction. */
+const ANNOUNCE_FRACTION = 1 / 32;
+
+/** Allocates the counters in which each thread publishes the size of its logs. */
+export function logCounters(threads: number): Float64Array {
+  return threads === 1 ? new Float64Array(1) : new Float64Array(new SharedArrayBuffer(8 * threads));
+}
+
 export interface DiskSpaceHost {
   readonly files: FileSystem;
   /** The data directory. */
@@ -55,10 +64,14 @@ export interface DiskSpaceHost {
   readonly reserveBytes: number;
   /** How many bytes the shards have yet to write. */
   unwrittenBytes(): number;
+  /** The size of the logs of all shards, on all threads. */
+  logBytes(): number;
   readonly clock: Clock;
   readonly log: Logger;
   /** Called when `isLow` changes. */
   changed(): void;
+  /** Called when the peers need a newer `writableBytes` to compute the shares of partitions. */
+  roomChanged(): void;
 }
 
 export class DiskSpace {
@@ -69,6 +82,10 @@ export class DiskSpace {
   /** Until when the disk counts as low because of a rejected write. */
   #lowUntilMs = -Infinity;
   #isLow = false;
+  #isTight = false;
+  #logBytes = 0;
+  /** `writableBytes` at the last `roomChanged()`; `undefined` while there is plenty of space. */
+  #announcedBytes: number | undefined;
   /** Set once a full disk has been logged. */
   #isFull = false;
   #isClosed = false;
@@ -85,6 +102,20 @@ export class DiskSpace {
   /** Whether free space is below the reserve, or inodes or a quota are exhausted. */
   get isLow(): boolean {
     return this.#isLow;
+  }
+
+  /** Whether partitions may have to wait for their share of this disk. */
+  get isTight(): boolean {
+    return this.#isTight;
+  }
+
+  /** The size of the node's logs at the last check. */
+  get logBytes(): number {
+    return this.#logBytes;
+  }
+
+  get reserveBytes(): number {
+    return this.#host.reserveBytes;
   }
 
   /**
@@ -120,8 +151,10 @@ export class DiskSpace {
     const isLow = this.#freeBytes < (this.#isLow ? RECOVERY_FACTOR * reserveBytes : reserveBytes) ||
       this.#freeFiles < FILES_MIN || clock.monotonic() < this.#lowUntilMs;
     if (!isLow) this.#isFull = false;
-    if (isLow === this.#isLow) return;
+    const wasLow = this.#isLow;
     this.#isLow = isLow;
+    this.#checkRoom();
+    if (isLow === wasLow) return;
     const fields = {
       path,
       freeBytes: this.#freeBytes,
@@ -131,6 +164,20 @@ export class DiskSpace {
     if (isLow) this.#host.log.warn("The disk is nearly full", fields);
     else this.#host.log.info("Disk space recovered", fields);
     this.#host.changed();
+  }
+
+  #checkRoom(): void {
+    const { writableBytes: roomBytes, reserveBytes } = this;
+    const use = { roomBytes, reserveBytes, logBytes: this.#logBytes = this.#host.logBytes() };
+    this.#isTight = isDiskTight(use);
+    const last = this.#announcedBytes;
+    const next = isDiskFilling(use) ? roomBytes : undefined;
+    const isSame = last === undefined || next === undefined
+      ? last === next
+      : Math.abs(next - last) <= ANNOUNCE_FRACTION * last;
+    if (isSame) return;
+    this.#announcedBytes = next;
+    this.#host.roomChanged();
   }
 
   /** Waits before retrying a write that failed on a full disk. */

@@ -18,6 +18,8 @@ function watch(freeBytes: number) {
     path: "data",
     reserveBytes: 1_000,
     unwrittenBytes: () => 400,
+    logBytes: () => 0,
+    roomChanged: () => {},
     clock,
     log,
     changed: () => changes++,

@@ -79,7 +79,8 @@ function transferRejection(
   { backpressure, machine, reconcilers }: Shard,
   { partitionId, count, details }: TransferCommand,
 ): CommandResponse | undefined {
-  const refused = reconcilers.copyLimits.rejection(partitionId);
+  const refused = reconcilers.copyLimits.rejection(partitionId) ??
+    reconcilers.diskShares.drainShortage(partitionId)?.message;
   if (refused !== undefined) return { refused };
   const shortageOf = (some: number) =>
     backpressure.transferShortage(partitionId, some, details?.hasOptions ?? false);

@@ -37,7 +37,10 @@ function fullQueue(hasBegunTerm: boolean) {
     },
     access: { isOpen: true },
     backpressure: { batchBytes: () => 0, memoryShortage: () => undefined, reserve: () => {} },
-    reconcilers: { copyLimits: { appliesTo: () => false } },
+    reconcilers: {
+      copyLimits: { appliesTo: () => false },
+      diskShares: { shortage: () => undefined },
+    },
     propose: () => void counts.proposed++,
   } as unknown as Shard;
   const clients = new ShardClients(shard, {} as ShardHost);

@@ -73,6 +73,20 @@ export function withMemoryShortage(
   return { ...found, memoryShortage: { message: shortage.message, largestQueues } };
 }
 
+/** Adds why publishes to a partition wait for disk space, if they do. */
+export function withDiskShortage(
+  { backpressure, reconcilers: { diskShares }, authorizer }: Shard,
+  caller: ClientLink,
+  found: PartitionInspection,
+): PartitionInspection {
+  const shortage = backpressure.diskShortage ?? diskShares.shortage(found.partitionId);
+  if (shortage === undefined) return found;
+  const largestQueues = diskShares.largestQueues.filter(({ name }) =>
+    authorizer.canSee(caller, name)
+  );
+  return { ...found, diskShortage: { message: shortage.message, largestQueues } };
+}
+
 /** Adds the shard's memory for job records to the first partition that depends on it. */
 export function withJobMemory(
   { machine, authorizer, backpressure }: Shard,

@@ -51,6 +51,7 @@ import { NodeThread, type ThreadMeasures } from "../threads/node_thread.ts";
 import { ShardThreads } from "../threads/shard_threads.ts";
 import { betweenThreads } from "../threads/thread_connection.ts";
 import { stateCounters } from "../common/node_memory.ts";
+import { logCounters } from "../common/disk_space.ts";
 
 /** How often the node sends its clock reading to its peers. */
 const CLOCK_ANNOUNCE_MS = 10_000;
@@ -240,13 +241,16 @@ class Node implements RunningNode {
     const leaderMoved = (shard: number, leader: NodeId) => {
       this.#nodeRelays.outgoing.leaderMoved(shard, leader);
     };
-    const counters = stateCounters(config.threads ?? 1);
+    const counters = {
+      stateCounters: stateCounters(config.threads ?? 1),
+      logCounters: logCounters(config.threads ?? 1),
+    };
     if ((config.threads ?? 1) > 1) {
       const { shards = identity.firstShards } = directory.meta;
       this.#threads = new ShardThreads(config, runtime, shards, {
         log,
         members,
-        stateCounters: counters,
+        ...counters,
         relayed: (thread, frame) => this.#threadRelays!.receive(thread, frame),
         send: (to, parts) => peers.sendRaft(to, parts),
         changed: ({ id, leader, isQuiesced, failedEntry }) => {
@@ -290,7 +294,7 @@ class Node implements RunningNode {
       ownShards,
       shardCount,
       nodeState: () => this.#nodeState,
-      stateCounters: counters,
+      ...counters,
       capacityChanged: announce,
       halted: announce,
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,

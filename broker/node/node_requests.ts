@@ -121,6 +121,12 @@ export class NodeRequests {
       ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
       ...shard.largestQueues &&
         { largestQueues: shard.largestQueues.filter(({ name }) => canSee(name)) },
+      ...shard.diskUse && {
+        diskUse: {
+          ...shard.diskUse,
+          largestQueues: shard.diskUse.largestQueues.filter(({ name }) => canSee(name)),
+        },
+      },
     }));
     return { ...status, shards };
   }

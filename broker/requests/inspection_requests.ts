@@ -15,6 +15,7 @@ import { listIncoming } from "../inspection/incoming.ts";
 import {
   inspectPartitions,
   messageHistory,
+  withDiskShortage,
   withJobMemory,
   withMemoryShortage,
 } from "../inspection/inspect.ts";
@@ -126,7 +127,7 @@ async function responseOf(
         nowMs,
         index,
         partitions: withJobMemory(shard, caller, partitions).map((one) =>
-          withMemoryShortage(shard, caller, one)
+          withDiskShortage(shard, caller, withMemoryShortage(shard, caller, one))
         ),
       };
     }

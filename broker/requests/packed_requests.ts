@@ -14,6 +14,7 @@ import {
   decodeSettle,
   decodeSettleAndPublish,
   encodePublished,
+  encodeSettle,
   encodeSettled,
   failsWhenFull,
   type Frame,
@@ -30,6 +31,8 @@ import {
   publishesWithResults,
   publishPartitionCount,
   publishSessionId,
+  type SettleCommand,
+  SettleOperation,
   type WireLimits,
 } from "../../wire/mod.ts";
 import type { PendingPublish } from "../../queue/machine/admission.ts";
@@ -75,7 +78,8 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   const { backpressure } = shard;
   const hasOptions = publishDetails(frame.payload)?.hasOptions ?? false;
   const bytes = backpressure.batchBytes(partitionId, publishCount(frame.payload), hasOptions);
-  const shortage = backpressure.memoryShortage(partitionId, bytes);
+  const shortage = backpressure.memoryShortage(partitionId, bytes) ??
+    shard.reconcilers.diskShares.shortage(partitionId);
   if (shortage !== undefined) {
     advanceLogTime(shard, partitionId);
     return rejectForShortage(link, frame, shard, shortage);
@@ -194,10 +198,7 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (!hasFeature(shard.machine.level, "jobRecords") && hasResults(frame.payload)) {
     return rejectUnsupported(link, frame, shard, "jobRecords");
   }
-  if (hasResults(frame.payload) && shard.backpressure.diskShortage !== undefined) {
-    const message = shard.backpressure.resultsRejection(decodeSettle(frame.payload));
-    if (message !== undefined) return rejectRequest(link, frame, "jobRecordsFull", message);
-  }
+  if (hasResults(frame.payload) && rejectResults(link, frame, shard, decodeSettle)) return;
   if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
     // Older versions support neither sessionless leases nor releasing a message without a failed
     // attempt.
@@ -220,11 +221,46 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
   const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
+  const hasAnyResult = publishesWithResults(frame.payload);
+  if (hasAnyResult && rejectResults(link, frame, shard, decodeSettleAndPublish)) return;
   const shortage = shard.backpressure.transitShortage(() =>
     decodeSettleAndPublish(frame.payload).targets
   );
   if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
   proposeSettle(link, frame, shard);
+}
+
+/**
+ * Rejects acks whose results must wait for disk space, and returns whether it did. Their leases are
+ * extended, so that a finished job does not run again while its consumer retries.
+ */
+function rejectResults(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  decode: (command: Uint8Array) => Omit<SettleCommand, "kind" | "operation">,
+): boolean {
+  const { backpressure, reconcilers: { diskShares } } = shard;
+  const partitionId = commandPartitionId(frame.payload);
+  if (!(backpressure.diskShortage ?? diskShares.drainShortage(partitionId))) return false;
+  const { sessionId, consumerId, offsets, deliveryCounts, results = [] } = decode(frame.payload);
+  const leases = {
+    kind: "settle",
+    sessionId,
+    consumerId,
+    partitionId,
+    offsets,
+    deliveryCounts,
+  } as const;
+  const message = backpressure.resultsRejection({
+    ...leases,
+    operation: SettleOperation.ack,
+    results,
+  });
+  if (message === undefined) return false;
+  shard.propose(encodeSettle({ ...leases, operation: SettleOperation.extend }));
+  rejectRequest(link, frame, "jobRecordsFull", message);
+  return true;
 }
 
 /** The first feature that an ack with messages uses and the level lacks. */

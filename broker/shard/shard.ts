@@ -320,7 +320,8 @@ export class Shard implements RunningShard {
     const { backpressure } = this;
     const bytes = backpressure.batchBytes(partitionId, 1, true);
     return !this.full &&
-      (backpressure.diskShortage ?? backpressure.memoryShortage(partitionId, bytes) ??
+      (backpressure.diskShortage ?? this.reconcilers.diskShares.shortage(partitionId) ??
+          backpressure.memoryShortage(partitionId, bytes) ??
           this.reconcilers.copyLimits.rejection(partitionId)) === undefined;
   }
 
@@ -629,7 +630,7 @@ export class Shard implements RunningShard {
     if (this.#closed) return;
     try {
       if (this.id === 0) this.#host.members.follow(this.#machine.members);
-      this.#snapshots.check(this.#machine, this.#host.disk.isLow);
+      this.#snapshots.check(this.#machine, this.#host.disk.isLow, this.#host.disk.isTight);
       this.scrubber.check();
       for (const reconciler of this.reconcilers.all) reconciler.check();
     } catch (error) {

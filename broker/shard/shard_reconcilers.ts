@@ -20,6 +20,7 @@ import { ScheduleReconciler } from "../reconcilers/schedule_reconciler.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { CopyLimitReconciler } from "../reconcilers/copy_limit_reconciler.ts";
+import { DiskShareReconciler } from "../reconcilers/disk_share_reconciler.ts";
 import { TransitReports } from "../reconcilers/transit_reports.ts";
 import { ShardCountReconciler } from "../reconcilers/shard_count_reconciler.ts";
 import { UnusedQueueReconciler } from "../reconcilers/unused_queue_reconciler.ts";
@@ -28,6 +29,7 @@ export class ShardReconcilers {
   readonly all: readonly Reconciler<unknown>[];
   readonly outbox: OutboxReconciler;
   readonly copyLimits: CopyLimitReconciler;
+  readonly diskShares: DiskShareReconciler;
   readonly transit: TransitReports;
   readonly moves: MoveReconciler;
   readonly retirements: RetirementReconciler;
@@ -47,6 +49,7 @@ export class ShardReconcilers {
   constructor(shard: Shard, host: ShardHost) {
     this.outbox = new OutboxReconciler(shard, host);
     this.copyLimits = new CopyLimitReconciler(shard, host);
+    this.diskShares = new DiskShareReconciler(shard, host);
     this.transit = new TransitReports(shard, this.outbox, host.clock);
     this.moves = new MoveReconciler(shard, host);
     this.members = new MemberReconciler(shard, host);
@@ -62,6 +65,7 @@ export class ShardReconcilers {
       new RedriveReconciler(shard, host),
       this.outbox,
       this.copyLimits,
+      this.diskShares,
       new JobBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
       this.retirements,

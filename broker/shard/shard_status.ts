@@ -32,6 +32,7 @@ export function statusOf(
 ): ShardStatus {
   const status = shard.status();
   const { largestQueues } = shard.backpressure;
+  const { largestQueues: onDisk, isAnyWaiting } = shard.reconcilers.diskShares;
   const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
   const { damagedFiles } = shard.repair;
   const { missingIndex } = shard;
@@ -57,6 +58,7 @@ export function statusOf(
     ...(jobMemory && { jobMemory }),
     ...(transit && { transit }),
     ...(largestQueues.length > 0 && { largestQueues }),
+    ...(onDisk.length > 0 && { diskUse: { largestQueues: onDisk, isAnyWaiting } }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
     ...(missingIndex > 0 && { missingIndex }),
     ...(incidents.length > 0 && { incidents }),

@@ -6,7 +6,12 @@
  */
 
 import { LiveEntries, type ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
-import { IndexSet, type ShardStore } from "../../storage/mod.ts";
+import {
+  type ArchivedSegment,
+  estimateLiveBytes,
+  IndexSet,
+  type ShardStore,
+} from "../../storage/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { Slices } from "../common/slices.ts";
 
@@ -83,4 +88,19 @@ export async function gatherLiveSet(
   }
   while (builder.step()) await slices.step();
   return builder.set;
+}
+
+/** Estimates the size of a live set's entries, in time slices. */
+export async function liveBytesIn(
+  segments: readonly ArchivedSegment[],
+  live: IndexSet,
+  slices: Slices,
+): Promise<number> {
+  let bytes = 0;
+  for (const segment of live.size === 0 ? [] : segments) {
+    const liveBytes = estimateLiveBytes(segment, live);
+    bytes += liveBytes;
+    if (liveBytes > 0) await slices.step();
+  }
+  return bytes;
 }

@@ -154,8 +154,11 @@ export class SnapshotManager {
   /**
    * Takes a snapshot if one is due. Call at the end of a turn, when the state matches the last
    * applied entry.
+   *
+   * @param isDiskTight Whether partitions may wait for their share. The log then stops growing, so
+   *   only a snapshot by elapsed time would reclaim what they free.
    */
-  check(machine: ShardMachine, isDiskLow: boolean): void {
+  check(machine: ShardMachine, isDiskLow: boolean, isDiskTight = false): void {
     const isLowOnSpace = isDiskLow || this.#raft.hasStuckFollower;
     const hasBecomeLow = isLowOnSpace && !this.#isLowOnSpace;
     this.#isLowOnSpace = isLowOnSpace;
@@ -165,7 +168,9 @@ export class SnapshotManager {
     if (!this.#reclaiming && (this.#repair?.isDue || this.#lacksIndexFiles)) {
       this.reclaim().catch((error) => this.#events.failed(error));
     }
-    if (!this.#isDue(isDiskLow, isLowOnSpace) && !this.#raft.lacksSnapshot) return;
+    const usesTime = isLowOnSpace ||
+      isDiskTight && this.#clock.monotonic() - this.#begunMs >= PAUSE_WHEN_LOW_MS;
+    if (!this.#isDue(isDiskLow, usesTime) && !this.#raft.lacksSnapshot) return;
     if (this.#pauseEndMs > 0 && this.#clock.monotonic() < this.#pauseEndMs) return;
     const index = this.#raft.appliedIndex;
     if (index <= (this.#store.storedSnapshot?.index ?? 0)) return;
@@ -205,12 +210,12 @@ export class SnapshotManager {
     this.#bytesApplied = Infinity;
   }
 
-  #isDue(isDiskLow: boolean, isLowOnSpace: boolean): boolean {
+  #isDue(isDiskLow: boolean, usesTime: boolean): boolean {
     const stateBytes = this.#stateBytes;
     const intervalBytes = isDiskLow
       ? LOG_PER_STATE_WHEN_LOW * stateBytes
       : Math.max(this.#interval, this.#intervalForParts);
-    return this.#bytesApplied >= intervalBytes || isLowOnSpace &&
+    return this.#bytesApplied >= intervalBytes || usesTime &&
         this.#clock.monotonic() - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW;
   }
 

@@ -77,7 +77,9 @@ export interface ThreadHost extends
   readonly passOn: RequestHost["passOn"];
   /** The size of each thread's state: see `node_memory.ts`. */
   readonly stateCounters: Uint32Array;
-  /** Called when the disk or memory becomes low or recovers. */
+  /** The size of each thread's logs: see `disk_space.ts`. */
+  readonly logCounters: Float64Array;
+  /** Called when the state of the disk or memory must be announced. */
   capacityChanged?(): void;
   /** Whether there is work outside this thread's shards. */
   isBusy?(): boolean;
@@ -132,6 +134,13 @@ export class NodeThread {
       path: config.dataDirectory,
       reserveBytes: config.diskReserveBytes ?? DISK_RESERVE_BYTES,
       unwrittenBytes: () => this.runner.unwrittenBytes,
+      logBytes: () => {
+        let bytes = 0;
+        for (const { store } of this.runner.list()) bytes += store.logBytes;
+        host.logCounters[thread] = bytes;
+        return host.logCounters.reduce((sum, one) => sum + one);
+      },
+      roomChanged: () => host.capacityChanged?.(),
       clock,
       log: eventLog,
       changed: () => {

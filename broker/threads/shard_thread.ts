@@ -167,6 +167,7 @@ class ShardThread {
       }),
       cluster: { hello },
       stateCounters: open.stateCounters,
+      logCounters: open.logCounters,
       members,
       shardCount: () => Math.max(firstShards, this.#openShards),
       level: () => this.#nodeState?.level ?? 0,

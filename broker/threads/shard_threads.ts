@@ -109,6 +109,7 @@ export interface ThreadsHost {
   readonly log: Logger;
   readonly members: KnownMembers;
   readonly stateCounters: Uint32Array;
+  readonly logCounters: Float64Array;
   /**
    * Handles a thread's relay frame: a request from its reconcilers, or a response from its shards.
    */
@@ -395,7 +396,7 @@ export class ShardThreads {
     ids: readonly number[],
     order: Omit<
       OpenMessage,
-      "kind" | "thread" | "config" | "keys" | "members" | "shards" | "stateCounters"
+      "kind" | "thread" | "config" | "keys" | "members" | "shards" | "stateCounters" | "logCounters"
     >,
   ): Promise<Map<number, ReplicaTerm>> {
     const config = threadConfig(this.#config);
@@ -413,6 +414,7 @@ export class ShardThreads {
           members,
           shards,
           stateCounters: this.#host.stateCounters,
+          logCounters: this.#host.logCounters,
           ...order,
         });
       }),

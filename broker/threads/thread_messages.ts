@@ -75,6 +75,7 @@ export type MessageToShards =
     readonly isInitialMember: boolean;
     /** In shared memory: see `node_memory.ts`. */
     readonly stateCounters: Uint32Array;
+    readonly logCounters: Float64Array;
     /** How many shards share the memory of the node. */
     readonly sharing: number;
     /** The cluster's initial shard count. */

@@ -263,8 +263,9 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @throws {RequestTimeoutError} when the request times out. The message may have been acked.
    * @throws {MessageTooLargeError} when a message to publish exceeds the size limit.
    * @throws {QueueNotFoundError} when a target queue does not exist and `create` is false.
-   * @throws {FlowMQError} with code `messageTooLarge` when the result exceeds `resultBytesMax`, or
-   *   `jobRecordsFull` when the shard cannot store it yet. The message is still leased.
+   * @throws {FlowMQError} with code `messageTooLarge` when the result exceeds `resultBytesMax`.
+   *   The message is still leased. While the cluster has no space for the result, the ack waits,
+   *   and throws `jobRecordsFull` only if the lease is lost meanwhile.
    * @throws {MessageInvalidError} when the result does not match the `resultSchema`.
    *
    * @example Publish a result atomically with the ack
@@ -330,8 +331,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   async #shouldAckAgain(error: unknown, bytesMax: number): Promise<boolean> {
     // The limit was lowered meanwhile, and the cause may be another result in the same batch.
     if (hasCode(error, ErrorCode.messageTooLarge)) return this.resultBytesMax !== bytesMax;
-    const isWorker = this.#observer !== undefined;
-    if (!hasCode(error, ErrorCode.jobRecordsFull) || !isWorker || !this.isHeld) return false;
+    if (!hasCode(error, ErrorCode.jobRecordsFull) || !this.isHeld) return false;
     warnOnce(
       "job records full",
       `keeps finished jobs leased, and retries their acks: ${error.message}.`,

@@ -18,10 +18,10 @@ import {
   explainCounts,
   explainEmpty,
   explainJobMemory,
-  explainMemory,
   explainMessage,
   explainParked,
   explainShard,
+  explainShortages,
   type Explanation,
   type ReplicaView,
 } from "./explanation.ts";
@@ -139,7 +139,7 @@ async function explainQueue(
       reason: "targetBlocked",
       sentence: describeBacklog(one),
     })),
-    ...explainMemory(activity),
+    ...explainShortages(activity),
     ...memory.filter(({ reason }) => reason !== "jobRecordsFull"),
   ];
 }

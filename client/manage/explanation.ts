@@ -43,6 +43,7 @@ import { describeLargest } from "../../health/memory.ts";
  * - `noSubscription`, `copiesBlocked`: a topic has no subscriptions, or a queue rejects its copies;
  * - `targetBlocked`: another queue rejects messages from this one, such as those that its acks publish;
  * - `memoryFull`: publishes wait, because the queue has reached its share of memory;
+ * - `diskFull`: publishes wait, because the disks are nearly full;
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
  * - `noQuorum`: the shard has lost its quorum;
@@ -68,6 +69,7 @@ export type ExplanationReason =
   | "underWay"
   | "targetBlocked"
   | "memoryFull"
+  | "diskFull"
   | "jobRecordsFull"
   | "jobRecordsNearlyFull"
   | "noSubscription"
@@ -165,16 +167,21 @@ export function explainJobMemory(
     .map(({ kind, message }) => ({ reason: kind, sentence: message, shard }));
 }
 
-/** Explains that publishes to a queue wait for memory, if they do for any of its partitions. */
-export function explainMemory(
-  partitions: readonly (Pick<PartitionInspection, "memoryShortage"> & { readonly shard: number })[],
+const SHORTAGES = [["memoryFull", "memoryShortage"], ["diskFull", "diskShortage"]] as const;
+
+/** Explains that publishes to a queue wait for memory or disk space, in any of its partitions. */
+export function explainShortages(
+  partitions: readonly (Pick<PartitionInspection, "memoryShortage" | "diskShortage"> & {
+    readonly shard: number;
+  })[],
 ): Explanation[] {
-  const { shard, memoryShortage } = partitions.find((one) => one.memoryShortage) ?? {};
-  if (memoryShortage === undefined) return [];
-  const sentence = `Publishes wait. ${memoryShortage.message}. ${
-    describeLargest(memoryShortage.largestQueues)
-  }`;
-  return [{ reason: "memoryFull", sentence: sentence.trimEnd(), shard: shard! }];
+  return SHORTAGES.flatMap(([reason, field]) => {
+    const partition = partitions.find((one) => one[field]);
+    if (partition === undefined) return [];
+    const { message, largestQueues } = partition[field]!;
+    const sentence = `Publishes wait. ${message}. ${describeLargest(largestQueues)}`;
+    return [{ reason, sentence: sentence.trimEnd(), shard: partition.shard }];
+  });
 }
 
 /** Explains a queue that has no messages. */

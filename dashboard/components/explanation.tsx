@@ -38,6 +38,7 @@ const SUGGESTED_FIXES: {
   queueGrowing: () => null,
   targetBlocked: () => null,
   memoryFull: seeNodes,
+  diskFull: seeNodes,
   jobRecordsFull: () => null,
   jobRecordsNearlyFull: () => null,
   delayed: () => null,

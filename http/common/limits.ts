@@ -17,7 +17,10 @@ export const httpLimits = {
   waitMsMax: 50_000,
   /** The default timeout for cluster requests. */
   timeoutMsDefault: 10_000,
-  /** How long a publish waits for disk space or memory, unless it raises its timeout. */
+  /**
+   * How long a publish waits for disk space or memory while half of the port's buffers are in use,
+   * unless it raises its timeout.
+   */
   shortageMsMax: 1_000,
   /** The maximum timeout that a request can set. */
   timeoutMsMax: 300_000,

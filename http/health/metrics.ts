@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { QueueMemory } from "../../queue/format/queue_info.ts";
 import type {
   LatencyCounts,
   PartitionMeasures,
@@ -102,7 +103,7 @@ export function nodeMetrics(
     ),
     gauge("log_bytes", "Size of the logs on disk", sum(status.shards, ({ logBytes }) => logBytes)),
     gauge("memory_bytes", "Resident memory of the process", status.memoryBytes),
-    ...memoryMetrics(status, isRestricted),
+    ...capacityMetrics(status, isRestricted),
     ...tableMetrics(shards),
     gauge("client_connections", "Open client connections", sum(threads, ({ clients }) => clients)),
     counter("failed_logins_total", "Failed authentication attempts", status.failedLogins ?? 0),
@@ -193,10 +194,18 @@ function shardMetrics(
   ];
 }
 
-function memoryMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
-  const largest = status.shards.flatMap(({ id: shard, largestQueues = [] }) =>
-    largestQueues.map(({ name: queue, bytes: value }) => ({ value, labels: { shard, queue } }))
-  );
+function capacityMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
+  const largest = (
+    queuesOf: (shard: NodeStatus["shards"][number]) => readonly QueueMemory[] | undefined,
+  ) =>
+    isRestricted
+      ? []
+      : status.shards.flatMap((one) =>
+        (queuesOf(one) ?? []).map(({ name: queue, bytes: value }) => ({
+          value,
+          labels: { shard: one.id, queue },
+        }))
+      );
   return [
     gauge("memory_bytes_limit", "Memory that the process may use", status.memoryLimitBytes),
     gauge(
@@ -210,7 +219,13 @@ function memoryMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
       "largest_queue_state_bytes",
       "gauge",
       "Estimated memory of the largest queues of each shard",
-      isRestricted ? [] : largest,
+      largest(({ largestQueues }) => largestQueues),
+    ),
+    labeled(
+      "largest_queue_disk_bytes",
+      "gauge",
+      "Estimated disk space of the largest queues of each shard, on its leader, while space is short",
+      largest(({ diskUse }) => diskUse?.largestQueues),
     ),
   ];
 }

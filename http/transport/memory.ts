@@ -63,6 +63,11 @@ export class MemoryLimit {
     return this.pool.bytesMax;
   }
 
+  /** Whether the port holds more than is left for it. */
+  get isCongested(): boolean {
+    return this.bytes > this.pool.freeBytes;
+  }
+
   /** Whether optional memory, such as a larger read buffer, would leave half of the limit free. */
   hasSpare(bytes: number): boolean {
     return this.pool.freeBytes - bytes >= this.bytesMax / 2;

@@ -84,11 +84,11 @@ export interface PartitionIdentity {
   readonly isTopic?: true;
 }
 
-/** The memory that a queue or topic uses in one shard. */
+/** The memory or disk space that a queue or topic uses in one shard. */
 export interface QueueMemory {
   /** The queue's name, or `topic:NAME`. */
   readonly name: string;
-  /** The estimated size of its state. */
+  /** The estimated size. */
   readonly bytes: number;
 }
 

@@ -264,6 +264,12 @@ export class ShardMachine {
     return this.#tables.nextDeadlineMs(untilMs);
   }
 
+  /** The ids of the partitions that need log entries. */
+  partitionsInLog(): number[] {
+    return [...this.#tables.partitions.busy].filter((one) => one.firstEntryIndex !== undefined)
+      .map(({ identity }) => identity.id);
+  }
+
   /**
    * The oldest log entry still needed for message bodies, or `undefined`. The cost is linear in
    * partitions and transfers, not in messages.

@@ -227,29 +227,52 @@ Deno.test("only the AMQP connection that publishes to a queue without memory is 
   assertEquals(events, []);
 });
 
-Deno.test("HTTP and SQS report a memory shortage after a second, and serve other queues meanwhile", async () => {
+/** Publishes to the queue of `fillMemory()` over HTTP and over SQS. */
+function publishOverBoth(node: HttpNode, body: string): Promise<Response>[] {
+  return [
+    node.ask("POST /v1/queues/large/messages?key=k", { body }),
+    node.ask("POST /", {
+      headers: {
+        "x-amz-target": "AmazonSQS.SendMessage",
+        "content-type": "application/x-amz-json-1.0",
+      },
+      body: { QueueUrl: `${node.url}/000000000000/large`, MessageBody: body, MessageGroupId: "g" },
+    }),
+  ];
+}
+
+Deno.test("HTTP and SQS publishes outlast a shortage of a few seconds, as in 0.4.0", async () => {
   await using node = await HttpNode.start({ memoryLimitBytes: 4 << 20 });
   const { cluster } = node;
   cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.createQueue("small");
   await fillMemory(cluster, client);
-  const startMs = cluster.now();
-  const rejected = Promise.all([
-    node.ask("POST /v1/queues/large/messages?key=k", { body: "a" }),
-    node.ask("POST /", {
-      headers: {
-        "x-amz-target": "AmazonSQS.SendMessage",
-        "content-type": "application/x-amz-json-1.0",
-      },
-      body: { QueueUrl: `${node.url}/000000000000/large`, MessageBody: "a", MessageGroupId: "g" },
-    }),
-  ]);
+  const waiting = Promise.all(publishOverBoth(node, "a"));
   assertEquals((await node.ask("POST /v1/queues/small/messages", { body: "b" })).status, 201);
-  for (const response of await rejected) {
-    const text = await response.text();
-    assertEquals([response.status, response.headers.get("retry-after")], [503, "1"], text);
-    assertMatch(text, /within 1000 ms.*share of memory/);
-  }
+  await cluster.advance(3_000);
+  await client.queue("large").purge();
+  assertEquals((await cluster.advanceDuring(waiting)).map(({ status }) => status), [201, 200]);
+});
+
+Deno.test("HTTP and SQS report a shortage after a second if the waiting requests fill half of the buffers", async () => {
+  const messageBytesMax = 64 << 10;
+  await using node = await HttpNode.start({ memoryLimitBytes: 4 << 20, messageBytesMax }, {
+    messageBytesMax,
+  });
+  const { cluster } = node;
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("small");
+  await fillMemory(cluster, client);
+  const startMs = cluster.now();
+  const waiting = [1, 2, 3, 4, 5].flatMap(() => publishOverBoth(node, "a".repeat(60_000)));
+  assertEquals((await node.ask("POST /v1/queues/small/messages", { body: "b" })).status, 201);
+  const response = await Promise.race(waiting);
+  const text = await response.text();
+  assertEquals([response.status, response.headers.get("retry-after")], [503, "1"], text);
+  assertMatch(text, /within 1000 ms.*share of memory/);
   assert(cluster.now() - startMs < 10_000);
+  await client.queue("large").purge();
+  await cluster.advanceDuring(Promise.all(waiting));
 });

@@ -138,6 +138,13 @@ export interface ShardStatus {
   readonly transit?: TransitStatus;
   /** Up to five queues that use much memory, largest first, if the user can see them. Since 0.5.0. */
   readonly largestQueues?: readonly QueueMemory[];
+  /** Reported by the leader once queues use three quarters of their disk space. Since 0.5.0. */
+  readonly diskUse?: {
+    /** Up to five queues that keep the most on disk, largest first, if the user can see them. */
+    readonly largestQueues: readonly QueueMemory[];
+    /** Whether a partition has reached its share, so that its publishers wait. */
+    readonly isAnyWaiting: boolean;
+  };
   /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
   readonly damagedFiles?: readonly string[];
   /** While there is no leader: a committed index that this replica lacks. Since 0.5.0. */
@@ -316,6 +323,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "jobMemory?": jobMemory,
   "transit?": transitStatus,
   "largestQueues?": [queueMemory],
+  "diskUse?": record({ largestQueues: [queueMemory], isAnyWaiting: boolean }),
   "damagedFiles?": [text],
   "missingIndex?": uint,
   "incidents?": [incident],

@@ -199,6 +199,8 @@ export interface PartitionInspection {
     /** The largest queues of the shard that the user can see. */
     readonly largestQueues: readonly QueueMemory[];
   };
+  /** The same for disk space. Since 0.5.0. */
+  readonly diskShortage?: NonNullable<PartitionInspection["memoryShortage"]>;
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
     /** The number of dead letters. */
@@ -324,6 +326,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
   }),
   "jobMemory?": jobMemory,
   "memoryShortage?": record({ message: text, largestQueues: [queueMemory] }),
+  "diskShortage?": record({ message: text, largestQueues: [queueMemory] }),
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,
     queue: text,

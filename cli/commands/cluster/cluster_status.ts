@@ -364,6 +364,7 @@ export const clusterStatus = clusterCommand({
       json: jsonOf(clusterId, health, members, versions),
       text: [
         summary(clusterId, health, paint) +
+        (findings.some(({ kind }) => kind === "diskFull") ? paint.red(", disk shares full") : "") +
         (findings.some(({ kind }) => kind === "memoryFull") ? paint.red(", memory full") : "") +
         (findings.some(({ kind }) => kind === "jobRecordsFull")
           ? paint.red(", job record memory full")

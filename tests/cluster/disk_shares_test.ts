@@ -1,0 +1,192 @@
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { diskShare } from "../../broker/common/disk_shares.ts";
+import { diskProblems } from "../../health/disk.ts";
+import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
+import { HttpNode } from "./http_port.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+const MIB = 1 << 20;
+const SETTINGS = {
+  diskReserveBytes: MIB,
+  storage: { segmentBytesMax: 200_000, reserveBytes: 0 },
+};
+const BODY = new Uint8Array(200_000);
+
+/** Leaves about 4 MiB for the shares. */
+async function shrinkDisks(cluster: TestCluster, ids = [1]): Promise<void> {
+  cluster.ignoreStalls();
+  for (const id of ids) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes + 6.25 * MIB;
+  await cluster.advance(200);
+}
+
+/** Calls `add` until it fails, and returns its error and the number of successes. */
+async function fill(cluster: TestCluster, add: () => Promise<unknown>) {
+  for (let count = 0; count < 200; count++) {
+    const error = await cluster.advanceDuring(add().then(() => undefined, (error) => error));
+    if (error instanceof FlowMQError) return { error, count };
+    assertEquals(error, undefined);
+    await cluster.advance(100);
+  }
+  throw new Error("The disk never filled");
+}
+
+function publisher(client: Client, queue: string, timeoutMs = 1_000) {
+  return () => client.queue(queue).publish(BODY, { timeoutMs });
+}
+
+Deno.test("one partition alone may use 96% of a large disk, and a hundred leave some", () => {
+  const [capacity, reserveBytes] = [2 ** 40, 64 * MIB];
+  const shareAt = (logBytes: number) =>
+    diskShare({ logBytes, roomBytes: capacity - logBytes, reserveBytes });
+  assert(shareAt(0.96 * capacity) > 0.96 * capacity);
+  assert(shareAt(0.98 * capacity) < 0.98 * capacity);
+  assert(shareAt(0.997 * capacity) < 0.997 * capacity / 100);
+});
+
+Deno.test("a queue that has reached its share of the disk waits, and the others do not", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await shrinkDisks(cluster);
+  const { error, count } = await fill(cluster, publisher(client, "large"));
+  assertEquals([error.code, error.maybeApplied], [ErrorCode.diskFull, false]);
+  assertMatch(error.message, /Queue "large" has reached its share of the disks/);
+  assert(count * BODY.length > 3.5 * MIB, `${count}`);
+  await publisher(client, "small")();
+  assertEquals((await client.cluster.nodeStatus()).isDiskLow, false);
+
+  const waiting = publisher(client, "large", 30_000)();
+  await cluster.advanceDuring(client.queue("large").work(() => {}, { maxJobs: count }));
+  await cluster.advanceDuring(waiting);
+});
+
+Deno.test("a purge frees the disk for another queue that waits for its share", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await shrinkDisks(cluster);
+  await fill(cluster, publisher(client, "first"));
+  // Another program takes what the first queue has left for large ones.
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 3 * MIB;
+  assertMatch((await fill(cluster, publisher(client, "second"))).error.message, /its share/);
+  await client.queue("first").purge();
+  await cluster.advanceDuring(publisher(client, "second", 30_000)());
+});
+
+Deno.test("the disks of a majority decide the shares, even if the leader's has space", async () => {
+  await using cluster = await TestCluster.start(3, SETTINGS);
+  await using client = await cluster.connect();
+  const leader = await cluster.leader();
+  await shrinkDisks(cluster, [1, 2, 3].filter((id) => id !== leader));
+  assertMatch((await fill(cluster, publisher(client, "large"))).error.message, /its share/);
+  await publisher(client, "small")();
+  cluster.disk(leader % 3 + 1).capacityBytes = 2 ** 40;
+  await cluster.advanceDuring(publisher(client, "large", 5_000)());
+});
+
+for (
+  const [kept, settings] of [["history", { historyMs: 3_600_000 }], ["results", {
+    resultTtlMs: 3_600_000,
+    resultBytesMax: MIB,
+  }]] as const
+) {
+  Deno.test(`an empty queue is charged for the disk space of its ${kept}`, async () => {
+    await using cluster = await TestCluster.start(1, SETTINGS);
+    await using client = await cluster.connect();
+    await client.createQueue("jobs", settings);
+    await shrinkDisks(cluster);
+    const queue = client.queue("jobs");
+    const { error } = await fill(cluster, async () => {
+      await queue.publish(kept === "history" ? BODY : "a", { timeoutMs: 1_000 });
+      await queue.work(() => BODY, { maxJobs: 1 });
+    });
+    assertMatch(error.message, /Queue "jobs" has reached its share of the disks/);
+    await publisher(client, "small")();
+  });
+}
+
+Deno.test("copies for a queue wait once it has twice its share of the disk", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await client.createQueue("large");
+  await client.createQueue("source", { feeds: [{ queue: "large" }] });
+  await shrinkDisks(cluster);
+  const { count } = await fill(cluster, publisher(client, "large"));
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 2 * MIB;
+  await cluster.advance(500);
+  await client.queue("source").publish("a");
+  await cluster.advance(1_000);
+  assertEquals((await client.queue("large").info()).ready, count);
+  await client.queue("source").publish("b");
+  cluster.disk(1).capacityBytes = 2 ** 40;
+  await cluster.advanceUntil(
+    "the copies arrive",
+    async () => (await client.queue("large").info()).ready === count + 2,
+  );
+});
+
+Deno.test("the findings, explain and a metric name the queue that fills the disk", async () => {
+  await using node = await HttpNode.start(SETTINGS);
+  const { cluster } = node;
+  await using client = await cluster.connect();
+  await publisher(client, "small")();
+  assertEquals(diskProblems([await client.cluster.nodeStatus()]), []);
+  await shrinkDisks(cluster);
+  await fill(cluster, publisher(client, "large"));
+  const [problem] = diskProblems([await client.cluster.nodeStatus()]);
+  assertEquals(problem?.kind, "diskFull");
+  assertMatch(problem!.message, /Largest queues: "large" \([\d.]+ MiB\)\./);
+  const found = (await client.explain("large")).find(({ reason }) => reason === "diskFull");
+  assertMatch(found!.sentence, /its share of the disks.*Largest queues: "large"/);
+  const metrics = await (await node.ask("GET /metrics")).text();
+  assertMatch(metrics, /flowmq_largest_queue_disk_bytes\{shard="0",queue="large"\} \d{7}\n/);
+});
+
+/** Creates a queue with one job, and leaves no space for a large result. */
+async function startWithFullDisk(): Promise<{ cluster: TestCluster; client: Client }> {
+  const cluster = await TestCluster.start(1, SETTINGS);
+  cluster.ignoreStalls();
+  const client = await cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: 600_000, leaseMs: 3_000 });
+  await client.queue("jobs").publish("a");
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + MIB / 2;
+  await cluster.advance(500);
+  return { cluster, client };
+}
+
+const RESULT = "x".repeat(10_000);
+
+Deno.test("a consumer's ack waits until its result fits, even after extendForMs", async () => {
+  const started = await startWithFullDisk();
+  await using cluster = started.cluster;
+  await using client = started.client;
+  await using consumer = client.queue("jobs").consume({ extendForMs: 3_000 });
+  const delivery = (await consumer.next()).value!;
+  const ack = delivery.ack({ answer: RESULT });
+  await cluster.advance(12_000);
+  assertEquals((await client.job(delivery.id)).state, "running");
+  cluster.disk(1).capacityBytes = 2 ** 40;
+  await cluster.advanceDuring(ack);
+  assertEquals(await client.waitForJob(delivery.id), RESULT);
+  assertEquals((await client.job(delivery.id)).attempts, 1);
+});
+
+Deno.test("each rejected ack extends a sessionless lease, so that its job runs once", async () => {
+  const started = await startWithFullDisk();
+  await using cluster = started.cluster;
+  await using client = started.client;
+  const queue = client.queue("jobs");
+  const { id, leaseId } = (await queue.receive())[0]!;
+  const ack = () =>
+    cluster.advanceDuring(
+      queue.settle([{ leaseId, operation: "ack", answer: RESULT }], { timeoutMs: 500 }),
+    );
+  for (let i = 0; i < 6; i++) {
+    assertEquals((await assertRejects(ack, FlowMQError)).code, ErrorCode.jobRecordsFull);
+    await cluster.advance(1_000);
+  }
+  assertEquals(await queue.receive(), []);
+  cluster.disk(1).capacityBytes = 2 ** 40;
+  await cluster.advance(500);
+  await ack();
+  assertEquals(await client.waitForJob(id), RESULT);
+  assertEquals((await client.job(id)).attempts, 1);
+});
