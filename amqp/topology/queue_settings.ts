@@ -56,7 +56,8 @@ const ARGUMENTS: { readonly [Name in keyof QueueSettings]?: readonly DeclaredNam
   ttlMs: ["x-message-ttl"],
   maxReady: ["x-max-length"],
   maxReadyBytes: ["x-max-length-bytes"],
-  overflow: ["x-overflow", "x-max-length", "x-max-length-bytes"],
+  overflow: ["x-overflow"],
+  discardDeadLetters: ["x-dead-letter-exchange"],
   singleActiveConsumer: ["x-single-active-consumer"],
   backoffFirstMs: [],
 };

@@ -78,6 +78,11 @@ function proposeCreation(
 ): void {
   const { name } = command;
   const chosen = hasFeature(call.shard.machine.level, "policies") ? chosenSettings(request) : [];
+  const { catalog } = call.shard.machine;
+  if (request.settings.maxResults && catalog !== undefined && catalog.find(name) === undefined) {
+    const supplied = catalog.policies.completed(name, queueSettings({}));
+    if (rejectUnusedMaxResults(call, supplied, request.settings)) return;
+  }
   const creation = { ...command, ...(chosen.length > 0 && { chosen }) };
   call.propose({ ...creation, shardCount: call.host.shardCount() }, ({ reply }) => {
     const created = reply.kind === "queue" && reply.created;
@@ -89,6 +94,8 @@ function proposeCreation(
 function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
   if (rejectInvalidSettings(call, request.settings)) return;
   const { name, portTags } = request;
+  const current = call.shard.machine.catalog?.find(name)?.settings;
+  if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
   protectReservedTags(call, { kind: "queue", name, portTags }, request.settings, (settings) => {
     call.propose({ ...request, settings, shardCount: call.host.shardCount() }, () => {
       call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
@@ -182,4 +189,21 @@ function respondWithQueue(call: ShardCall, name: string, created: boolean): void
     created,
     ...(isOwnerDisconnected && { isOwnerDisconnected }),
   });
+}
+
+/** Rejects a new `maxResults` for a queue that keeps no records. A policy may give it an unused one. */
+function rejectUnusedMaxResults(
+  call: ShardCall,
+  current: QueueSettings,
+  { maxResults = 0, resultTtlMs = current.resultTtlMs }: Partial<
+    Pick<QueueSettings, "maxResults" | "resultTtlMs">
+  >,
+): boolean {
+  if (maxResults === 0 || maxResults === current.maxResults || resultTtlMs > 0) return false;
+  call.reject(
+    "settingsInvalid",
+    `Setting maxResults of ${maxResults} has no effect, because the queue keeps no job records. ` +
+      "Also set resultTtlMs (--result-ttl)",
+  );
+  return true;
 }

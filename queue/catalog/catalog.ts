@@ -110,6 +110,7 @@ export class Catalog {
         return shard.level;
       },
       find: (name) => this.find(name),
+      policies: this.policies,
       add: (name, settings, topic) => this.#addTopic(name, settings, topic),
       change: (name, change) => this.#change(this.#queues.get(name)!, change),
     });

@@ -23,6 +23,7 @@ import {
   magnitude,
   normalPolicy,
   policyProblem,
+  READY_LIMITS,
   type SettingName,
 } from "./policy_rules.ts";
 
@@ -175,10 +176,25 @@ export class Policies {
       Object.assign(settings, defaults);
     }
     if (given.autoDelete) settings.partitions = given.partitions;
-    for (const [setting, limit] of policies.flatMap((policy) => limitsFor(policy, name))) {
-      if (magnitude(setting, settings[setting]) > limit) settings[setting] = limit;
+    for (const [all, ready] of READY_LIMITS) {
+      // A default must not override the client's limit on ready messages.
+      if (chosen.includes(ready) && given[ready] > settings[all]) settings[all] = given[all];
     }
-    return { ...settings, ...pick(given, chosen) };
+    for (const policy of policies) {
+      for (const [setting, limit] of limitsFor(policy, name, settings)) {
+        if (magnitude(setting, settings[setting]) > limit) settings[setting] = limit;
+      }
+    }
+    const wanted = { ...settings, ...pick(given, chosen) };
+    // AMQP's defaults drop messages at the client's own limits. It did not agree to that at others.
+    const isSupplied = (setting: LimitName): boolean => wanted[setting] !== given[setting];
+    const isImplied = (setting: SettingName): boolean =>
+      !chosen.includes(setting) && !policies.some(({ defaults }) => setting in defaults);
+    if (isImplied("overflow") && READY_LIMITS.flat().some(isSupplied)) wanted.overflow = "reject";
+    if (isImplied("discardDeadLetters") && isSupplied("maxDeliveries")) {
+      wanted.discardDeadLetters = false;
+    }
+    return wanted;
   }
 
   /**
@@ -205,14 +221,11 @@ export class Policies {
   rejection(entry: Entry, current: QueueSettings | undefined): Reply | undefined {
     for (const { policy, queues } of this.#rowsOf(entry.name)) {
       const subject = `Policy "${policy.name}"`;
-      const setting = exceededLimit(policy, entry, current);
-      if (setting !== undefined) {
-        return refused(
-          "policyViolation",
-          `${subject} limits ${setting} of ${JSON.stringify(entry.name)} to ` +
-            `${policy.limits[setting]}: requested value is ` +
-            `${formatValue(setting, entry.settings[setting])}. Lower it, or change the policy`,
-        );
+      const exceeded = exceededLimit(policy, entry, current);
+      if (exceeded !== undefined) {
+        const [setting, limit] = exceeded;
+        const value = formatValue(setting, entry.settings[setting]);
+        return aboveLimit(policy, entry.name, setting, limit, value);
       }
       if (current === undefined && policy.maxQueues > 0 && queues >= policy.maxQueues) {
         return refused(
@@ -223,6 +236,14 @@ export class Policies {
       }
     }
     return undefined;
+  }
+
+  /** Checks a topic's `maxPendingBytes`. A value above the limit may stay or decrease. */
+  pendingBytesRejection(name: string, wanted = 0, current = 0): Reply | undefined {
+    if (wanted <= current) return undefined;
+    const policy = this.of(name).find(({ limits }) => wanted > (limits.maxBytes ?? Infinity));
+    return policy &&
+      aboveLimit(policy, name, "maxPendingBytes", policy.limits.maxBytes!, String(wanted));
   }
 
   checkInvariants(): void {
@@ -271,21 +292,45 @@ function prefixOf({ pattern }: Policy): string {
   return pattern.split("*", 1)[0]!;
 }
 
-/** Replies are never dead-lettered, so their deliveries stay unlimited. */
-function limitsFor(policy: Policy, queue: string): [LimitName, number][] {
-  return limitsOf(policy).filter(([name]) => name !== "maxDeliveries" || !isReplyQueue(queue));
+function aboveLimit(
+  policy: Policy,
+  name: string,
+  setting: string,
+  limit: number,
+  value: string,
+): Reply {
+  return refused(
+    "policyViolation",
+    `Policy "${policy.name}" limits ${setting} of ${JSON.stringify(name)} to ${limit}: ` +
+      `requested value is ${value}. Lower it, or change the policy`,
+  );
 }
 
-/** The first setting that is above its limit, and above its `current` value. */
+/** The limits for a queue with these settings. */
+function limitsFor(policy: Policy, queue: string, settings: QueueSettings): [LimitName, number][] {
+  // Replies are never dead-lettered, so their deliveries stay unlimited.
+  const limits = limitsOf(policy)
+    .filter(([name]) => name !== "maxDeliveries" || !isReplyQueue(queue));
+  for (const [all, ready] of READY_LIMITS) {
+    const limit = policy.limits[all];
+    if (limit !== undefined && settings[ready] >= 0) limits.push([ready, limit]);
+  }
+  return limits;
+}
+
+/** The first setting that is above its limit and its `current` value, with that limit. */
 function exceededLimit(
   policy: Policy,
   { name: queue, settings, topic }: Entry,
   current?: QueueSettings,
-): LimitName | undefined {
+): [LimitName, number] | undefined {
   if (topic !== undefined) return undefined;
-  return limitsFor(policy, queue).find(([name, limit]) =>
-    magnitude(name, settings[name]) > Math.max(limit, current ? magnitude(name, current[name]) : 0)
-  )?.[0];
+  return limitsFor(policy, queue, settings).find(([name, limit]) => {
+    // Without a limit of their own, ready messages were bounded by that of all messages.
+    const isNew = current === undefined || current[name] < 0 && policy.limits[name] === undefined;
+    return magnitude(name, settings[name]) >
+      Math.max(limit, isNew ? 0 : magnitude(name, current[name]));
+  });
 }
 
 function pick(settings: QueueSettings, names: readonly string[]): Partial<QueueSettings> {

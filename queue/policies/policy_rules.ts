@@ -55,6 +55,9 @@ const UNLIMITED_AT_ZERO: ReadonlySet<LimitName> = new Set([
   "keyConcurrency",
 ]);
 
+/** A queue cannot have more ready messages than messages, so each first limit bounds the second. */
+export const READY_LIMITS = [["maxMessages", "maxReady"], ["maxBytes", "maxReadyBytes"]] as const;
+
 /** The value of a numeric setting for comparisons: `Infinity` if it means "no limit". */
 export function magnitude(name: LimitName, value: number): number {
   return value < 0 || value === 0 && UNLIMITED_AT_ZERO.has(name) ? Infinity : value;

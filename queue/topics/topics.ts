@@ -37,6 +37,7 @@ import {
 import { Router } from "../routing/router.ts";
 import type { TopicGraph } from "../routing/topic_graph.ts";
 import { invariant } from "../structures/invariant.ts";
+import type { Policies } from "../policies/policies.ts";
 import { restoredKindProblem } from "./entry_kinds.ts";
 import { StagedSubscriptions } from "./staged_subscriptions.ts";
 import { type KeyedSubscriptions, SubscriptionTable } from "./subscription_table.ts";
@@ -46,6 +47,7 @@ export interface TopicHost {
   /** The feature level of the shard. */
   readonly level: number;
   find(name: string): QueueInfo | undefined;
+  readonly policies: Pick<Policies, "pendingBytesRejection">;
   /** Adds the entry of a topic, with a task to create its partition. */
   add(name: string, settings: QueueSettings, topic: TopicSettings): Reply;
   /** Changes an entry. Partitions store none of these fields, so they get no task. */
@@ -125,7 +127,8 @@ export class Topics implements TopicGraph {
       const { settings, topic } = withOptions(undefined, command, this.#host.level);
       const problem = tagsProblem(settings.tags);
       if (problem !== undefined) return refused("settingsInvalid", problem);
-      return this.#host.add(name, settings, topic);
+      return this.#host.policies.pendingBytesRejection(name, topic.maxPendingBytes) ??
+        this.#host.add(name, settings, topic);
     }
     if (existing.state === "deleting") {
       return refused("queueDeleting", `"${name}" is being deleted`);
@@ -151,6 +154,9 @@ export class Topics implements TopicGraph {
       const wanted = withOptions(isRedeclared ? undefined : existing, command, level);
       const problem = tagsProblem(wanted.settings.tags);
       if (problem !== undefined) return refused("settingsInvalid", problem);
+      const violation = this.#host.policies
+        .pendingBytesRejection(name, wanted.topic.maxPendingBytes, existing.topic!.maxPendingBytes);
+      if (violation !== undefined) return violation;
       this.#host.change(name, { ...wanted, revision: revision + 1 });
     }
     return { kind: "queue", queue: this.#host.find(name)!, created: false };

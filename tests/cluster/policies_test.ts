@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch, assertObjectMatch, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { REPLY_QUEUE_SETTINGS } from "../../client/request/reply_queue.ts";
 import { replyQueueOf } from "../../queue/format/reply_queue.ts";
@@ -199,4 +200,79 @@ Deno.test("SQS takes over a placeholder dead-letter queue that has the values of
   await until("it exists", async () => (await client.policies.info("all")).queues === 2);
   await sqs(url, "CreateQueue", { QueueName: "failed", Attributes: { VisibilityTimeout: "7" } });
   assertObjectMatch(await settingsOf(client, "failed"), { ...limits, leaseMs: 7_000 });
+});
+
+Deno.test("an AMQP length above a policy's limit on all messages is rejected, not lowered", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using client = await amqp.cluster.connect();
+  const limits = { maxMessages: 100, maxBytes: 9_000, ttlMs: 9_000, maxDeliveries: 5 };
+  await client.policies.set("all", { pattern: "*", limits });
+  const connection = await amqp.connect();
+  const tooHigh = {
+    "x-max-length": "maxReady",
+    "x-max-length-bytes": "maxReadyBytes",
+    "x-message-ttl": "ttlMs",
+    "x-delivery-limit": "maxDeliveries",
+  };
+  for (const [name, setting] of Object.entries(tooHigh)) {
+    const channel = (await connection.createChannel()).on("error", () => {});
+    const declare = () => channel.assertQueue("jobs", { arguments: { [name]: 10_000 } });
+    const { message } = await assertRejects(declare, Error);
+    assertMatch(message, new RegExp(`406.*limits ${setting} of "jobs" to .*is 1000.\\. Lower it`));
+  }
+  await client.createQueue("native", { maxReady: 100 });
+  await client.createQueue("unlimited");
+  for (const name of ["native", "unlimited"]) {
+    await assertFails(ErrorCode.policyViolation, () => client.editQueue(name, { maxReady: 101 }));
+  }
+});
+
+Deno.test("a limit from a policy drops no message through a default of AMQP", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using client = await amqp.cluster.connect();
+  await client.policies.set("a", { pattern: "a.*", limits: { maxBytes: 2_000, maxDeliveries: 1 } });
+  await client.policies.set("b", { pattern: "b.*", defaults: { maxMessages: 2 } });
+  const channel = await (await amqp.connect()).createConfirmChannel();
+  await channel.assertQueue("a.jobs", { maxLength: 50 });
+  let confirmed = 0;
+  for (let i = 0; i < 5; i++) {
+    const error = await amqp.cluster.advanceDuring(
+      new Promise((resolve) => channel.sendToQueue("a.jobs", Buffer.alloc(900), {}, resolve)),
+    );
+    if (!error) confirmed++;
+  }
+  assertEquals([confirmed, (await client.queue("a.jobs").info()).ready], [2, 2]);
+  assertObjectMatch(await settingsOf(client, "a.jobs"), { discardDeadLetters: false });
+
+  await channel.assertQueue("a.ring", { maxLength: 50, arguments: { "x-overflow": "drop-head" } });
+  assertObjectMatch(await settingsOf(client, "a.ring"), { overflow: "dropOldest" });
+  await channel.assertQueue("b.ring", { maxLength: 50 });
+  assertObjectMatch(await settingsOf(client, "b.ring"), {
+    maxMessages: 0,
+    overflow: "dropOldest",
+    discardDeadLetters: true,
+  });
+});
+
+Deno.test("a topic's maxPendingBytes above a policy's limit is rejected", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*", limits: { maxBytes: 1_000 } });
+  const ensure = (maxPendingBytes: number) => client.topics.ensure("shop.a", { maxPendingBytes });
+  await assertFails(ErrorCode.policyViolation, () => ensure(1_001));
+  await ensure(1_000);
+  await assertFails(ErrorCode.policyViolation, () => ensure(1_001));
+});
+
+Deno.test("maxResults needs a resultTtlMs, from the client or from a policy", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.policies.set("kept", { pattern: "kept", defaults: { resultTtlMs: 1_000 } });
+  await client.policies.set("jobs", { pattern: "jobs", limits: { maxResults: 9 } });
+  await client.createQueue("kept", { maxResults: 5 });
+  await assertFails(ErrorCode.settingsInvalid, () => client.createQueue("jobs", { maxResults: 5 }));
+  await client.createQueue("jobs");
+  await assertFails(ErrorCode.settingsInvalid, () => client.editQueue("jobs", { maxResults: 5 }));
+  await client.editQueue("jobs", { maxResults: 5, resultTtlMs: 1_000 });
+  await client.editQueue("jobs", { resultTtlMs: 0 });
 });
