@@ -72,3 +72,24 @@ Deno.test("a backup has the policies, and the dead letters that wait because of 
       assertEquals((await client.policies.list()).length, 1);
     });
   }));
+
+Deno.test("the manual's example policy bounds the disk space of results and history", () =>
+  withNode(async (call, server) => {
+    const manual = await Deno.readTextFile(new URL("../../../docs/POLICIES.md", import.meta.url));
+    const example = /^flowmq (policy set (?:.*\\\n)*.*)/m.exec(manual)![1]!;
+    assertEquals(
+      (await call(example.replace(/ \\\n +/g, " ").replaceAll("'", ""))).code,
+      ExitCode.ok,
+    );
+    await using client = await connect(server);
+    const { settings } = await client.createQueue("shop.jobs", { resultTtlMs: 86_400_000 });
+    assertObjectMatch(settings, {
+      maxBytes: 1 << 30,
+      maxResults: 10_000,
+      resultBytesMax: 64 << 10,
+      historyMs: 0,
+    });
+    for (const flag of ["--max-results 0", "--max-result-bytes 1MiB", "--history 1h"]) {
+      assertEquals((await call(`queue edit shop.jobs ${flag}`)).code, ExitCode.refused, flag);
+    }
+  }));
