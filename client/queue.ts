@@ -36,7 +36,7 @@ import {
   type PartitionStorageReport,
   queueActivity,
   type QueueReport,
-  queueReport,
+  queueReportWithTransit,
   queueStorage,
 } from "./manage/queue_report.ts";
 import type { QueueHost } from "./queue_host.ts";
@@ -644,7 +644,7 @@ export class Queue<
    * @throws {RequestTimeoutError} when the request times out.
    */
   async info(options: WaitOptions = {}): Promise<QueueReport> {
-    return await queueReport(this.#host.core, this.name, options);
+    return await queueReportWithTransit(this.#host.core, this.name, options);
   }
 
   /**

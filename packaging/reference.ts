@@ -280,6 +280,9 @@ function limitsPage(): string {
       "Messages that acks may add to a queue's share of the outbox": formatCount(
         COMMAND_BOUNDS.settlePublishCountMax,
       ),
+      "Bytes in transit to one queue, except fan-out copies; beyond half, only acks add more": size(
+        machine.outboxQueueBytes,
+      ),
       "Memory for message history, approximately": size(machine.historyBytes),
       "Memory for deduplication windows below feature level 4, approximately": size(
         machine.rememberedBytes,

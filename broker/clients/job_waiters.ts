@@ -34,17 +34,19 @@ export class JobWaiters {
   /** By partition. */
   readonly #counts = new Counts<number>();
   readonly #byLink = new Map<ClientLink, Set<JobWaiter>>();
+  readonly #capacity: number;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, capacity = WAITERS_MAX) {
+    this.#capacity = capacity;
     this.#clock = clock;
   }
 
   get use(): readonly [rows: number, capacity: number] {
-    return [this.#timers.size, WAITERS_MAX];
+    return [this.#timers.size, this.#capacity];
   }
 
   hasCapacityFor(partitionId: number): boolean {
-    return this.#counts.of(partitionId) < fairShare(this.#timers.size, WAITERS_MAX);
+    return this.#counts.of(partitionId) < fairShare(this.#timers.size, this.#capacity);
   }
 
   add(waiter: JobWaiter, waitMs: number): void {

@@ -75,22 +75,29 @@ export class LongPolls {
   readonly #receivesInFlight = new Map<number, number>();
   /** By partition, oldest first: its last poll. */
   readonly #lastPolls = new Map<number, LastPoll>();
+  readonly #capacity: number;
   #size = 0;
 
-  constructor(shard: RunningShard, clock: Clock, bindings: Pick<SessionBindings, "link">) {
+  constructor(
+    shard: RunningShard,
+    clock: Clock,
+    bindings: Pick<SessionBindings, "link">,
+    capacity = WAITS_MAX,
+  ) {
+    this.#capacity = capacity;
     this.#bindings = bindings;
     this.#shard = shard;
     this.#clock = clock;
   }
 
   get use(): readonly [rows: number, capacity: number] {
-    return [this.#size, WAITS_MAX];
+    return [this.#size, this.#capacity];
   }
 
   /** Whether a partition may have another long poll. */
   hasCapacityFor(partitionId: number): boolean {
     const own = this.#waitersByPartition.get(partitionId)?.size ?? 0;
-    return own < fairShare(this.#size, WAITS_MAX);
+    return own < fairShare(this.#size, this.#capacity);
   }
 
   /** Whether clients wait for messages of a partition. */

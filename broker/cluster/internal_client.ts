@@ -26,6 +26,7 @@ import {
   type PartitionCounts,
   type RequestOf,
 } from "../../wire/mod.ts";
+import type { Policy } from "../../queue/format/queue_info.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink, RequestRouter } from "./client_link.ts";
 import type { MemberVerdict } from "../../queue/format/job_batch.ts";
@@ -138,6 +139,8 @@ export interface ClusterClient {
   lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]>;
   /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
   findQueue(name: string): Promise<QueueInfo | undefined>;
+  /** Returns the policies that cover a queue. */
+  policiesOf(queue: string): Promise<readonly Policy[]>;
   /** Returns the counts of all partitions of a queue. */
   queueStats(queue: QueueInfo): Promise<readonly PartitionCounts[]>;
 }
@@ -242,6 +245,14 @@ export class InternalClient implements ClientLink, ClusterClient {
         ? reply.message
         : `Unexpected response from the catalog: ${reply.kind}`,
     );
+  }
+
+  async policiesOf(queue: string): Promise<readonly Policy[]> {
+    const request = { kind: "listPolicies", queue } as const;
+    const frame = await this.#request(0, (id) => encodeRequest(request, 0, id));
+    const reply = decodeReply(frame.type, frame.payload);
+    if (reply.kind === "policyList") return reply.policies;
+    throw new Error(`The policies of queue ${JSON.stringify(queue)} are not available`);
   }
 
   async queueStats({ name, partitions }: QueueInfo): Promise<readonly PartitionCounts[]> {

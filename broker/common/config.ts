@@ -68,6 +68,8 @@ export interface ShardLimits {
   readonly scrubIntervalMs: number;
   /** The time between two background comparisons of the replicas. @default {2 minutes} */
   readonly compareMs?: number;
+  /** Long polls, and separately waits for jobs. @default {100_000} */
+  readonly waitsMax?: number;
   /** For tests only: replicas diverge unless all nodes always have the same values. */
   readonly machine?: Partial<MachineLimits>;
 }

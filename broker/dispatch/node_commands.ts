@@ -35,6 +35,7 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
   if (command.kind === "transfer" && command.lastId > 0) {
     const rejection = transferRejection(shard, command);
     if (rejection !== undefined) {
+      shard.transit.noteRejected(command.partitionId, command.sourceShard);
       return link.send(encodeCommandReply(frame.correlationId, rejection));
     }
     const { partitionId, count, details } = command;
@@ -52,6 +53,9 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
   shard.propose(frame.payload, (outcome) => {
     shard.backpressure.reserve(-bytes);
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    if (command.kind === "transfer" && outcome.reply.kind === "refused") {
+      shard.transit.noteRejected(command.partitionId, command.sourceShard);
+    }
     if (activates) shard.flow.arrived(shard.machine, command.partitionId);
     if (outcome.reply.kind === "arriving" && outcome.reply.isThere) {
       shard.flow.arrived(shard.machine, commandPartitionId(frame.payload));
@@ -76,12 +80,16 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
 
 /** Rejects a transfer that exceeds a limit of the leader, or asks for a smaller one that would not. */
 function transferRejection(
-  { backpressure, machine, reconcilers }: Shard,
-  { partitionId, count, details }: TransferCommand,
+  { backpressure, machine, reconcilers, transit }: Shard,
+  { partitionId, count, bytes, details }: TransferCommand,
 ): CommandResponse | undefined {
   const refused = reconcilers.copyLimits.rejection(partitionId) ??
     reconcilers.diskShares.drainShortage(partitionId)?.message;
   if (refused !== undefined) return { refused };
+  if (transit.overflowRejection(partitionId, count, bytes) !== undefined) {
+    const refused = transit.overflowRejection(partitionId, 1, Math.ceil(bytes / count));
+    return refused === undefined ? { takenId: 0, capacity: 1 } : { refused };
+  }
   const shortageOf = (some: number) =>
     backpressure.transferShortage(partitionId, some, details?.hasOptions ?? false);
   const shortage = shortageOf(count);

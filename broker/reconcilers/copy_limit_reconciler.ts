@@ -9,8 +9,10 @@
  * @module
  */
 
+import type { Policy } from "../../queue/format/queue_info.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
+import { lowestByteLimit } from "../../queue/policies/policies.ts";
 import { estimateLiveBytes } from "../../storage/mod.ts";
 import { formatBytes } from "../../text/sizes.ts";
 import { Slices } from "../common/slices.ts";
@@ -26,6 +28,9 @@ const DEFAULT_BYTES_MIN = 4 << 20;
 
 /** Measuring one partition takes at most a tenth of the time. */
 const PAUSE_FACTOR = 10;
+
+/** How often the policies of a queue with `feeds` are fetched while it gets messages. */
+const POLICY_REFRESH_MS = 5_000;
 
 interface Measurement {
   readonly bytes: number;
@@ -47,9 +52,12 @@ export class CopyLimitReconciler extends Reconciler<number> {
   /** By partition: the bytes of the proposals that are not applied yet. */
   readonly #proposed = new Map<number, number>();
   readonly #due = new Set<number>();
+  /** By partition with `feeds`: the policy that caps its copies, and when to fetch it again. */
+  readonly #policies = new Map<number, { policy: Policy | undefined; nextAtMs: number }>();
 
   override setLeading(leading: boolean): void {
     this.#measurements.clear();
+    this.#policies.clear();
     this.#due.clear();
     super.setLeading(leading);
   }
@@ -76,12 +84,19 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const { catalog } = this.shard.machine;
     const ownMax = catalog?.find(identity.queueName)?.topic?.maxPendingBytes ??
       Math.max(DEFAULT_BYTES_MIN, Math.floor(this.host.disk.writableBytes * DISK_SHARE));
-    const policy = identity.isTopic ? catalog?.policies.topicLimit(identity.queueName) : undefined;
-    const bytesMax = Math.min(ownMax, policy?.limits.maxBytes ?? feedBytesMax(identity));
+    const policy = identity.isTopic
+      ? catalog?.policies.topicLimit(identity.queueName)
+      : this.#policyOf(identity);
+    const bytesMax = Math.min(ownMax, capOf(identity, policy));
     const bytes = this.#estimate(identity, stats.bytesPublished, bytesMax) +
       (this.#proposed.get(partitionId) ?? 0);
     if (bytes < bytesMax) return undefined;
-    return fullMessage(identity, bytes, bytesMax, fixOf(identity, bytesMax < ownMax, policy?.name));
+    return fullMessage(
+      identity,
+      bytes,
+      bytesMax,
+      fixOf(identity, bytesMax < ownMax ? policy : undefined),
+    );
   }
 
   protected override tasks(): Iterable<number> {
@@ -113,6 +128,22 @@ export class CopyLimitReconciler extends Reconciler<number> {
     this.#measurements.set(partitionId, { bytes, copies, bytesPublished, nextAtMs });
   }
 
+  /** Only shard 0 has the policies, so they are fetched in the background, while copies are pending. */
+  #policyOf(identity: PartitionIdentity): Policy | undefined {
+    const { clock, client } = this.host;
+    const known = this.#policies.get(identity.id) ?? { policy: undefined, nextAtMs: 0 };
+    if (clock.monotonic() >= known.nextAtMs && this.#countOf(identity) > 0) {
+      known.nextAtMs = clock.monotonic() + POLICY_REFRESH_MS;
+      this.#policies.set(identity.id, known);
+      client.policiesOf(identity.queueName).then(
+        (policies) => known.policy = lowestByteLimit(policies),
+        // The last known policy stays in force until the next attempt.
+        () => {},
+      );
+    }
+    return known.policy;
+  }
+
   /** An upper bound for the bytes, except before the first measurement of a term. */
   #estimate(identity: PartitionIdentity, bytesPublished: number, bytesMax: number): number {
     const copies = this.#countOf(identity);
@@ -134,7 +165,9 @@ export class CopyLimitReconciler extends Reconciler<number> {
 
   #prune(): void {
     for (const id of this.#measurements.keys()) {
-      if (!this.appliesTo(id)) this.#measurements.delete(id);
+      if (this.appliesTo(id)) continue;
+      this.#measurements.delete(id);
+      this.#policies.delete(id);
     }
     this.#pruneAt = 2 * this.#measurements.size;
   }
@@ -176,21 +209,18 @@ function* partsWithCopies(
   }
 }
 
-/** The queue's own `maxBytes` caps the copies of `feeds`, because only shard 0 has the policies. */
-function feedBytesMax({ settings: { maxBytes, partitions } }: PartitionIdentity): number {
-  return maxBytes === 0 ? Infinity : Math.max(DEFAULT_BYTES_MIN, Math.ceil(maxBytes / partitions));
+/** A policy's limit on `maxBytes` caps the copies. The partitions of a queue divide it. */
+function capOf({ isTopic, settings }: PartitionIdentity, policy: Policy | undefined): number {
+  const max = policy?.limits.maxBytes ?? Infinity;
+  return isTopic ? max : Math.max(DEFAULT_BYTES_MIN, Math.ceil(max / settings.partitions));
 }
 
-/** How to raise the limit. `isCapped` is set if it comes from a `maxBytes`. */
-function fixOf(
-  { queueName, isTopic }: PartitionIdentity,
-  isCapped: boolean,
-  policy?: string,
-): string {
-  if (!isTopic) return isCapped ? "raise its maxBytes" : "free disk space";
-  return isCapped
-    ? `raise the maxBytes limit of policy "${policy}"`
-    : `raise it with: flowmq topic edit ${topicNameOf(queueName)} --max-pending-bytes SIZE`;
+/** How to raise the limit. `policy` is given if the limit is its cap. */
+function fixOf({ queueName, isTopic }: PartitionIdentity, policy: Policy | undefined): string {
+  if (policy !== undefined) return `raise the maxBytes limit of policy "${policy.name}"`;
+  return isTopic
+    ? `raise it with: flowmq topic edit ${topicNameOf(queueName)} --max-pending-bytes SIZE`
+    : "free disk space";
 }
 
 function fullMessage(

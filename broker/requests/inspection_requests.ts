@@ -58,10 +58,10 @@ function incoming(call: ShardCall, request: RequestOf<"incoming">): void {
   });
 }
 
-function transit(call: ShardCall, { source }: RequestOf<"transit">): void {
+function transit(call: ShardCall, { source, target }: RequestOf<"transit">): void {
   call.read(() => {
     const { transit } = call.shard.reconcilers;
-    const canSee = (queue: string) => call.canSee(queue);
+    const canSee = (queue: string) => queue === (target ?? queue) && call.canSee(queue);
     const queues = source === undefined
       ? transit.backlogs(canSee)
       : transit.blockersOf(source, canSee);

@@ -53,7 +53,11 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
     if (!mustWait || waitMs === 0 || link.closed) return respond(call, partitionId, job);
     const { jobWaiters } = shard.clients;
     if (!jobWaiters.hasCapacityFor(partitionId)) {
-      return call.reject("overloaded", `Too many clients wait for jobs in shard ${shard.id}`);
+      return call.reject(
+        "overloaded",
+        `Queue "${shard.machine.identity(partitionId)!.queueName}" has reached its share of the ` +
+          "shard's waits for jobs. Wait for fewer jobs at a time",
+      );
     }
     const wake = (isLeader: boolean): void => {
       if (!isLeader) return call.rejectNotLeader();

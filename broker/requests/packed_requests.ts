@@ -84,6 +84,16 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     advanceLogTime(shard, partitionId);
     return rejectForShortage(link, frame, shard, shortage);
   }
+  const blocked = shard.hasBegunTerm
+    ? shard.transit.publishRejection(partitionId, publishCount(frame.payload), frame.payload.length)
+    : undefined;
+  if (blocked !== undefined && shard.machine.isNewBatch(pendingPublish(frame.payload))) {
+    return rejectPublish(link, frame, shard, {
+      kind: "refused",
+      reason: "queueFull",
+      message: blocked,
+    });
+  }
   const { copyLimits } = shard.reconcilers;
   const copiedBytes = copyLimits.appliesTo(partitionId) ? frame.payload.length : 0;
   if (copiedBytes > 0) {
@@ -227,7 +237,11 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
     decodeSettleAndPublish(frame.payload).targets
   );
   if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
-  proposeSettle(link, frame, shard);
+  const { transit } = shard;
+  const rejection = shard.hasBegunTerm ? transit.ackRejection(frame.payload) : undefined;
+  if (rejection === undefined) return proposeSettle(link, frame, shard, transit);
+  transit.noteAck(frame.payload);
+  rejectWithReply(link, frame, rejection);
 }
 
 /**
@@ -299,10 +313,16 @@ function rejectForShortage(link: ClientLink, frame: Frame, shard: Shard, shortag
   rejectShortage(link, frame, shortage);
 }
 
-/** Proposes the validated settle command in a frame. */
-function proposeSettle(link: ClientLink, frame: Frame, shard: Shard): void {
+/** Proposes the validated settle command in a frame. `transit` is given for an ack with messages. */
+function proposeSettle(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  transit?: Shard["transit"],
+): void {
   shard.propose(frame.payload, (outcome) => {
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
+    transit?.noteAck(frame.payload);
     const { reply, term, index } = outcome;
     if (reply.kind !== "settled") return rejectWithReply(link, frame, reply);
     const partitionId = commandPartitionId(frame.payload);

@@ -29,8 +29,10 @@ export function serveQueueStats(
     );
   }
   const sendStats = (partitions: readonly PartitionCounts[], index?: number) => {
+    const waitingIn = brief ? [] : shard.transit.waitingShards(partitionIds);
     call.respond({
       kind: "queueStatsReply",
+      ...waitingIn.length > 0 && { waitingIn },
       partitions: brief ? partitions.map(withoutZeros) : partitions,
       ...(index === undefined ? {} : { index }),
       ...(request.abandoned === true && { abandoned: abandonedOf(shard, partitions) }),

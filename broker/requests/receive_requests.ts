@@ -161,11 +161,17 @@ function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): vo
   const { waitId, partitions, waitMs } = request;
   const { longPolls: waits, uses } = shard.clients;
   for (const id of partitions) uses.record(id);
-  if (!partitions.every((id) => waits.hasCapacityFor(id))) {
-    return call.reject("overloaded", `Too many long polls on shard ${shard.id}`);
-  }
   call.read(() => {
     if (partitions.some((id) => shard.machine.stats(id) === undefined)) return rejectGone(call);
+    // Checked here, because any number of polls can wait for the same read.
+    const full = partitions.find((id) => !waits.hasCapacityFor(id));
+    if (full !== undefined) {
+      return call.reject(
+        "overloaded",
+        `Queue "${shard.machine.identity(full)!.queueName}" has reached its share of the shard's ` +
+          "long polls. Use fewer receivers",
+      );
+    }
     waits.add({
       link,
       waitId,

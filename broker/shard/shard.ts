@@ -95,6 +95,7 @@ import { successorOf } from "../replication/successor.ts";
 import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
 import { haltedState } from "../replication/halted_state.ts";
 import { Backpressure } from "../cluster/backpressure.ts";
+import { TransitBackpressure } from "../cluster/transit_backpressure.ts";
 
 /** A turn yields after applying this many commands, or after this long. */
 const APPLY_COMMANDS_MAX = 4_096;
@@ -123,6 +124,7 @@ export class Shard implements RunningShard {
   /** Publish latency, rejected publishes and leader changes, for metrics. */
   readonly counters = new ShardCounters();
   readonly backpressure: Backpressure;
+  readonly transit: TransitBackpressure;
   readonly writer: ReadyWriter;
   /** Hashes the state at marks (tick commands with an ID) in the log, to compare replicas. */
   readonly hashes: StateHashes;
@@ -190,6 +192,7 @@ export class Shard implements RunningShard {
       failed: fail,
     }, this.repair);
     this.backpressure = new Backpressure(this, host);
+    this.transit = new TransitBackpressure(this, host.clock);
     this.hashes = new StateHashes(clock);
     this.backups = new ShardBackups(this, host, () => this.#reclaim());
     this.flow = new FlowMeter(clock, host.clusterClock);
@@ -197,7 +200,7 @@ export class Shard implements RunningShard {
     this.peers = new ShardPeers(this, this.#raft, host, limits);
     this.writer = new ReadyWriter(this, this.#raft, host, limits, fail);
     this.#commitDelay = new CommitDelay(clock, this.writer.times, () => this.wake());
-    this.clients = new ShardClients(this, host);
+    this.clients = new ShardClients(this, host, limits.waitsMax);
     this.access = new AccessGate(this, store.lastIndex());
     this.authorizer = new Authorizer(this, host.clusterClock, host.peerLogin);
     this.reconcilers = new ShardReconcilers(this, host);
@@ -322,6 +325,7 @@ export class Shard implements RunningShard {
     return !this.full &&
       (backpressure.diskShortage ?? this.reconcilers.diskShares.shortage(partitionId) ??
           backpressure.memoryShortage(partitionId, bytes) ??
+          this.transit.publishRejection(partitionId, 1, 0) ??
           this.reconcilers.copyLimits.rejection(partitionId)) === undefined;
   }
 

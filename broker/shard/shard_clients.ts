@@ -32,12 +32,12 @@ export class ShardClients {
   /** Sessions of disconnected clients whose detach proposal was rejected. */
   #toDetach: Attachment[] = [];
 
-  constructor(shard: Shard, host: ShardHost) {
+  constructor(shard: Shard, host: ShardHost, waitsMax?: number) {
     this.#shard = shard;
     this.moved = new MovedPartitions(shard, this.bindings, host);
     this.deliveries = new DeliverySender(shard, this.bindings);
-    this.longPolls = new LongPolls(shard, host.clock, this.bindings);
-    this.jobWaiters = new JobWaiters(host.clock);
+    this.longPolls = new LongPolls(shard, host.clock, this.bindings, waitsMax);
+    this.jobWaiters = new JobWaiters(host.clock, waitsMax);
     this.jobNotices = new JobNotices(shard, this.bindings);
     this.uses = new LastUses(shard, this.longPolls);
   }

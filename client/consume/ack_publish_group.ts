@@ -44,6 +44,11 @@ export class AckPublishGroup {
       this.#bytes + messages.bytes <= clientLimits.batchBytesMax;
   }
 
+  get hasSeveralQueues(): boolean {
+    const first = this.parts[0]?.targets[0]?.queue;
+    return this.parts.some(({ targets }) => targets.some(({ queue }) => queue !== first));
+  }
+
   add(part: PreparedMessages): void {
     this.parts.push(part);
     this.#count += part.targets.length;

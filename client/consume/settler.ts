@@ -241,6 +241,9 @@ export class Settler {
     if (!error.maybeApplied) batch.attemptsInDoubt--;
     const isAttached = this.#session.connection === connection;
     if (error.code === ErrorCode.overloaded || error.code === ErrorCode.diskFull) {
+      // One full target must not hold back the acks for other queues.
+      const isMixed = isShared(batch) && batch.publishGroup!.hasSeveralQueues;
+      if (isMixed && batch.attemptsInDoubt === 0 && this.#remove(batch)) return this.#split(batch);
       // Keep the session, because reattaching would add load. A late response from another
       // connection says nothing about the attempt on this one.
       if (isAttached) batch.isDeferred = true;

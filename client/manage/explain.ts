@@ -129,7 +129,7 @@ async function explainQueue(
   const shards = [...new Set(activity.map(({ shard }) => shard))];
   // The explanation of parked dead letters already names their queue.
   const isParked = activity.some((one) => explainParked(name, one) !== undefined);
-  const blockers = isParked ? [] : await transitBacklogs(core, options, { queue: name, shards });
+  const blockers = isParked ? [] : await transitBacklogs(core, options, { source: name, shards });
   // Failing acks come first, because they are the cause of whatever the partitions report.
   const memory = activity.flatMap(explainJobMemory);
   return [

@@ -149,17 +149,17 @@ export async function purgeIncoming(
 }
 
 /**
- * Lists the queues for which messages in transit wait, or only those that block a source. Skips
- * shards that do not respond, and nodes that are too old.
+ * Lists the queues for which messages in transit wait, or only those that block a `source`, or one
+ * `target`. Skips shards that do not respond, and nodes that are too old.
  */
 export async function transitBacklogs(
   core: ClientCore,
   options: WaitOptions,
-  source?: { readonly queue: string; readonly shards: readonly number[] },
+  { shards, ...filter }: { source?: string; target?: string; shards?: readonly number[] } = {},
 ): Promise<TransitBacklog[]> {
-  const request = { kind: "transit", ...source && { source: source.queue } } as const;
+  const request = { kind: "transit", ...filter } as const;
   const what = "list the messages in transit";
-  const found = await Promise.all((source?.shards ?? await shardIds(core)).map(async (shard) => {
+  const found = await Promise.all((shards ?? await shardIds(core)).map(async (shard) => {
     try {
       return (await core.shards.request(what, request, briefly(core, options), shard)).queues;
     } catch (error) {

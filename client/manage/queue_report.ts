@@ -99,8 +99,8 @@ export interface QueueReport {
    */
   readonly oldestAtMs?: number;
   /**
-   * Messages in transit that wait because the queue is full or slow. Only lists of queues report
-   * them, if there are any. For one queue, use `Queue.incoming()`.
+   * Messages in transit that wait because the queue is full or slow. Absent if there are none.
+   * `Queue.incoming()` lists them.
    */
   readonly waitingInTransit?: number;
   /** The partitions, sorted by number. */
@@ -118,11 +118,35 @@ export interface PartitionActivity extends PartitionInspection {
 }
 
 /** Fetches a queue's settings and the counts of its partitions. */
-export async function queueReport(
+export function queueReport(
   core: ClientCore,
   queueName: string,
   options: WaitOptions = {},
   ...needs: Verb[]
+): Promise<QueueReport> {
+  return fetchReport(core, queueName, options, needs);
+}
+
+/** Like `queueReport`, with `waitingInTransit`. Only a queue that rejects transfers costs more requests. */
+export async function queueReportWithTransit(
+  core: ClientCore,
+  queue: string,
+  options: WaitOptions,
+): Promise<QueueReport> {
+  const shards = new Set<number>();
+  const report = await fetchReport(core, queue, options, [], shards);
+  if (shards.size === 0) return report;
+  const [backlog] = await transitBacklogs(core, options, { target: queue, shards: [...shards] });
+  return backlog === undefined ? report : { ...report, waitingInTransit: backlog.count };
+}
+
+/** @param waitingIn Collects the shards whose transfers the queue rejects. */
+async function fetchReport(
+  core: ClientCore,
+  queueName: string,
+  options: WaitOptions,
+  needs: readonly Verb[],
+  waitingIn?: Set<number>,
 ): Promise<QueueReport> {
   const what = `get counts of queue ${JSON.stringify(queueName)}`;
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
@@ -131,7 +155,9 @@ export async function queueReport(
     const queue = await core.queues.refreshQueueOnly(queueName, options, ...needs);
     const partitions = await reportPartitions(queue, async (shard, partitionIds) => {
       const request = { kind: "queueStats", partitionIds } as const;
-      return (await core.shards.request(what, request, options, shard)).partitions;
+      const reply = await core.shards.request(what, request, options, shard);
+      for (const source of reply.waitingIn ?? []) waitingIn?.add(source);
+      return reply.partitions;
     });
     // While a queue is being created, some of its partitions may not exist yet.
     const hasAll = partitions.length === queue.partitions.length || queue.state !== "ready";

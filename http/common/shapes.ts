@@ -324,7 +324,7 @@ export const queue = named(
     ),
     "waitingInTransit?": annotate(
       uint,
-      "Messages in transit that wait because the queue is full or slow. Only in lists of queues.",
+      "Messages in transit that wait because the queue is full or slow.",
     ),
     partitions: readerOf([partition]),
   }),

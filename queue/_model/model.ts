@@ -63,7 +63,12 @@ export class Model implements ModelShard {
   #deleted = new Set<number>();
 
   constructor(readonly limits: ModelLimits) {
-    this.outbox = new OutboxModel(limits.outboxTransfers, limits.outboxDeadLetters, this);
+    this.outbox = new OutboxModel(
+      limits.outboxTransfers,
+      limits.outboxDeadLetters,
+      limits.outboxQueueBytes,
+      this,
+    );
   }
 
   apply(meta: CommandMeta, command: Command): ModelReply {
@@ -504,8 +509,8 @@ export class Model implements ModelShard {
     if (verdict.kind === "fire" && command.kind === "fireSchedule") {
       const home = this.#movedTo(partition, 0, command.labels);
       const target = { queue: partition.queueName, partition: home ?? 0 };
-      if (home !== undefined && this.outbox.takesFor(target)) {
-        this.outbox.put({ target, entryIndex: this.index, position: 0 });
+      if (home !== undefined && this.outbox.takesFor(target) && this.outbox.hasBytesFor(target)) {
+        this.outbox.put({ target, entryIndex: this.index, position: 0 }, command.bytes);
         return { kind: "ok" };
       }
       return partition.store(meta, 1, command.bytes, command.details, 0, command.labels);
@@ -598,7 +603,9 @@ export class Model implements ModelShard {
         const header = command.batchMembers?.headersOf(position)[JobBatchHeader.member];
         const isMember = !isForDead && partition.jobBatches.addChild(offsets, header);
         const as = isMember ? { as: "member" } as const : comesBack;
-        this.outbox.put({ target, entryIndex: this.index, position, ...as });
+        const { length } = targets.filter(({ queue }) => queue === target.queue);
+        const bytes = Math.ceil((command.bytes ?? 0) / length);
+        this.outbox.put({ target, entryIndex: this.index, position, ...as }, bytes);
       }
     }
     if (session === undefined) {

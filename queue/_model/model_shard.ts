@@ -25,6 +25,7 @@ export type ModelLimits = Pick<
   | "dueAtOnce"
   | "outboxTransfers"
   | "outboxDeadLetters"
+  | "outboxQueueBytes"
   | "topicCopies"
   | "historyBytes"
 >;

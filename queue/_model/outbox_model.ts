@@ -12,10 +12,17 @@ export class OutboxModel {
   transfers: Transfer[] = [];
   readonly #max: number;
   readonly #deadLettersMax: number;
+  readonly #bytesMax: number;
   readonly #shard: { readonly level: number };
   #nextId = 1;
 
-  constructor(max: number, deadLettersMax: number, shard: { readonly level: number }) {
+  constructor(
+    max: number,
+    deadLettersMax: number,
+    bytesMax: number,
+    shard: { readonly level: number },
+  ) {
+    this.#bytesMax = bytesMax;
     this.#shard = shard;
     this.#max = max;
     this.#deadLettersMax = deadLettersMax;
@@ -42,7 +49,26 @@ export class OutboxModel {
     return waiting === 0 || waiting + count <= Math.min(max, ofQueue / new Set(own).size);
   }
 
+  #bytesTo({ queue, partition }: TransferTarget): number {
+    return this.transfers
+      .filter(({ target }) => target.queue === queue && target.partition === partition)
+      .reduce((sum, { bytes = 0 }) => sum + bytes, 0);
+  }
+
+  /** Whether a partition is below a fraction of its share in bytes. */
+  hasBytesFor(to: TransferTarget, fraction = 1 / 2): boolean {
+    const own = this.transfers.filter(({ target }) => target.queue === to.queue);
+    const partitions = new Set(own.map(({ target }) => target.partition)).size;
+    return this.#bytesTo(to) < fraction * this.#bytesMax / partitions;
+  }
+
+  /** Whether a reply queue takes the notice of a failed or canceled request. */
+  takesNotice(queue: string): boolean {
+    return this.#bytesTo({ queue, partition: 0 }) < this.#bytesMax;
+  }
+
   takesReplay(target: TransferTarget): boolean {
+    if (!this.hasBytesFor(target)) return false;
     return this.#hasShares ? this.#isWithinShare(target) : !this.isHalfFull;
   }
 
@@ -53,7 +79,8 @@ export class OutboxModel {
       const same = targets.filter((one) =>
         one.queue === to.queue && one.partition === to.partition
       );
-      return this.#isWithinShare(to, same.length, Math.min(1_024, this.#max / 10));
+      return this.hasBytesFor(to, 1) &&
+        this.#isWithinShare(to, same.length, Math.min(1_024, this.#max / 10));
     });
   }
 
@@ -82,6 +109,7 @@ export class OutboxModel {
     );
     if (lane.length >= this.#deadLettersMax) return false;
     if (!this.#hasShares) return this.hasCapacityFor(lane.length + 1);
+    if (canWait && !this.hasBytesFor({ queue, partition: 0 })) return false;
     return this.#isWithinShare({ queue, partition: 0 }) ||
       !canWait && lane.length + this.transfers.length < this.#max / 2;
   }
@@ -90,8 +118,9 @@ export class OutboxModel {
     return this.transfers.length + count <= this.#max;
   }
 
-  put(transfer: Omit<Transfer, "id">): void {
-    this.transfers.push({ id: this.#nextId++, ...transfer });
+  put(transfer: Omit<Transfer, "id">, bytes = 0): void {
+    const size = this.#hasShares && bytes > 0 && { bytes };
+    this.transfers.push({ id: this.#nextId++, ...transfer, ...size });
   }
 
   /** Forwards a dead-lettered request to the requester. */
@@ -99,6 +128,7 @@ export class OutboxModel {
     const transfer = this.transfers.find((one) => one.id === id);
     if (transfer === undefined) return;
     this.done([id]);
+    if (!this.takesNotice(queue)) return;
     const { id: _, ...letter } = transfer;
     this.put({ ...letter, target: { queue, partition: 0 } });
   }

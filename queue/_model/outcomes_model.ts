@@ -24,6 +24,7 @@ export interface OwnerModel {
   readonly messages: readonly ModelMessage[];
   readonly keys: KeyModel;
   readonly jobs: JobsModel;
+  bytesOf(message: ModelMessage): number;
   note(kind: HistoryEventKind, event: PartialEvent): void;
 }
 
@@ -225,7 +226,7 @@ export class OutcomesModel {
         atMs,
         ...this.#owner.jobs.originOf(offset),
       },
-    });
+    }, this.#owner.bytesOf(message));
     this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });
     message.state = "dead";
   }

@@ -287,7 +287,10 @@ export class PartitionModel {
         return count + at;
       }
       const { entryIndex, position } = this.messages[offset]!;
-      outbox.put({ target, entryIndex, position, replayOf: { ...target, offset } });
+      outbox.put(
+        { target, entryIndex, position, replayOf: { ...target, offset } },
+        this.#averageBytes,
+      );
       history.replaying.shift();
       this.note(HistoryEventKind.replayed, { offset });
     }
@@ -711,10 +714,16 @@ export class PartitionModel {
   cancelJob(message: ModelMessage, { token, replyTo }: CommandOf<"cancelJob">): ModelReply {
     const { offset, entryIndex, position } = message;
     const { outbox, nowMs: atMs } = this.#shard;
-    if (replyTo !== undefined && isLive(message) && outbox.takesDeadLetter(replyTo, false)) {
+    if (
+      replyTo !== undefined && isLive(message) && outbox.takesDeadLetter(replyTo, false) &&
+      outbox.takesNotice(replyTo)
+    ) {
       const place = { queue: this.queueName, partition: this.number, offset };
       const death = { ...place, ...CANCELED_REQUEST, atMs };
-      outbox.put({ target: { queue: replyTo, partition: 0 }, entryIndex, position, death });
+      outbox.put(
+        { target: { queue: replyTo, partition: 0 }, entryIndex, position, death },
+        this.bytesOf(message),
+      );
     }
     const earlier = this.cancellations.find(offset);
     const isRetry = token !== 0 && earlier?.token === token;
@@ -757,8 +766,7 @@ export class PartitionModel {
     const lastedMs = consumers.all.map((consumer) => consumers.leaseMs(consumer));
     if (!this.#countsBytes) {
       // Messages that predate the byte limit count as the average size.
-      const average = Math.ceil(this.#bytesPublished / this.messages.length);
-      for (const one of this.messages) one.bytes = average;
+      for (const one of this.messages) one.bytes = this.#averageBytes;
     }
     for (const [at, { queue }] of this.#shard.level >= 3 ? settings.feeds.entries() : []) {
       const before = this.feedPartitions[
@@ -870,6 +878,15 @@ export class PartitionModel {
     const { sessionId, consumerId } = holder!;
     const said = detail === undefined ? {} : { detail };
     this.note(kind, { offset, deliveryCount, sessionId, consumerId, ...said });
+  }
+
+  /** The size that a message counts in the outbox. */
+  bytesOf(message: ModelMessage): number {
+    return this.#countsBytes ? message.bytes : this.#averageBytes;
+  }
+
+  get #averageBytes(): number {
+    return Math.ceil(this.#bytesPublished / this.messages.length);
   }
 
   get #countsBytes(): boolean {

@@ -78,11 +78,15 @@ export class RedriveListModel {
       for (const [at, offset] of offsets.entries()) {
         const message = partition.messages[offset]!;
         const target = { queue, partition: partitions[at]! };
-        if (!shard.outbox.takesFor(target)) nextOffset = Math.min(nextOffset, offset);
-        else if (isWaiting(message) && redrive.moved + moved !== redrive.limit) {
+        if (!shard.outbox.takesFor(target) || !shard.outbox.hasBytesFor(target)) {
+          nextOffset = Math.min(nextOffset, offset);
+        } else if (isWaiting(message) && redrive.moved + moved !== redrive.limit) {
           const { entryIndex, position } = message;
           partition.takeOut(message);
-          shard.outbox.put({ target, entryIndex, position, as: "redrive" });
+          shard.outbox.put(
+            { target, entryIndex, position, as: "redrive" },
+            partition.bytesOf(message),
+          );
           moved++;
         }
       }

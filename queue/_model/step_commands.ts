@@ -297,6 +297,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         deliveryCounts: [deliveryCount + step.countOff],
         sequence: step.sequence,
         answeredBelow: step.answered,
+        bytes: 7 + 9 * (step.which % 3),
         targets: Array.from(
           { length: step.targets },
           (_, partition) =>

@@ -55,7 +55,13 @@ export interface PartitionShard extends TopicShard {
   readonly jobBudget: JobBudget;
   readonly outbox: Pick<
     Outbox,
-    "deadLetter" | "admitsDeadLetter" | "replay" | "copy" | "isFullAbove" | "isFullForCopies"
+    | "deadLetter"
+    | "admitsDeadLetter"
+    | "isSaturated"
+    | "replay"
+    | "copy"
+    | "isFullAbove"
+    | "isFullForCopies"
   >;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
@@ -77,6 +83,7 @@ export const NO_SHARD: PartitionShard = {
   outbox: {
     deadLetter: () => true,
     admitsDeadLetter: () => true,
+    isSaturated: () => false,
     replay: () => false,
     copy: () => true,
     isFullAbove: () => false,

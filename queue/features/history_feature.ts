@@ -45,14 +45,20 @@ export const HISTORY: PartitionFeature<History, Part> = {
     firstMs: (history) => history.firstDeadlineMs ?? Infinity,
     advance(
       history,
-      { identity: { queueName: queue, number: partition }, ranges, shard },
+      { identity: { queueName: queue, number: partition }, messages, ranges, shard },
       _,
       countMax,
     ) {
       history.evictExpired();
       return history.drainReplay(Math.max(0, countMax), (offset) => {
         const { entryIndex, position } = ranges.locate(offset);
-        return shard.outbox.replay({ queue, partition }, offset, entryIndex, position);
+        return shard.outbox.replay(
+          { queue, partition },
+          offset,
+          entryIndex,
+          position,
+          messages.averageBytes,
+        );
       });
     },
   },

@@ -194,6 +194,8 @@ export interface SettleAndPublishCommand {
   readonly answeredBelow: number;
   /** The target partition of each message in the entry. */
   readonly targets: readonly TransferTarget[];
+  /** The size of the whole command. Set by the decoder. */
+  readonly bytes?: number;
   /** Set if the command is flagged as having members of job batches. */
   readonly batchMembers?: MemberLabels;
   /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */

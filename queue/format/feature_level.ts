@@ -178,6 +178,8 @@ export const FEATURES = {
   consumersWithoutIsolation: 4,
   /** Every target queue has an equal share of the outbox (`outbox.ts`). */
   transitShares: 4,
+  /** Transfers record their size, and those shares also limit bytes (`outbox.ts`). */
+  transitBytes: 4,
   /** A transfer of several messages is stored only if all fit (`outbox_commands.ts`). */
   exactTransfers: 4,
   /** A purge removes the messages in transit to its queue (`outbox_commands.ts`). */

@@ -56,6 +56,8 @@ export interface MachineLimits {
   readonly outboxTransfers: number;
   /** Dead letters in the outbox of a shard, per dead-letter queue. @default {20_000} */
   readonly outboxDeadLetters: number;
+  /** Bytes in transit from a shard to one queue, not counting fan-out copies. @default {33_554_432} */
+  readonly outboxQueueBytes: number;
   /** Copies that wait in one topic before it rejects messages. @default {10_000_000} */
   readonly topicCopies: number;
   /**
@@ -108,6 +110,7 @@ export const DEFAULT_LIMITS: MachineLimits = {
   users: 1_000,
   outboxTransfers: 100_000,
   outboxDeadLetters: 20_000,
+  outboxQueueBytes: 32 * 1024 * 1024,
   topicCopies: 10_000_000,
   topicCopyPages: 65_536,
   schedulesPerPartition: 1_000,

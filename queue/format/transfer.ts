@@ -30,6 +30,8 @@ export interface Transfer {
   readonly as?: "copy" | "return" | "redrive" | "member";
   /** For a copy from a topic: the topic's name, which becomes a header. Requires feature level 3. */
   readonly topic?: string;
+  /** What it counts toward its target's share. Needs the feature `transitBytes`; absent for copies. */
+  readonly bytes?: number;
 }
 
 /** Why a message is in transit. */

@@ -41,6 +41,7 @@ import type { Outbox } from "../tables/outbox.ts";
 import {
   answerRequest,
   divertDeadLetters,
+  earlyAckRejection,
   purgeIncoming,
   rerouteTransfers,
   settleAndPublish,
@@ -395,6 +396,11 @@ export class ShardMachine {
     return isNewBatch(this.#tables, command);
   }
 
+  /** Why an ack with messages would be rejected for its target's share of the outbox, if it would. */
+  earlyAckRejection(command: Extract<Command, { kind: "settleAndPublish" }>): Reply | undefined {
+    return earlyAckRejection(this.#tables, command);
+  }
+
   /** The queues of the cluster, in shard 0. */
   get catalog():
     | Pick<
@@ -457,6 +463,9 @@ export class ShardMachine {
     | "watch"
     | "freeCapacityFor"
     | "admitsDeadLetter"
+    | "mayBeCongested"
+    | "isCongested"
+    | "isSaturated"
   > {
     return this.#tables.outbox;
   }

@@ -58,6 +58,7 @@ const LIMITS = {
   dueAtOnce: 4,
   outboxTransfers: 6,
   outboxDeadLetters: 2,
+  outboxQueueBytes: 20,
   topicCopies: 12,
   historyBytes: 4_000,
 };

@@ -78,14 +78,8 @@ export function settleAndPublish(
         `${outbox.size} are pending`,
     );
   }
-  const full = outbox.hasShares ? outbox.fullTargetOf(targets) : undefined;
-  if (full !== undefined) {
-    return refused(
-      "overloaded",
-      `Queue "${full.queue}" is full or slow: ${outbox.lane(full)!.transfers.size} messages are ` +
-        "already in transit to it. Consume or purge that queue, or raise its limit",
-    );
-  }
+  const full = shareRejection(tables, command);
+  if (full !== undefined) return full;
   // A message published with the ack of a dead letter is that dead letter, returning to its queue.
   const as = partition.isDeadLetterPartition && hasFeature(tables.level, "fanOut")
     ? "return"
@@ -94,9 +88,13 @@ export function settleAndPublish(
     const members = as === undefined && command.batchMembers !== undefined
       ? partition.jobBatches?.members.addChildren(offsets, command.batchMembers, targets.length)
       : undefined;
-    targets.forEach((target, position) =>
-      outbox.post(target, meta.index, position, members?.has(position) ? "member" : as)
-    );
+    // The messages for any one queue keep the whole entry in the log.
+    const counts = new Map<string, number>();
+    for (const { queue } of targets) counts.set(queue, (counts.get(queue) ?? 0) + 1);
+    targets.forEach((target, position) => {
+      const bytes = Math.ceil((command.bytes ?? 0) / counts.get(target.queue)!);
+      outbox.post(target, meta.index, position, bytes, members?.has(position) ? "member" : as);
+    });
   }
   settles?.add(command.sequence);
   tables.touch(partition);
@@ -114,6 +112,35 @@ export function settleAndPublish(
       tables.nowMs,
     ),
   };
+}
+
+/**
+ * The rejection that an ack would get for its targets' shares, without going through the log. An ack
+ * whose messages are no longer leased may be a retry, and needs the state machine's response.
+ */
+export function earlyAckRejection(
+  tables: ShardTables,
+  command: SettleAndPublishCommand,
+): Reply | undefined {
+  const rejection = shareRejection(tables, command);
+  if (rejection === undefined) return undefined;
+  const lifecycle = tables.partitions.findBusy(command.partitionId)?.lifecycle;
+  const isLeased = (offset: number) => lifecycle?.stateOf(offset) === "leased";
+  return command.offsets.every(isLeased) ? rejection : undefined;
+}
+
+function shareRejection(
+  { outbox }: ShardTables,
+  { targets }: SettleAndPublishCommand,
+): Reply | undefined {
+  const full = outbox.hasShares ? outbox.fullTargetOf(targets) : undefined;
+  if (full === undefined) return undefined;
+  const { transfers: { size }, bytes } = outbox.lane(full)!;
+  return refused(
+    "overloaded",
+    `Queue "${full.queue}" is full or slow: ${size} messages with ${bytes} bytes are already in ` +
+      "transit to it. Consume or purge that queue, or raise its limit",
+  );
 }
 
 /**

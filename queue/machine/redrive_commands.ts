@@ -185,7 +185,7 @@ function send(
       }
       const place = taken.size < countMax ? partition.lifecycle.extract(offset) : undefined;
       if (place === undefined) continue;
-      outbox.post(target, place.entryIndex, place.position, "redrive");
+      outbox.post(target, place.entryIndex, place.position, place.bytes, "redrive");
       taken.add(offset);
     }
   }

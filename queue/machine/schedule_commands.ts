@@ -165,7 +165,7 @@ export function fireSchedule(
     // If the outbox is backed up for that partition, the message is stored here rather than
     // dropped.
     if (tables.outbox.freeCapacityFor(target) > 0) {
-      tables.outbox.post(target, index, 0);
+      tables.outbox.post(target, index, 0, bytes);
       return OK;
     }
   }

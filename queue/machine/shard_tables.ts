@@ -131,7 +131,12 @@ export class ShardTables {
     this.tombstones = new Tombstones(limits.tombstones);
     this.departures = new Departures(limits.tombstones);
     this.schedules = new ScheduleTable(limits);
-    this.outbox = new Outbox(limits.outboxTransfers, limits.outboxDeadLetters, this);
+    this.outbox = new Outbox(
+      limits.outboxTransfers,
+      limits.outboxDeadLetters,
+      this,
+      limits.outboxQueueBytes,
+    );
     this.historyBudget = new HistoryBudget(limits.historyBytes);
     this.dedupBudget = new DedupBudget(limits.rememberedBytes);
     this.jobBudget = new JobBudget(limits.jobRecordBytes);

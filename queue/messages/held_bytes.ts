@@ -51,6 +51,11 @@ export class HeldBytes {
     return this.#bytes;
   }
 
+  /** The size of a live message; `undefined` while not tracking. */
+  bytesOf(offset: number): number | undefined {
+    return this.#isCounting ? this.#sizes.at(offset) : undefined;
+  }
+
   /** Starts tracking. Idempotent. */
   begin({ lowOffset, published, live, bytesPublished }: HeldMessages): void {
     if (this.#isCounting) return;

@@ -170,6 +170,11 @@ export class Messages {
     return this.#bytesPublished;
   }
 
+  /** The average size of all messages ever published. There must be one. */
+  get averageBytes(): number {
+    return Math.ceil(this.#bytesPublished / (this.nextOffset - this.skipped));
+  }
+
   /** The number of ready messages. */
   get ready(): number {
     const others = this.#readyUnkeyed;

@@ -647,14 +647,18 @@ export class Lifecycle implements FeatureHost {
     if (this.#parksDeadLetters && !outbox.admitsDeadLetter(target, canWait)) return false;
     const route = routeOf(settings);
     const jobs = this.features.get(JOBS);
-    const isTaken = outbox.deadLetter({
-      ...this.#placeOf(offset),
-      deliveryCount,
-      atMs,
-      ...cause,
-      ...route && { route },
-      ...jobs && { origin: jobs.noteOf(offset)?.origin ?? jobOrigin(number, offset) },
-    }, target);
+    const isTaken = outbox.deadLetter(
+      {
+        ...this.#placeOf(offset),
+        deliveryCount,
+        atMs,
+        ...cause,
+        ...route && { route },
+        ...jobs && { origin: jobs.noteOf(offset)?.origin ?? jobOrigin(number, offset) },
+      },
+      target,
+      this.#bytesOf(offset),
+    );
     if (!isTaken) return false;
     const details = { deliveryCount, attempts: deliveryCount, detail: cause.reason };
     this.#end(offset, ENDINGS.deadLettered, details);
@@ -681,8 +685,12 @@ export class Lifecycle implements FeatureHost {
     }
     recordCancellation(this, offset, runner !== undefined, token);
     // Without outbox capacity, the cancellation still succeeds, and the requester times out.
-    if (replyTo !== undefined && outbox.admitsDeadLetter(replyTo, false)) {
-      outbox.deadLetter({ ...this.#placeOf(offset), ...CANCELED_REQUEST, atMs }, replyTo);
+    if (
+      replyTo !== undefined && outbox.admitsDeadLetter(replyTo, false) &&
+      !outbox.isSaturated(replyTo)
+    ) {
+      const death = { ...this.#placeOf(offset), ...CANCELED_REQUEST, atMs };
+      outbox.deadLetter(death, replyTo, this.#bytesOf(offset));
     }
     this.#revoke(offset, ENDINGS.canceled);
     this.freeEnded();
@@ -717,14 +725,15 @@ export class Lifecycle implements FeatureHost {
   }
 
   /**
-   * Removes a waiting message for a redrive. Returns its log location, or `undefined` if it is not
+   * Removes a waiting message for a redrive. Returns its log location and size, or `undefined` if it is not
    * waiting. The caller must call {@linkcode freeEnded}.
    */
-  extract(offset: number): { entryIndex: number; position: number } | undefined {
+  extract(offset: number): { entryIndex: number; position: number; bytes: number } | undefined {
     if (!this.messages.isWaiting(offset)) return undefined;
     const { entryIndex, position } = this.#placeOf(offset);
+    const bytes = this.#bytesOf(offset);
     this.#end(offset, ENDINGS.redriven);
-    return { entryIndex, position };
+    return { entryIndex, position, bytes };
   }
 
   /** Removes all unleased messages, or with `leased` all messages, and returns their number. */
@@ -839,6 +848,11 @@ export class Lifecycle implements FeatureHost {
     const { queueName: queue, number: partition } = this.identity;
     const { entryIndex, position } = this.ranges.locate(offset);
     return { queue, partition, offset, entryIndex, position };
+  }
+
+  /** The size of a live message. Only a queue with a byte limit has more than an average. */
+  #bytesOf(offset: number): number {
+    return this.ranges.held.bytesOf(offset) ?? this.messages.averageBytes;
   }
 
   #setReleaseCount(offset: number, count: number): void {

@@ -68,6 +68,7 @@ interface VisiblePartition {
     readonly concurrencyShare: number;
   };
   stats(): PartitionStats;
+  fits(count: number, bytes: number): boolean;
   capture(nowMs: number): PartitionState;
 }
 
@@ -104,6 +105,11 @@ export class PartitionView {
 
   stats(): PartitionStats {
     return this.#partition.stats();
+  }
+
+  /** Whether a batch can be added without exceeding a size limit. */
+  fits(count: number, bytes: number): boolean {
+    return this.#partition.fits(count, bytes);
   }
 
   /** The state of its features, for reading. */

@@ -81,13 +81,7 @@ export class Policies {
    */
   topicLimit(name: string): Policy | undefined {
     if (this.#rows.size === 0) return undefined;
-    if (!this.#topicLimits.has(name)) {
-      const limiting = this.of(name).filter(({ limits }) => limits.maxBytes !== undefined);
-      this.#topicLimits.set(
-        name,
-        limiting.sort((a, b) => a.limits.maxBytes! - b.limits.maxBytes!)[0],
-      );
-    }
+    if (!this.#topicLimits.has(name)) this.#topicLimits.set(name, lowestByteLimit(this.of(name)));
     return this.#topicLimits.get(name);
   }
 
@@ -286,6 +280,12 @@ export class Policies {
     }
     return [...found].sort((a, b) => bySpecificity(a.policy, b.policy));
   }
+}
+
+/** The policy with the lowest limit on `maxBytes`, if any has one. */
+export function lowestByteLimit(policies: readonly Policy[]): Policy | undefined {
+  return policies.filter(({ limits }) => limits.maxBytes !== undefined)
+    .sort((a, b) => a.limits.maxBytes! - b.limits.maxBytes!)[0];
 }
 
 function prefixOf({ pattern }: Policy): string {

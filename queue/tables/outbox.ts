@@ -20,6 +20,7 @@
  *
  * Every target queue has an equal share, whatever the kind of its transfers (`#freeShare`). It does
  * not depend on how many transfers other targets have, so blocked targets never stop another one.
+ * The share also limits the bytes that the transfers keep in the log (`#hasBytesFor`).
  * Below feature level 4, each kind has its own quota of a common capacity.
  *
  * @module
@@ -35,10 +36,13 @@ export interface TransferLane {
   readonly target: TransferTarget;
   /** Sorted by id. */
   readonly transfers: ReadonlyMap<number, Transfer>;
+  /** The sum of their `bytes`. */
+  readonly bytes: number;
 }
 
 interface Lane extends TransferLane {
   readonly transfers: Map<number, Transfer>;
+  bytes: number;
 }
 
 const NO_LANES: ReadonlyMap<number, Lane> = new Map();
@@ -62,6 +66,7 @@ const NO_LANES: ReadonlyMap<number, Lane> = new Map();
 export class Outbox {
   readonly #capacity: number;
   readonly #deadLettersMax: number;
+  readonly #queueBytesMax: number;
   readonly #shard: { readonly level: number };
   /** By id. Ids increase, so insertion order is id order. */
   readonly #transfers = new Map<number, Transfer>();
@@ -72,10 +77,20 @@ export class Outbox {
   /** The number of copies from each topic that has any. */
   readonly #topicCounts = new Map<string, number>();
   #nextId = 1;
+  #bytes = 0;
   #onNewLane: ((target: TransferTarget) => void) | undefined;
 
-  /** @param deadLettersMax The limit per dead-letter queue: see `admitsDeadLetter`. */
-  constructor(capacity: number, deadLettersMax = capacity, shard = { level: 0 }) {
+  /**
+   * @param deadLettersMax The limit per dead-letter queue: see `admitsDeadLetter`.
+   * @param queueBytesMax The share of each target queue in bytes.
+   */
+  constructor(
+    capacity: number,
+    deadLettersMax = capacity,
+    shard = { level: 0 },
+    queueBytesMax = Infinity,
+  ) {
+    this.#queueBytesMax = queueBytesMax;
     this.#shard = shard;
     this.#capacity = capacity;
     this.#deadLettersMax = deadLettersMax;
@@ -130,6 +145,39 @@ export class Outbox {
   }
 
   /**
+   * Whether a partition is below a fraction of its share in bytes. The transfer that reaches the
+   * share may exceed it, so a message of any size passes. Messages that wait in line get half, and
+   * leave the rest to acks.
+   *
+   * Copies are exempt. They keep the same bytes while they wait in their source, which has its own
+   * limit for both.
+   */
+  #hasBytesFor({ queue, partition }: TransferTarget, fraction = 1 / 2): boolean {
+    const lanes = this.#byQueue.get(queue);
+    const bytes = lanes?.get(partition)?.bytes ?? 0;
+    return bytes === 0 || bytes * lanes!.size < fraction * this.#queueBytesMax;
+  }
+
+  /** Whether any queue may be congested. It saves looking for one. */
+  get mayBeCongested(): boolean {
+    return 2 * this.#bytes >= this.#queueBytesMax;
+  }
+
+  /** Whether a queue has used half of its share in bytes. */
+  isCongested(queue: string): boolean {
+    return 2 * this.lanesTo(queue).reduce((sum, { bytes }) => sum + bytes, 0) >=
+      this.#queueBytesMax;
+  }
+
+  /**
+   * Whether a queue's first partition has used the whole share in bytes. Dead letters that cannot be
+   * parked still enter, so whatever causes them must wait.
+   */
+  isSaturated(queue: string): boolean {
+    return (this.#byQueue.get(queue)?.get(0)?.bytes ?? 0) >= this.#queueBytesMax;
+  }
+
+  /**
    * The first target that has no room for its messages of an ack, if any. An ack cannot be divided,
    * and does not wait in line, so it may exceed the share that waiting copies keep filled.
    */
@@ -141,7 +189,7 @@ export class Outbox {
       if (lane !== undefined) counts.set(lane, (counts.get(lane) ?? 0) + 1);
     }
     for (const [{ target }, count] of counts) {
-      if (count > this.#freeShare(target, extra)) return target;
+      if (count > this.#freeShare(target, extra) || !this.#hasBytesFor(target, 1)) return target;
     }
     return undefined;
   }
@@ -169,7 +217,7 @@ export class Outbox {
    * entry stays in the log for the outbox. Returns `false` if the outbox is full. The message then
    * stays where it is (`queue/partition/lifecycle.ts`).
    */
-  deadLetter(death: DeadLetterRecord, deadLetterQueue: string): boolean {
+  deadLetter(death: DeadLetterRecord, deadLetterQueue: string, bytes = 0): boolean {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
@@ -191,6 +239,7 @@ export class Outbox {
         ...(route === undefined ? {} : { route }),
         atMs,
       },
+      ...this.#sized(bytes),
     });
     return true;
   }
@@ -207,7 +256,8 @@ export class Outbox {
     const waiting = this.lane(target)?.transfers.size ?? 0;
     if (waiting >= this.#deadLettersMax) return false;
     if (!this.hasShares) return waiting < this.freeCapacity;
-    return this.#freeShare(target) > 0 || !canWait && waiting < this.#capacity / 2 - this.size;
+    if (this.#freeShare(target) > 0 && (!canWait || this.#hasBytesFor(target))) return true;
+    return !canWait && waiting < this.#capacity / 2 - this.size;
   }
 
   /**
@@ -218,22 +268,28 @@ export class Outbox {
     target: TransferTarget,
     entryIndex: number,
     position: number,
+    bytes = 0,
     as?: "return" | "redrive" | "member",
   ): void {
     invariant(this.freeCapacity > 0, "The caller checks the outbox capacity first");
     const kind = as === undefined ? {} : { as };
-    this.#add({ id: this.#nextId++, target, entryIndex, position, ...kind });
+    this.#add({ id: this.#nextId++, target, entryIndex, position, ...kind, ...this.#sized(bytes) });
+  }
+
+  /** The remaining capacity for redriven or scheduled messages to one target partition. */
+  freeCapacityFor(target: TransferTarget): number {
+    return this.#hasBytesFor(target) ? this.#freeCountFor(target) : 0;
   }
 
   /**
-   * The remaining capacity for messages to one target partition that can wait: fan-out copies and
+   * The remaining count for messages to one target partition that can wait: fan-out copies and
    * redriven dead letters. They follow as soon as a transfer completes, so they need no more than a
    * hundredth of the capacity.
    *
    * Without shares, they may use only half of the outbox, and each target gets a small part of what
    * is left of that half.
    */
-  freeCapacityFor(target: TransferTarget): number {
+  #freeCountFor(target: TransferTarget): number {
     if (this.hasShares) return this.#freeShare(target, 0, this.#capacity / 100);
     const left = this.#capacity / 2 - this.#transfers.size;
     const waiting = this.lane(target)?.transfers.size ?? 0;
@@ -246,12 +302,12 @@ export class Outbox {
   }
 
   /**
-   * The same as `freeCapacityFor`, for the copies of topics. Without shares, thousands of subscribers may stall at
+   * The same as `#freeCountFor`, for the copies of topics. Without shares, thousands of subscribers may stall at
    * once, so only the first quarter of the outbox is handed out in large shares. The second gives a
    * few transfers to each of more than 10,000 targets.
    */
   #freeCapacityForTopics(target: TransferTarget): number {
-    if (this.hasShares) return this.freeCapacityFor(target);
+    if (this.hasShares) return this.#freeCountFor(target);
     const { size } = this.#transfers;
     const large = (this.#capacity / 4 - size) / LANE_SHARES;
     const small = (this.#capacity / 2 - size) / SMALL_LANE_SHARES;
@@ -262,7 +318,7 @@ export class Outbox {
   /** Adds a copy from a queue's `feeds`, or from a topic. Returns `false` if there is no capacity. */
   copy(target: TransferTarget, entryIndex: number, position: number, topic?: string): boolean {
     if (topic === undefined) {
-      if (this.freeCapacityFor(target) === 0) return false;
+      if (this.#freeCountFor(target) === 0) return false;
       this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy" });
     } else {
       if (this.#freeCapacityForTopics(target) === 0) return false;
@@ -289,21 +345,37 @@ export class Outbox {
    * Adds a replayed message. Returns `false` if there is no capacity. Without shares, replays may
    * use half of the outbox.
    */
-  replay(target: TransferTarget, offset: number, entryIndex: number, position: number): boolean {
+  replay(
+    target: TransferTarget,
+    offset: number,
+    entryIndex: number,
+    position: number,
+    bytes = 0,
+  ): boolean {
+    if (!this.#hasBytesFor(target)) return false;
     if (this.hasShares ? this.#freeShare(target) === 0 : this.isFullForCopies) return false;
     const replayOf = { ...target, offset };
-    this.#add({ id: this.#nextId++, target, entryIndex, position, replayOf });
+    this.#add({
+      id: this.#nextId++,
+      target,
+      entryIndex,
+      position,
+      replayOf,
+      ...this.#sized(bytes),
+    });
     return true;
   }
 
   /**
    * Forwards a dead-lettered request to the requester, once the dead letter is stored. Idempotent:
-   * does nothing if the transfer no longer exists.
+   * does nothing if the transfer no longer exists. A requester whose reply queue is saturated is not
+   * notified, and times out.
    */
   forwardToRequester(id: number, target: TransferTarget): void {
     const transfer = this.#transfers.get(id);
     if (transfer === undefined) return;
     this.done(id);
+    if (this.isSaturated(target.queue)) return;
     const forwarded = { ...transfer, id: this.#nextId++, target };
     if (transfer.death?.stack === undefined) return this.#add(forwarded);
     // Omit the stack trace: it reveals the worker's code, and the requester may have no permission
@@ -346,6 +418,7 @@ export class Outbox {
       const transfer = source?.transfers.get(id);
       if (transfer === undefined) continue;
       source!.transfers.delete(id);
+      source!.bytes -= transfer.bytes ?? 0;
       if (id <= takenId) this.#transfers.delete(id);
       const rerouted = { ...transfer, id: id <= takenId ? this.#nextId++ : id, target };
       this.#transfers.set(rerouted.id, rerouted);
@@ -356,13 +429,13 @@ export class Outbox {
     const all = [...this.lane(target)?.transfers.values() ?? [], ...moved]
       .sort((a, b) => a.id - b.id);
     const transfers = new Map(all.map((transfer) => [transfer.id, transfer]));
-    this.#setLane({ target, transfers });
+    this.#setLane({ target, transfers, bytes: bytesOf(all) });
   }
 
   /** Whether any partition with a higher number than the target has no capacity for copies. */
   isFullAbove({ queue, partition }: TransferTarget): boolean {
     return this.lanesTo(queue).some(({ target }) =>
-      target.partition > partition && this.freeCapacityFor(target) === 0
+      target.partition > partition && this.#freeCountFor(target) === 0
     );
   }
 
@@ -383,9 +456,11 @@ export class Outbox {
     this.#transfers.delete(id);
     if (transfer.topic !== undefined) this.#countCopy(transfer.topic, -1);
     const { queue, partition } = transfer.target;
-    const { transfers } = this.#byQueue.get(queue)!.get(partition)!;
-    transfers.delete(id);
-    if (transfers.size === 0) this.#deleteLane(transfer.target);
+    const lane = this.#byQueue.get(queue)!.get(partition)!;
+    lane.transfers.delete(id);
+    lane.bytes -= transfer.bytes ?? 0;
+    this.#bytes -= transfer.bytes ?? 0;
+    if (lane.transfers.size === 0) this.#deleteLane(transfer.target);
   }
 
   /** The transfers, sorted by id. */
@@ -430,8 +505,10 @@ export class Outbox {
         byTopic.entries().every(([topic, { length }]) => this.copiesFrom(topic) === length),
       "The copies of each topic are counted",
     );
+    invariant(this.#bytes === bytesOf(this.values()), "The outbox counts its bytes");
     let inLanes = 0;
-    for (const { target, transfers } of this.#lanes.values()) {
+    for (const { target, transfers, bytes } of this.#lanes.values()) {
+      invariant(bytes === bytesOf(transfers.values()), "A lane counts its bytes");
       invariant(this.lane(target)?.transfers === transfers, "A lane is indexed by its queue");
       invariant(transfers.size > 0, "Only lanes with transfers are kept");
       let lastOfLane = 0;
@@ -447,13 +524,21 @@ export class Outbox {
     );
   }
 
+  #sized(bytes: number): Pick<Transfer, "bytes"> | undefined {
+    return bytes > 0 && hasFeature(this.#shard.level, "transitBytes") ? { bytes } : undefined;
+  }
+
   #add(transfer: Transfer): void {
-    const { id, target } = transfer;
+    const { id, target, bytes = 0 } = transfer;
+    this.#bytes += bytes;
     this.#transfers.set(id, transfer);
     if (transfer.topic !== undefined) this.#countCopy(transfer.topic, 1);
     const lane = this.#byQueue.get(target.queue)?.get(target.partition);
-    if (lane === undefined) this.#setLane({ target, transfers: new Map([[id, transfer]]) });
-    else lane.transfers.set(id, transfer);
+    if (lane === undefined) {
+      return this.#setLane({ target, transfers: new Map([[id, transfer]]), bytes });
+    }
+    lane.transfers.set(id, transfer);
+    lane.bytes += bytes;
   }
 
   #countCopy(topic: string, change: 1 | -1): void {
@@ -477,6 +562,12 @@ export class Outbox {
     lanes.delete(target.partition);
     if (lanes.size === 0) this.#byQueue.delete(target.queue);
   }
+}
+
+function bytesOf(transfers: Iterable<Transfer>): number {
+  let sum = 0;
+  for (const { bytes = 0 } of transfers) sum += bytes;
+  return sum;
 }
 
 /** Roughly how many partitions can stall before the others have half their capacity. */

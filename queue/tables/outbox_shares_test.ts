@@ -17,6 +17,19 @@ const DEATH = {
   atMs: 0,
 } as const;
 
+Deno.test("a redrive leaves half of the bytes to acks, and copies use none", () => {
+  const outbox = new Outbox(outboxTransfers, outboxDeadLetters, { level: FEATURE_LEVEL }, 1_000);
+  const target = { queue: "slow", partition: 0 };
+  while (outbox.freeCapacityFor(target) > 0) outbox.post(target, 1, 0, 100, "redrive");
+  assertEquals(outbox.size, 5);
+  while (outbox.fullTargetOf([target]) === undefined) outbox.post(target, 1, 0, 100);
+  assertEquals([outbox.size, outbox.copy(target, 1, 0)], [10, true]);
+  assert(outbox.freeCapacityFor({ queue: "other", partition: 0 }) > 0);
+  outbox.reroute(target, 1, [1, 2], 1);
+  assertEquals([...outbox.lanes].map(({ bytes }) => bytes), [800, 200]);
+  outbox.checkInvariants();
+});
+
 /** Each adds one transfer, and returns whether the outbox admitted it. */
 const SOURCES: Record<string, (outbox: Outbox, target: TransferTarget) => boolean> = {
   ack(outbox, target) {

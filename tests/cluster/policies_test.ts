@@ -182,7 +182,7 @@ Deno.test("a limit on maxBytes caps the copies that wait in a queue with feeds",
       await cluster.advanceDuring(client.queue("source").publish(body, { timeoutMs: 500 }));
     }
   };
-  await assertRejects(flood, FlowMQError, "raise its maxBytes");
+  await assertRejects(flood, FlowMQError, 'raise the maxBytes limit of policy "all"');
 });
 
 Deno.test("SQS takes over a placeholder dead-letter queue that has the values of a policy", async () => {

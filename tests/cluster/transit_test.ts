@@ -70,6 +70,10 @@ Deno.test("waiting copies respect a length limit, are reported, and are purged",
 
   const reports = await client.queueReports();
   assertEquals(reports.map(({ waitingInTransit }) => waitingInTransit), [undefined, 95]);
+  assertEquals([await fast.info(), await slow.info()].map((one) => one.waitingInTransit), [
+    undefined,
+    95,
+  ]);
   assertMatch(await run("queue", "ls"), /in transit[^]*slow .* 5 +0 +0 +95 /);
   assertMatch(
     await run("cluster", "status"),

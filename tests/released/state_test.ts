@@ -32,6 +32,7 @@ const LIMITS = {
   dueAtOnce: 4,
   outboxTransfers: 6,
   outboxDeadLetters: 2,
+  outboxQueueBytes: 20,
   historyBytes: 4_000,
   topicCopies: 8,
 };

@@ -90,7 +90,7 @@ const skipsFanOutFeature = 8;
 const readTargets = readerOf({ targets: [pair(text, uint)] });
 
 /** A `settleAndPublish` command without its messages. */
-export type SettleAndPublishHead = Omit<SettleAndPublishCommand, "kind" | "replies">;
+export type SettleAndPublishHead = Omit<SettleAndPublishCommand, "kind" | "bytes" | "replies">;
 
 /**
  * Encodes a `settleAndPublish` command.
@@ -178,6 +178,7 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
     sequence: readU64(bytes, sequenceOffset),
     answeredBelow: readU64(bytes, answeredOffset),
     targets: targets.map(([queue, partition]) => ({ queue, partition })),
+    bytes: bytes.length,
     ...publishesWithResults(bytes) && {
       results: readResultList(
         bytes.subarray(resultsStart(bytes), messagesStart(bytes)),

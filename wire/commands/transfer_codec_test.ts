@@ -51,7 +51,11 @@ const head = {
 Deno.test("a settleAndPublish command round-trips with its messages", () => {
   const command = encodeSettleAndPublish(head, batchOf("one", "two"));
   assertEquals(checkSettleAndPublish(command, limits), -1);
-  assertEquals(decodeCommand(command), { kind: "settleAndPublish", ...head });
+  assertEquals(decodeCommand(command), {
+    kind: "settleAndPublish",
+    ...head,
+    bytes: command.length,
+  });
   assertEquals(textsIn(command, 2), ["one", "two"]);
 });
 

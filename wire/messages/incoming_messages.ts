@@ -93,7 +93,7 @@ export const incomingRequests = {
     "reads",
   ],
   /** Lists the queues that reject this shard's transfers, or for which copies wait. */
-  transit: [89, { "source?": text }, "transitReply", "reads"],
+  transit: [89, { "source?": text, "target?": text }, "transitReply", "reads"],
   /** Removes the messages in transit from a shard to a queue. */
   purgeIncoming: [79, { queue: text }, "purged", { needs: "transitPurges" }],
 } as const;

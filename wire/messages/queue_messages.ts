@@ -292,6 +292,8 @@ export const queueReplies = {
     "index?": uint,
     /** `isExclusive`: the consumer without a connection is exclusive. */
     "abandoned?": [{ partitionId: uint, isExclusive: boolean }],
+    /** The shards whose transfers these partitions have recently rejected. */
+    "waitingIn?": [uint],
   }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
   cancellation: [174, {

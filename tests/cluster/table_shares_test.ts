@@ -1,0 +1,125 @@
+/** One owner cannot fill a table of fixed size: it is rejected at its share, and others are not. */
+
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { coreOf } from "../../client/internal.ts";
+import { type Client, connect, FlowMQError } from "../../mod.ts";
+import type { RequestOf } from "../../wire/mod.ts";
+import { until } from "../waiting.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+/** Of this many rows, one owner gets `SHARE`. */
+const ROWS = 50;
+const SHARE = 46;
+
+/** Calls `add` until it fails, and returns the number of successes and the error's message. */
+async function fill(add: (i: number) => Promise<unknown>): Promise<[number, string]> {
+  for (let count = 0; count <= ROWS; count++) {
+    const error = await add(count).then(() => undefined, (error) => error);
+    if (error === undefined) continue;
+    assert(error instanceof FlowMQError, String(error));
+    return [count, error.message];
+  }
+  throw new Error("The table never filled");
+}
+
+/** Connects for requests that are neither retried nor combined. */
+async function rawRequests(client: Client) {
+  const connection = await coreOf(client).cluster.acquire(0, new AbortController().signal);
+  return (request: RequestOf<"openSession" | "awaitMessages" | "findJob">): Promise<unknown> =>
+    connection.request(request, 0);
+}
+
+Deno.test("one topic cannot fill the table of subscriptions", async () => {
+  await using cluster = await TestCluster.start(1, {
+    limits: { machine: { subscriptions: ROWS } },
+  });
+  await using client = await cluster.connect();
+  await client.createQueue("target");
+  for (const name of ["large", "small"]) await client.topics.create(name);
+  const add = (topic: string, i: number) =>
+    client.topic(topic).subscribe("target", { routingKey: `k${i}` });
+  const [count, message] = await fill((i) => add("large", i));
+  assertStringIncludes(message, `Topic "large" has reached its share of the shard's subscriptions`);
+  assertEquals(count, SHARE);
+  await add("large", 0);
+  await add("small", 0);
+});
+
+Deno.test("one user cannot fill the table of sessions", async () => {
+  await using cluster = await TestCluster.start(1, { limits: { machine: { sessions: ROWS } } });
+  await using client = await cluster.connect();
+  const login = async (admin: Client, name: string) =>
+    await connect(cluster.server(), { token: (await admin.users.add(name, ["admin"])).token });
+  await using large = await login(client, "large");
+  await using small = await login(large, "small");
+  const send = await rawRequests(large);
+  const [count, message] = await fill(() =>
+    send({ kind: "openSession", clientName: "test", timeoutMs: 60_000 })
+  );
+  assertStringIncludes(message, `User "large" has reached its share of the shard's sessions`);
+  assertEquals(count, SHARE);
+  await small.queue("jobs").publish("x");
+});
+
+Deno.test("one queue cannot fill the table of running job batches", async () => {
+  await using cluster = await TestCluster.start(1, {
+    shards: 1,
+    limits: { machine: { batches: ROWS } },
+  });
+  await using client = await cluster.connect();
+  const add = (queue: string) => client.batches.create({ completion: { queue, body: "done" } });
+  const [count, message] = await fill(() => add("large"));
+  assertStringIncludes(message, `Queue "large" has reached its share of the shard's running job`);
+  assertEquals(count, SHARE);
+  await add("small");
+});
+
+Deno.test("one queue cannot take all the memory for custom job ids", async () => {
+  await using cluster = await TestCluster.start(1, {
+    shards: 1,
+    limits: { machine: { jobRecordBytes: 8_000 } },
+  });
+  await using client = await cluster.connect();
+  for (const name of ["large", "small"]) await client.createQueue(name, { resultTtlMs: 60_000 });
+  const add = (queue: string, i: number) =>
+    cluster.advanceDuring(client.queue(queue).publish("x", { jobId: `job-${i}`, timeoutMs: 500 }));
+  const [count, message] = await fill((i) => add("large", i));
+  assertStringIncludes(
+    message,
+    'Queue "large" has used its share of the memory for custom job ids',
+  );
+  assert(count > 20, `${count}`);
+  for (const i of [0, 1]) await add("small", i);
+  await client.queue("large").publish("without an id");
+});
+
+const WAITS = {
+  "long polls": (partitionId: number, waitId: number) =>
+    ({ kind: "awaitMessages", waitId, partitions: [partitionId], waitMs: 5_000 }) as const,
+  "waits for jobs": (partitionId: number) =>
+    ({ kind: "findJob", partitionId, offset: 0, waitMs: 5_000 }) as const,
+};
+
+for (const [rows, requestOf] of Object.entries(WAITS)) {
+  Deno.test(`one queue cannot take all ${rows}, even with a burst`, async () => {
+    await using cluster = await TestCluster.start(3, { shards: 1, limits: { waitsMax: ROWS } });
+    await using client = await cluster.connect();
+    const create = async (name: string) => {
+      const { partitions } = await client.createQueue(name, { resultTtlMs: 60_000 });
+      await client.queue(name).publish("x", { delayMs: 60_000 });
+      return partitions[0]!.id;
+    };
+    const [large, small] = [await create("large"), await create("small")];
+    const send = await rawRequests(client);
+    const errors: string[] = [];
+    const wait = (partitionId: number, id: number) =>
+      send(requestOf(partitionId, id)).catch((error) => errors.push(error.message));
+    const waits = Array.from({ length: 2 * ROWS }, (_, id) => wait(large, id));
+    await until("the excess is rejected", () => errors.length >= 2 * ROWS - SHARE);
+    await cluster.advanceDuring(Promise.all([...waits, wait(small, 2 * ROWS)]));
+    assertEquals(errors.length, 2 * ROWS - SHARE);
+    for (const error of errors) {
+      assertStringIncludes(error, `Queue "large" has reached its share of the shard's ${rows}`);
+    }
+  });
+}
