@@ -126,6 +126,7 @@ export type {
 export { ErrorCode, type ErrorName, errorName } from "../wire/format/error_codes.ts";
 export type {
   ClusterMetadata,
+  CorruptData,
   FailedEntry,
   FollowerStatus,
   NodeInfo,

@@ -10,6 +10,7 @@
  */
 
 import type { NodeStatus, ShardStatus } from "../wire/mod.ts";
+import { hasCorruptFiles } from "./corruption.ts";
 import { hasDataLoss } from "./data_loss.ts";
 import {
   electorateOf,
@@ -89,7 +90,7 @@ export interface ClusterHealth {
   readonly faultTolerance: number;
   /**
    * Whether every shard has a leader, every node is up and connected to every other, no data is
-   * known to be lost or diverged, and `flowmq
+   * known to be lost, corrupt or diverged, and `flowmq
    * cluster recover` has not left former members running as a second cluster.
    */
   readonly isHealthy: boolean;
@@ -137,6 +138,7 @@ export function healthOf(views: readonly NodeView[]): ClusterHealth {
       electorateOf(replicasOf(0, views)),
     faultTolerance: faultToleranceOf(quorums),
     isHealthy: leaderless.length === 0 && gaps.length === 0 && !statuses.some(hasDataLoss) &&
+      !statuses.some(hasCorruptFiles) &&
       nodes.every(({ state, status }) => state === "up" && status?.split === undefined),
   };
 }

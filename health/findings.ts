@@ -8,8 +8,9 @@ import { formatNodeIds } from "../text/node_names.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
+import { corruptionProblems } from "./corruption.ts";
 import { dataLossFindings, type LossFinding } from "./data_loss.ts";
-import { haltProblems } from "./halted_shards.ts";
+import { haltProblems, partialRepairProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 import { transitProblems } from "./transit.ts";
@@ -23,6 +24,7 @@ export interface Finding {
     | LossFinding["kind"]
     | "bootstrap"
     | "halted"
+    | "partialRepair"
     | "noLeader"
     | "noQuorum"
     | "unreachable"
@@ -66,6 +68,8 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
     ...haltProblems(statuses).map(({ isUnavailable, message }) =>
       (isUnavailable ? critical : warning)("halted", message)
     ),
+    ...partialRepairProblems(health).map((message) => critical("partialRepair", message)),
+    ...corruptionProblems(statuses).map((message) => critical("corruptSegment", message)),
     ...missing.length === 0
       ? [...leaderFindings(leaderless), ...quorumFindings({ ...health, leaderless })]
       : [
@@ -215,16 +219,6 @@ function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] 
       "diskLow",
       `The disk of node ${id} is nearly full. Free space on it: publishes are rejected while a majority of the ` +
         "disks is below the reserve.",
-    ));
-  }
-  for (const { id: shard, damagedFiles } of status?.shards ?? []) {
-    if (damagedFiles === undefined) continue;
-    found.push(critical(
-      "corruptSegment",
-      `Node ${id} has corrupt log files in shard ${shard}: ${
-        damagedFiles.join(", ")
-      }. It repairs ` +
-        "them once another node has an intact copy, or their messages are purged. Check its disk.",
     ));
   }
   if (Math.abs(clockAheadMs) > CLOCK_TOLERANCE_MS) {

@@ -6,6 +6,7 @@
 
 import { formatNodeIds } from "../text/node_names.ts";
 import type { FailedEntry, NodeStatus } from "../wire/mod.ts";
+import type { ClusterHealth } from "./cluster_health.ts";
 
 /** The replicas of one shard that halted at the same entry. */
 export interface HaltProblem {
@@ -40,4 +41,25 @@ export function haltProblems(statuses: readonly NodeStatus[]): HaltProblem[] {
       : 'The other replicas serve its queues. See "A halted shard" in docs/RECOVERY.md.';
     return { isUnavailable, message: `${problem} ${fix}` };
   });
+}
+
+/** How a replica that alone has skipped an entry returns to its shard. */
+export function undoSkipAdvice(shard: number): string {
+  return `stop the node, move shard-${shard} out of its data directory, and start it: it copies ` +
+    "the shard from the others";
+}
+
+/** Describes the replicas that `flowmq log skip` has separated from the others. */
+export function partialRepairProblems({ nodes, leaderless }: ClusterHealth): string[] {
+  return nodes.flatMap(({ id: nodeId, status }) =>
+    (status?.shards ?? []).flatMap(({ id, unrepairedPeers }) => {
+      if (unrepairedPeers === undefined) return [];
+      const fix = leaderless.includes(id)
+        ? "If the shard is halted, run the same command on the other nodes. Otherwise start any " +
+          "node that is down, and check again."
+        : `The others serve the shard. To undo the skip, ${undoSkipAdvice(id)}.`;
+      return `Node ${nodeId} is isolated in shard ${id}: flowmq log skip was run on it, but not ` +
+        `with the same flags on ${formatNodeIds(unrepairedPeers)}. ${fix}`;
+    })
+  );
 }

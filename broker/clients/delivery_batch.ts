@@ -26,6 +26,8 @@ export class DeliveryBatch {
   repeats = false;
   /** If the next message is in a corrupt segment, the log time of the next attempt. Otherwise 0. */
   stalledUntilMs = 0;
+  /** The offset at which the consumer was last notified of a failed repair, or -1. */
+  corruptOffset = -1;
   /** How many deliveries there are; the array may be longer. */
   count = 0;
   /** The first delivery that has not been sent. */
@@ -41,6 +43,7 @@ export class DeliveryBatch {
     this.partitionId = partitionId;
     this.drained = false;
     this.repeats = false;
+    this.corruptOffset = -1;
     this.count = 0;
     this.next = 0;
   }

@@ -205,13 +205,25 @@ export class DeliverySender {
         if (batch.next !== next) batches.moveToEnd(batch);
         return false;
       }
-      if (batch.stalledUntilMs > 0) isStalled = true;
-      else this.#recycle(batch);
+      if (batch.stalledUntilMs > 0) {
+        isStalled = true;
+        this.#notifyIfCorrupt(link, batch);
+      } else this.#recycle(batch);
       sent++;
     }
     if (isStalled) batches.drop(sent);
     else this.#batches.delete(sessionId);
     return true;
+  }
+
+  /** A draining consumer must not wait for a repair that has failed. */
+  #notifyIfCorrupt(link: ClientLink, batch: DeliveryBatch): void {
+    const { consumerId, partitionId, next } = batch;
+    if (next === batch.count || batch.corruptOffset === batch.offset(next)) return;
+    if (!this.#shard.repair.hasFailedFor(batch.entryIndex(next))) return;
+    const offset = batch.corruptOffset = batch.offset(next);
+    const notice = { kind: "deliveryCorrupt", consumerId, partitionId, offset } as const;
+    link.send(encodePush(notice, this.#shard.id));
   }
 
   #recycle(batch: DeliveryBatch): void {

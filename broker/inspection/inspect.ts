@@ -138,12 +138,16 @@ function inspectPartition(
   const { identity, history, oldest, parked, concurrency } = partition;
   const stats = partition.stats();
   const receivers = shard.clients.longPolls.receivers(stats);
+  const corruptData = shard.repair.corruptData?.filter((one) => one.partitionId === partitionId);
+  // Until a repair has failed, the read throws, and the client retries.
+  const isCorrupt = corruptData !== undefined && corruptData.length > 0;
+  const entry = oldest &&
+    (isCorrupt ? shard.intactEntry(oldest.entryIndex) : store.entry(oldest.entryIndex));
   return {
     partitionId,
     paused: identity.paused,
-    ...(oldest === undefined ? {} : {
-      oldestAtMs: publishedAtMs(shard, store.entry(oldest.entryIndex).data, oldest.position),
-    }),
+    ...(entry && { oldestAtMs: publishedAtMs(shard, entry.data, oldest!.position) }),
+    ...(isCorrupt && { corruptData }),
     rates: shard.flow.rates(machine, partitionId),
     ...(keys === undefined ? {} : { keys }),
     consumerCount: stats.consumers,

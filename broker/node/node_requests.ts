@@ -119,6 +119,8 @@ export class NodeRequests {
       ...shard,
       ...shard.jobMemory && { jobMemory: visibleJobMemory(shard.jobMemory, canSee) },
       ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
+      ...shard.corruptData &&
+        { corruptData: shard.corruptData.filter(({ queue }) => canSee(queue)) },
       ...shard.largestQueues &&
         { largestQueues: shard.largestQueues.filter(({ name }) => canSee(name)) },
       ...shard.diskUse && {

@@ -80,7 +80,7 @@ export async function skipEntry(
   const { shard } = request;
   const directory = await DataDirectory.open(files, path, { nodeId, pid, random });
   try {
-    if (!directory.hasShard(shard)) throw noReplicaError(path, shard);
+    if (!directory.hasShard(shard)) throw noReplicaError(files, path, shard);
     const shardPath = directory.shardDirectory(shard);
     // Opening the store truncates a torn tail, syncs the rest, and ends an interrupted repair.
     const store = await ShardStore.open(files, shardPath, {

@@ -244,6 +244,24 @@ Deno.test("a forgotten node that applied the entry without an exception does not
   assertEquals((await stage.recovered()).ready, 2);
 });
 
+Deno.test("a node that alone was forced to skip an entry reports its isolation, and can rejoin", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster } = stage;
+  const { index, term } = await stage.bad.publish("confirmed");
+  await cluster.advanceUntil("node 1 has it", () => stage.status(1).appliedIndex >= index);
+  const { isForced } = await stage.repair(1, { shard: 1, index, term, force: true });
+  assert(isForced);
+  await cluster.advanceUntil("it is reported", () => {
+    return stage.findings().includes("critical partialRepair") && stage.status(2).leader > 1;
+  });
+  assert(stage.errors.some(({ shard, peer }) => shard === 1 && peer !== undefined));
+
+  await cluster.stopNode(1);
+  cluster.disk(1).rename("/data/shard-1", "/data/moved");
+  await cluster.startNode(1);
+  assertEquals((await stage.recovered()).ready, 3);
+});
+
 Deno.test("nodes that were repaired with different flags do not form a quorum", async () => {
   await using stage = await Stage.start(3);
   using _ = plantCommandBug(purges(stage.bad.name));
@@ -254,6 +272,7 @@ Deno.test("nodes that were repaired with different flags do not form a quorum", 
   await stage.repair(2, { ...request, dropPartition: partitionId });
   await stage.cluster.advance(3_000);
   assertEquals([stage.status(1).leader, stage.status(2).leader], [0, 0]);
+  assert(stage.findings().includes("critical partialRepair"));
   await assertRejects(() => stage.repair(2, request), RecoveryError, "the same flags");
 });
 

@@ -56,6 +56,8 @@ export interface SkipReport {
     /** The fan-out copies that waited in it, by target queue; absent if there were none. */
     readonly copies?: readonly { readonly queue: string; readonly count: number }[];
   };
+  /** Present if the entry applies without an exception on this replica. */
+  readonly isForced?: true;
   /** The number of later entries in this replica's log. They are kept. */
   readonly laterEntries: number;
 }
@@ -94,17 +96,18 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   const { shard, index, term, dropPartition } = request;
   const path = joinPath(directory, `shard-${shard}`);
   const summary = files.exists(path) ? inspectShard(files, path, true) : undefined;
-  if (summary?.configuration === undefined) throw noReplicaError(directory, shard);
+  if (summary?.configuration === undefined) throw noReplicaError(files, directory, shard);
   const before = new LogReplay(files, path, shard, index, { skipsCovered: true });
   const { configuration, found } = readUpTo(before, summary.configuration, request);
   const { machine } = before;
   const skipped = describe(found.command, found.data, machine);
   const unchanged = [...encodeMachine(machine.capture().parts())];
-  if (request.force !== true && !fails(decodeMachine(shard, unchanged), request, found)) {
+  const isForced = !fails(decodeMachine(shard, unchanged), request, found);
+  if (isForced && request.force !== true) {
     throw new RecoveryError(
       `Entry ${index} of shard ${shard} (${skipped.command}) applies without an error here, so ` +
-        "it may have been confirmed. Check --index. Add --force only if the repair needs this " +
-        "node for a majority",
+        "it may have been confirmed. Check --index. Add --force only if the repair of a halted " +
+        "shard needs this node for a majority: in a running shard, it isolates the node",
     );
   }
   const drop = dropPartition === undefined ? undefined : dropFrom(machine, dropPartition);
@@ -128,6 +131,7 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
       replica: rename(summary.replica!),
       skipped,
       ...(drop && { dropped: drop.dropped }),
+      ...(isForced && { isForced }),
       laterEntries,
     },
     nextFailure: after.failure,
@@ -139,8 +143,16 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   };
 }
 
-export function noReplicaError(directory: string, shard: number): RecoveryError {
-  return new RecoveryError(`There is no replica of shard ${shard} in ${directory}. ${REJOINS}`);
+export function noReplicaError(files: FileSystem, directory: string, shard: number): RecoveryError {
+  const others = files.list(directory).flatMap(({ name }) => /^shard-(\d+)$/.exec(name)?.[1] ?? [])
+    .map(Number).filter((id) => id !== shard).sort((a, b) => a - b);
+  const has = others.length === 0
+    ? ""
+    : `, which has shard${others.length === 1 ? "" : "s"} ${others.join(", ")}`;
+  return new RecoveryError(
+    `There is no replica of shard ${shard} in ${directory}${has}. Check --shard against flowmq ` +
+      "cluster status. If it is right, this node needs no repair: start it as usual",
+  );
 }
 
 interface FoundEntry {

@@ -240,6 +240,9 @@ export class ShardCall {
   rejectDamaged(): void {
     const problem =
       `Cannot read a message: the log of shard ${this.shard.id} has a corrupt segment`;
-    this.reject("overloaded", `${problem}. Retry once it is repaired: see flowmq cluster status`);
+    const fix = this.shard.repair.corruptData === undefined
+      ? "Retry once it is repaired"
+      : "No reachable node has an intact copy: see flowmq explain QUEUE";
+    this.reject("overloaded", `${problem}. ${fix}`);
   }
 }

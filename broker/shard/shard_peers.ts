@@ -70,6 +70,8 @@ export class ShardPeers {
   readonly #abstention = new Abstention();
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
+  /** The nodes whose replicas have not skipped the entry that this one has. */
+  readonly #unrepaired = new Set<NodeId>();
   #isClosed = false;
 
   constructor(shard: Shard, raft: Raft, host: ShardHost, limits: ShardLimits) {
@@ -271,8 +273,9 @@ export class ShardPeers {
       if (message.kind === "preVoteRequest" && this.#shard.hasBegunTerm) {
         this.#notifyIfStale(from, message.from);
       }
-      return;
+      return this.#noteIfUnrepaired(from, message);
     }
+    if (this.#unrepaired.size > 0) this.#unrepaired.delete(from);
     if (message.kind === "installSnapshot") {
       throw new MalformedFrameError("Received a snapshot message without its state");
     }
@@ -285,6 +288,26 @@ export class ShardPeers {
     // Drop the entries as if they were lost in transit. The leader resends them.
     if (this.#abstains(message.commit, records.length)) return;
     this.#receiveAppend({ ...message, entries: decodeRecords(records) }, checksum);
+  }
+
+  /** While there is no leader: the nodes that `flowmq log skip` has separated this replica from. */
+  get unrepairedPeers(): NodeId[] {
+    return this.#shard.leader === 0 ? [...this.#unrepaired].sort((a, b) => a - b) : [];
+  }
+
+  /** Only a repair renames the sender and the recipient of a message by the same amount. */
+  #noteIfUnrepaired(from: NodeId, message: Message): void {
+    const { id: shard, replica, leader } = this.#shard;
+    const renamedBy = replica - message.to;
+    if (renamedBy <= 0 || leader !== 0 || this.#unrepaired.has(from)) return;
+    if (!members(this.#raft.configuration).includes(message.from + renamedBy)) return;
+    this.#unrepaired.add(from);
+    this.#host.log.error(
+      "This replica is isolated: flowmq log skip was run here, but not on a peer. If the shard " +
+        "is halted, run the same command on the other nodes. If they still serve it, stop this " +
+        `node, move shard-${shard} out of its data directory, and start it`,
+      { shard, peer: from },
+    );
   }
 
   #receiveAppend(message: AppendRequest, checksum: number): void {

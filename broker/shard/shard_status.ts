@@ -34,7 +34,8 @@ export function statusOf(
   const { largestQueues } = shard.backpressure;
   const { largestQueues: onDisk, isAnyWaiting } = shard.reconcilers.diskShares;
   const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
-  const { damagedFiles } = shard.repair;
+  const { damagedFiles, corruptData } = shard.repair;
+  const { unrepairedPeers } = shard.peers;
   const { missingIndex } = shard;
   const incidents = shard.incidents.list();
   const { term, commitIndex, appliedIndex, lastIndex, durableIndex, configuration } = status;
@@ -60,6 +61,8 @@ export function statusOf(
     ...(largestQueues.length > 0 && { largestQueues }),
     ...(onDisk.length > 0 && { diskUse: { largestQueues: onDisk, isAnyWaiting } }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
+    ...(corruptData && { corruptData }),
+    ...(unrepairedPeers.length > 0 && { unrepairedPeers }),
     ...(missingIndex > 0 && { missingIndex }),
     ...(incidents.length > 0 && { incidents }),
     ...(failedEntry && { failedEntry }),

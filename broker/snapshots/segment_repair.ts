@@ -4,7 +4,7 @@
  * A repair rewrites the segment as compaction does, and fetches the live entries that it cannot read
  * from a peer. The replica is never discarded for such damage, because it may hold the only intact
  * copy of another entry. If no peer has an entry, the file stays as it is, and the repair is retried
- * until one does or the entry is no longer needed.
+ * until one does or the entry is no longer needed. Meanwhile, the messages that need it are reported.
  *
  * @module
  */
@@ -14,19 +14,35 @@ import {
   type ArchivedSegment,
   CorruptRecordError,
   isUnreadable,
+  type RecordEntry,
   type RepairWork,
 } from "../../storage/mod.ts";
+import type { CorruptData } from "../../wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { Slices } from "../common/slices.ts";
+import { findCorruptData, isOutdated } from "./corrupt_data.ts";
 import { EntryExchange } from "./entry_exchange.ts";
 
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 60_000;
 
+/** Until then, a failed attempt may only mean that the peers are not connected yet. */
+const CONNECT_MS = 1_500;
+
+/** Bounds the search for further lost entries. It continues once those found are removed. */
+const LOST_MAX = 256;
+const SEARCH_MS_MAX = 5_000;
+
 interface Damage {
   readonly segment: ArchivedSegment;
   /** The live entry at which the last attempt failed. */
   lostIndex: number | undefined;
+  /** The entries of which no intact copy was found, starting with `lostIndex`. */
+  lost: readonly number[];
+  /** What needs them; `undefined` while a prompt repair is still possible. */
+  data: readonly CorruptData[] | undefined;
+  readonly foundAtMs: number;
   retryAtMs: number;
   retryMs: number;
 }
@@ -59,9 +75,30 @@ export class SegmentRepair {
     return this.#current.map(({ segment: { path } }) => path.slice(path.lastIndexOf("/") + 1));
   }
 
+  /** The data that no reachable node can read; `undefined` unless a repair has failed. */
+  get corruptData(): CorruptData[] | undefined {
+    const failed = this.#current.filter(({ data }) => data !== undefined);
+    return failed.length === 0 ? undefined : failed.flatMap(({ data }) => data!);
+  }
+
+  /** Whether an entry is in a segment whose repair has failed. */
+  hasFailedFor(index: number): boolean {
+    return this.#current.some(({ segment: { firstIndex, lastIndex }, data }) =>
+      data !== undefined && firstIndex <= index && index <= lastIndex
+    );
+  }
+
   /** Whether {@linkcode run} has work. */
   get isDue(): boolean {
-    return this.#damages.some(({ retryAtMs }) => retryAtMs <= this.#host.clock.monotonic());
+    return this.#current.some((damage) => this.#isDue(damage));
+  }
+
+  /** The backoff ends early when the lost messages are removed, and again after the next snapshot. */
+  #isDue({ retryAtMs, lostIndex, data = [] }: Damage): boolean {
+    const { machine, store } = this.#shard;
+    return retryAtMs <= this.#host.clock.monotonic() ||
+      lostIndex !== undefined && !store.isLive(lostIndex) ||
+      data.some((one) => isOutdated(machine, one));
   }
 
   isDamaged({ places }: ArchivedSegment): boolean {
@@ -78,7 +115,15 @@ export class SegmentRepair {
     if (this.#current.some(({ segment }) => segment.path === error.path)) return true;
     const segment = this.#shard.store.coveredSegments.find(({ path }) => path === error.path);
     if (segment === undefined) return false;
-    this.#damages.push({ segment, lostIndex: undefined, retryAtMs: 0, retryMs: RETRY_MS_MIN });
+    this.#damages.push({
+      segment,
+      lostIndex: undefined,
+      lost: [],
+      data: undefined,
+      foundAtMs: this.#host.clock.monotonic(),
+      retryAtMs: 0,
+      retryMs: RETRY_MS_MIN,
+    });
     this.#host.log.error("Found a corrupt segment; repairing it", {
       shard: this.#shard.id,
       reason: error.message,
@@ -98,11 +143,13 @@ export class SegmentRepair {
     const { id: shard, store } = this.#shard;
     let lacksEntry = false;
     for (const damage of [...this.#current]) {
-      if (damage.retryAtMs > clock.monotonic()) continue;
+      if (!this.#isDue(damage)) continue;
       await this.#attempt(damage, work);
       if (this.#shard.isClosed) return false;
       if (store.hasSegment(damage.segment)) {
         lacksEntry ||= damage.lostIndex !== undefined;
+        await this.#assess(damage);
+        if (this.#shard.isClosed) return false;
         damage.retryAtMs = clock.monotonic() + damage.retryMs;
         damage.retryMs = Math.min(2 * damage.retryMs, RETRY_MS_MAX);
         continue;
@@ -118,10 +165,12 @@ export class SegmentRepair {
   async #attempt(damage: Damage, work: Omit<RepairWork, "fetch">): Promise<void> {
     const { id: shard, store } = this.#shard;
     const { segment, lostIndex } = damage;
-    const fetch = (indexes: readonly number[]) => this.exchange.fetch(indexes, segment.lastTerm);
+    const fetch = (indexes: readonly number[]) => this.#fetch(segment, indexes);
     // Do not copy the segment again only to fail at the same entry.
     const isNeeded = lostIndex !== undefined && store.isLive(lostIndex);
     if (isNeeded && (await fetch([lostIndex])).length === 0) return;
+    damage.lostIndex = undefined;
+    damage.lost = [];
     try {
       await store.repairSegment(segment, { ...work, fetch });
     } catch (error) {
@@ -135,10 +184,65 @@ export class SegmentRepair {
     }
   }
 
+  /** A copy stops at a corrupt record, but the entries after it may be readable one by one. */
+  async #fetch(
+    { lastTerm }: ArchivedSegment,
+    indexes: readonly number[],
+  ): Promise<readonly RecordEntry[]> {
+    const own: RecordEntry[] = [];
+    for (const index of indexes) {
+      const entry = this.#read(index);
+      if (entry === undefined) break;
+      own.push(entry);
+    }
+    return own.length > 0 ? own : await this.exchange.fetch(indexes, lastTerm);
+  }
+
+  #read(index: number): RecordEntry | undefined {
+    if (this.#shard.isClosed) return undefined;
+    try {
+      return this.#shard.store.entry(index);
+    } catch (error) {
+      if (error instanceof CorruptRecordError || isUnreadable(error)) return undefined;
+      throw error;
+    }
+  }
+
+  /** Finds what a failed attempt leaves unreadable. */
+  async #assess(damage: Damage): Promise<void> {
+    const { clock, members } = this.#host;
+    const { segment, lostIndex, foundAtMs } = damage;
+    const isEarly = members.others.length > 0 && clock.monotonic() - foundAtMs < CONNECT_MS;
+    if (lostIndex === undefined || isEarly) return void (damage.data = undefined);
+    const { store } = this.#shard;
+    const slices = new Slices(clock);
+    const endMs = clock.monotonic() + SEARCH_MS_MAX;
+    const lost = [lostIndex];
+    // After the first search, only the entries that it found can still be lost.
+    const candidates = damage.lost.length > 0
+      ? damage.lost.slice(1)
+      : indexesAfter(lostIndex, segment.lastIndex);
+    for (const index of candidates) {
+      if (lost.length === LOST_MAX || clock.monotonic() > endMs) break;
+      if (this.#shard.isClosed || !store.hasSegment(segment)) return;
+      if (!store.isLive(index)) continue;
+      if ((await this.#fetch(segment, [index])).length === 0) lost.push(index);
+      await slices.step();
+    }
+    damage.lost = lost;
+    damage.data = await findCorruptData(this.#shard.machine, lost, slices);
+    // Consumers may be waiting for the outcome.
+    this.#shard.wake();
+  }
+
   /** Forgets the segments that were deleted or replaced. */
   get #current(): readonly Damage[] {
     if (this.#damages.length === 0) return this.#damages;
     const { store } = this.#shard;
     return this.#damages = this.#damages.filter(({ segment }) => store.hasSegment(segment));
   }
+}
+
+function* indexesAfter(index: number, lastIndex: number): Generator<number> {
+  while (index < lastIndex) yield ++index;
 }

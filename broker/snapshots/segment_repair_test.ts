@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import type { Client, NodeStatus } from "../../client/mod.ts";
+import { Overviews } from "../../http/common/overview.ts";
 import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
 import { decodeRecords, encodeRecords, readShardRecords } from "../../storage/mod.ts";
 import { plantCommandBug } from "../../tests/cluster/planted_bug.ts";
@@ -133,6 +134,90 @@ Deno.test("replicas that are all corrupt in different places repair each other i
   }
   await using client = await cluster.connect();
   assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+});
+
+Deno.test("replicas repair each other although each has another corrupt entry in one block", async () => {
+  await using rig = await Rig.start(3);
+  const { cluster } = rig;
+  const first = texts.findIndex((_, i) =>
+    i > 10 && [1, 2, 3].every((id) => rig.locate(id, i).path === rig.locate(id, i + 3).path)
+  );
+  await rig.corrupt((id) => first + id - 1);
+  const isRepaired = () => [1, 2, 3].every((id) => rig.shard(id).repair.repaired === 1);
+  await cluster.advanceUntil("all nodes are repaired", isRepaired);
+  await using client = await cluster.connect();
+  assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
+});
+
+for (const nodes of [1, 3]) {
+  Deno.test(`messages that none of ${nodes} nodes can read are reported, end a drain, and can be removed`, async () => {
+    await using rig = await Rig.start(nodes, async (client) => {
+      await client.createQueue("other");
+      for (const text of texts) {
+        await client.queue("jobs").publish(text);
+        await client.queue("other").publish("intact");
+      }
+    });
+    const { cluster } = rig;
+    const lost = texts.findIndex((_, i) =>
+      i > 10 && rig.locate(1, i).path === rig.locate(1, i + 2).path
+    );
+    await rig.corrupt(() => lost);
+    const run = (...words: string[]) =>
+      cluster.advanceDuring(flowmq([...words, "--server", cluster.server()]));
+    const id = `jobs/0/${lost}`;
+
+    const sub = await run("sub", "jobs", "--no-wait");
+    assertEquals([sub.code, sub.stdout], [1, texts.slice(0, lost).join("\n") + "\n"]);
+    assertStringIncludes(sub.stderr.join(), `cannot read message ${id}`);
+    await using client = await cluster.connect();
+    const working = client.queue("jobs").work(() => {}, { drain: true });
+    await assertRejects(() => cluster.advanceDuring(Promise.resolve(working)), Error, id);
+    assertEquals((await cluster.advanceDuring(drain(client, "other"))).length, texts.length);
+
+    const status = await run("cluster", "status");
+    assertEquals(status.code, 1);
+    for (const { stdout } of [status, await run("explain", "jobs"), await run("explain", id)]) {
+      assertStringIncludes(`${stdout} `.replaceAll(/\s+/g, " "), `flowmq msg rm ${id} `);
+    }
+    const overviews = new Overviews(client);
+    await cluster.advanceUntil("the dashboard names the queue", async () => {
+      const { findings = [] } = await overviews.cluster();
+      return findings.some(({ message }) => message.startsWith('Queue "jobs" has corrupt'));
+    });
+
+    await cluster.advance(10_000);
+    assertEquals((await run("msg", "rm", id)).code, 0);
+    await cluster.advance(3_000);
+    assertEquals((await run("cluster", "status")).code, 0);
+    assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts.slice(lost + 1));
+  });
+}
+
+Deno.test("the status names every corrupt message of a segment, and a queue with a corrupt result", async () => {
+  await using rig = await Rig.start(1, async (client) => {
+    await client.createQueue("done", { resultTtlMs: 3_600_000 });
+    await client.queue("done").publish("job");
+    await client.queue("done").work(() => "result;".repeat(300), { drain: true });
+    await publishAll(client);
+  });
+  const { cluster } = rig;
+  const first = texts.findIndex((_, i) => rig.locate(1, i).path === rig.locate(1, i + 3).path);
+  const places = [first, first + 1, first + 3].map((message) => rig.locate(1, message));
+  const result = readShardRecords(cluster.disk(1), directory)
+    .find(({ entry }) => new TextDecoder().decode(entry.data).includes("result;"))!;
+  await cluster.stopNode(1);
+  for (const { path, offset } of [...places, result]) {
+    cluster.disk(1).flipBit(path, offset + 200, 0);
+  }
+  await cluster.startNode(1);
+  const { repair } = rig.shard(1);
+  await cluster.advanceUntil("both are reported", () => repair.corruptData?.length === 2);
+  const { corruptData } = await rig.status(1);
+  assertEquals(Object.fromEntries(corruptData!.map(({ queue, messages }) => [queue, messages])), {
+    done: [],
+    jobs: [{ first, last: first + 1 }, { first: first + 3, last: first + 3 }],
+  });
 });
 
 Deno.test("a delivery that hits corruption waits for the repair, and keeps its order", async () => {

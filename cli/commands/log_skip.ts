@@ -7,6 +7,7 @@
 import { resolve } from "node:path";
 import type { RemovedMessage, SkipResult } from "../../broker/recovery/skip_entry.ts";
 import type { SkipRequest } from "../../broker/recovery/skip_plan.ts";
+import { undoSkipAdvice } from "../../health/halted_shards.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import { integerFlag, switchFlag } from "../flags/flags.ts";
@@ -39,7 +40,10 @@ export const logSkip = defineCommand({
       help: "Also drop the messages, job records and deduplication keys of this partition.",
       minimum: 1,
     }),
-    force: switchFlag({ help: "Skip the entry even if it does not fail on this node." }),
+    force: switchFlag({
+      help: "Skip the entry even if it does not fail on this node. The node is isolated until a " +
+        "majority has skipped it.",
+    }),
     dryRun: switchFlag({
       help: "Show what would be lost, but change nothing. The node may be running.",
     }),
@@ -126,6 +130,15 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
       ...isPreview && partitionId !== undefined && dropped === undefined
         ? [`Consider adding --drop-partition ${partitionId}.`]
         : [],
+    );
+  }
+  if (result.isForced) {
+    lines.push(
+      "Warning: the entry does not fail on this node, so it may have been confirmed to a client. " +
+        `This node ${isPreview ? "would be" : "is"} isolated in shard ${shard} until a majority ` +
+        `has skipped it. If the other nodes still serve the shard, ${
+          isPreview ? "do not skip it" : undoSkipAdvice(shard)
+        }.`,
     );
   }
   if (isPreview) return [...lines, `Repair ${repairId}. Dry run: nothing was changed.`];

@@ -6,6 +6,7 @@ import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
+import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 
 Deno.test("cluster status and the dashboard report a halted shard 0", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
@@ -62,6 +63,26 @@ Deno.test("log dump lists unapplied messages, and log skip warns of the next exc
     await using cluster = await TestCluster.start(1, { shards: 1, dataDirectory: directory });
     await using client = await cluster.connect();
     assertEquals((await client.queue("bad").info()).ready, 1);
+  });
+});
+
+Deno.test("log skip warns of --force, reads no destructive variable, and lists the shards", async () => {
+  await withDirectory(async (directory) => {
+    let entry: string[];
+    {
+      await using cluster = await TestCluster.start(1, { shards: 1, dataDirectory: directory });
+      await using client = await cluster.connect();
+      const { index, term } = await client.queue("good").publish("one");
+      entry = ["log", "skip", directory, `--index=${index}`, `--term=${term}`];
+    }
+    const skip = (flags: string[], variables = {}) =>
+      flowmq([...entry, ...flags], new MemoryTerminal({ variables }));
+    assertStringIncludes((await skip(["--shard=7"])).stderr.join(), "has shard 0. Check --shard");
+    const unforced = await skip(["--shard=0"], { FLOWMQ_FORCE: "1" });
+    assertStringIncludes(unforced.stderr.join(), "applies without an error");
+    const dropping = await skip(["--shard=0", "--force"], { FLOWMQ_DROP_PARTITION: "1" });
+    assertStringIncludes(dropping.stderr.join(), "unset FLOWMQ_DROP_PARTITION");
+    assertStringIncludes((await skip(["--shard=0", "--force"])).stdout, "is isolated in shard 0");
   });
 });
 

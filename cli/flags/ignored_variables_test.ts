@@ -40,6 +40,7 @@ Deno.test("every variable that a command does not read stops it, unless it is li
       "batch seal --count",
       "cluster recover --undo",
       "import --producer",
+      "log skip --drop-partition",
       "policy set --limit",
       "policy set --pattern",
       "queue add --rate",

@@ -47,6 +47,8 @@ export interface PushTarget {
   noticed(notice: PushOf<"jobNotice">): void;
   /** Called when a delivered message was canceled. */
   canceled(canceled: PushOf<"jobCanceled">): void;
+  /** Called when deliveries wait for a message that no node can read. */
+  corrupt(corrupt: PushOf<"deliveryCorrupt">): void;
 }
 
 export class ClientCore {
@@ -151,6 +153,8 @@ export class ClientCore {
         return this.#target(frame, push.consumerId)?.ended(push);
       case "queueGrown":
         return this.#target(frame, push.consumerId)?.grown(push);
+      case "deliveryCorrupt":
+        return this.#target(frame, push.consumerId)?.corrupt(push);
       case "jobCanceled":
         return this.#target(frame, push.consumerId)?.canceled(push);
       case "jobNotice":

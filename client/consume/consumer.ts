@@ -88,6 +88,11 @@ export class Consumer<Value = unknown>
   readonly #events: PartitionConsumerEvents = {
     received: (delivery) => this.#received(delivery),
     drained: (partition) => this.#drained(partition),
+    corrupt: (partition, error) => {
+      if (!this.#options.drain) return;
+      this.#drainError ??= error;
+      this.#drained(partition);
+    },
     returned: (partition) => this.#notDrained.add(partition),
     failed: (partition, error) => this.#failed(partition, error),
     grown: (partitionCount) => {
@@ -131,6 +136,8 @@ export class Consumer<Value = unknown>
    * The error that ended the consumer while no call was waiting. The next `next()` throws it, once.
    */
   #error: { readonly reason: unknown } | undefined;
+  /** Ends a drain in place of `done`, because it has left unreadable messages. */
+  #drainError: FlowMQError | undefined;
   #closing: Promise<void> | undefined;
 
   /**
@@ -177,7 +184,8 @@ export class Consumer<Value = unknown>
    *   messages.
    * @throws {QueueNotFoundError} when the queue does not exist, or was deleted and not re-created
    *   in time.
-   * @throws {FlowMQError} when a requested partition does not exist.
+   * @throws {FlowMQError} when a requested partition does not exist, or a drain ends at a corrupt
+   *   message.
    * @throws The signal's reason when the signal is aborted.
    */
   next(): Promise<IteratorResult<Delivery<Value>, undefined>> {
@@ -211,7 +219,7 @@ export class Consumer<Value = unknown>
     if (this.#isEnded) return Promise.resolve(done);
     if (this.#isDrained) {
       this.#linger();
-      return Promise.resolve(done);
+      return this.#drainError ? Promise.reject(this.#drainError) : Promise.resolve(done);
     }
     this.#core.keepAlive.acquire();
     return new Promise((resolve, reject) => this.#waiters.push({ taker, resolve, reject }));
@@ -405,7 +413,9 @@ export class Consumer<Value = unknown>
 
   #drained(partition: PartitionConsumer): void {
     this.#notDrained.delete(partition);
-    if (this.#isDrained && this.#waiters.length > 0) this.#linger();
+    if (!this.#isDrained || this.#waiters.length === 0) return;
+    if (this.#drainError !== undefined) this.#waiters.shift()!.reject(this.#drainError);
+    this.#linger();
   }
 
   #failed(partition: PartitionConsumer, error: FlowMQError): void {

@@ -41,6 +41,8 @@ export interface PartitionConsumerEvents extends LeaseEvents {
   returned(consumer: PartitionConsumer): void;
   /** Called when the partition can no longer be consumed, for example because it was deleted. */
   failed(consumer: PartitionConsumer, error: FlowMQError): void;
+  /** Called when the next message is corrupt. Deliveries resume if it is repaired or removed. */
+  corrupt?(consumer: PartitionConsumer, error: FlowMQError): void;
   /** Called when partitions were added to the queue. */
   grown(partitionCount: number): void;
   /** Called when the cluster has confirmed an attach. */
@@ -239,6 +241,14 @@ export class PartitionConsumer implements AttachmentOwner, LeaseOwner {
 
   canceled({ partitionId, offset }: PushOf<"jobCanceled">): void {
     if (partitionId === this.partition.partitionId) this.leases.canceled(offset);
+  }
+
+  corrupt({ partitionId, offset }: PushOf<"deliveryCorrupt">): void {
+    if (partitionId !== this.partition.partitionId || this.#state !== "open") return;
+    const { queue, number } = this.partition;
+    const message = `Cannot read message ${queue}/${number}/${offset}: its log file is corrupt, ` +
+      "and no reachable node has an intact copy. For the fix, run flowmq explain on the queue";
+    this.#events.corrupt?.(this, new FlowMQError(message, { code: ErrorCode.messageCorrupt }));
   }
 
   ended({ partitionId, reason }: PushOf<"consumerEnded">): void {

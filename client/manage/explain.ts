@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isRetryable, type NodeInfo, type NodeStatus } from "../../wire/mod.ts";
+import { type CorruptData, isRetryable, type NodeInfo, type NodeStatus } from "../../wire/mod.ts";
 import { isServed } from "../../health/quorum.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
@@ -25,6 +25,7 @@ import {
   type Explanation,
   type ReplicaView,
 } from "./explanation.ts";
+import { describeCorruptData } from "../../health/corruption.ts";
 import { describeBacklog } from "../../health/transit.ts";
 import { transitBacklogs } from "./incoming.ts";
 import { findMessage, messagePlace } from "./message_by_id.ts";
@@ -80,9 +81,30 @@ async function explainOne(
   id: string,
   options: WaitOptions,
 ): Promise<Explanation> {
-  const report = await findMessage(core, messagePlace(id), options);
+  const place = messagePlace(id);
+  // A corrupt message cannot be looked up. Other errors are better reported by that lookup.
+  const before = await activityOf(core, place.queue, options).catch((error) => {
+    if (error instanceof RequestTimeoutError) throw error;
+    return [];
+  });
+  const isCorrupt = corruptRangesOf(before.find((one) => one.partition === place.partition))
+    .some(({ first, last }) => first <= place.offset && place.offset <= last);
+  if (isCorrupt) return { ...explainCorruption(before)[0]!, id };
+  const report = await findMessage(core, place, options);
   const activity = await activityOf(core, report.queue, options);
   return explainMessage(report, activity.find((one) => one.partition === report.partition)!);
+}
+
+function corruptRangesOf(partition: PartitionActivity | undefined): CorruptData["messages"] {
+  return partition?.corruptData?.flatMap(({ messages }) => messages) ?? [];
+}
+
+function explainCorruption(activity: readonly PartitionActivity[]): Explanation[] {
+  const data = activity.flatMap(({ corruptData = [] }) => corruptData);
+  if (data.length === 0) return [];
+  const [{ queue, partition, messages: [range] }] = data as [CorruptData];
+  const id = range && formatMessageId({ queue, partition, offset: range.first });
+  return [{ reason: "corrupt", sentence: describeCorruptData(data), ...(id && { id }) }];
 }
 
 /**
@@ -130,11 +152,13 @@ async function explainQueue(
   // The explanation of parked dead letters already names their queue.
   const isParked = activity.some((one) => explainParked(name, one) !== undefined);
   const blockers = isParked ? [] : await transitBacklogs(core, options, { source: name, shards });
+  const hasCorruptMessages = activity.some((one) => corruptRangesOf(one).length > 0);
   // Failing acks come first, because they are the cause of whatever the partitions report.
   const memory = activity.flatMap(explainJobMemory);
   return [
     ...memory.filter(({ reason }) => reason === "jobRecordsFull"),
-    ...explanations.length > 0 ? explanations : [explainEmpty(name)],
+    ...explainCorruption(activity),
+    ...explanations.length > 0 || hasCorruptMessages ? explanations : [explainEmpty(name)],
     ...blockers.map((one): Explanation => ({
       reason: "targetBlocked",
       sentence: describeBacklog(one),
@@ -151,6 +175,8 @@ function explainNextMessages(
   options: WaitOptions,
 ): Promise<(Explanation | undefined)[]> {
   return Promise.all(activity.map(async (partition) => {
+    // Its next message may be unreadable.
+    if (corruptRangesOf(partition).length > 0) return undefined;
     const message = await nextOf(core, name, partition, options);
     return message && explainMessage(
       {

@@ -46,6 +46,7 @@ import { describeLargest } from "../../health/memory.ts";
  * - `diskFull`: publishes wait, because the disks are nearly full;
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
+ * - `corrupt`: a log file is corrupt, and no reachable node has an intact copy;
  * - `noQuorum`: the shard has lost its quorum;
  * - `noLeader`: a quorum is reachable, but the shard has no leader.
  */
@@ -74,6 +75,7 @@ export type ExplanationReason =
   | "jobRecordsNearlyFull"
   | "noSubscription"
   | "copiesBlocked"
+  | "corrupt"
   | "noQuorum"
   | "noLeader";
 

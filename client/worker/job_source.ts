@@ -303,6 +303,9 @@ export class JobSource {
         this.#slots.drained(id);
         this.#rebalance();
       },
+      corrupt: (_, error) => {
+        if (this.#options.drain) this.#events.failed(error);
+      },
       returned: () => {},
       canceled: () => this.#events.canceled(),
       settling: () => this.#events.active(),

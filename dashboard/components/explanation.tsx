@@ -31,6 +31,7 @@ const SUGGESTED_FIXES: {
   keyRate: changeSettings,
   queueRate: changeSettings,
   queueConcurrency: changeSettings,
+  corrupt: seeNodes,
   noQuorum: seeNodes,
   noLeader: seeNodes,
   heldBack: seeConsumers,

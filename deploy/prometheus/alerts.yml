@@ -167,7 +167,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot repair a corrupt log file"
-          description: "flowmq cluster status names the file."
+          description: "flowmq cluster status names the affected queues and the fix."
 
       - alert: FlowMQDiskSlow
         expr: >-

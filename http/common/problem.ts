@@ -90,6 +90,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   notLeader: 503,
   noLeader: 503,
   shardHalted: 503,
+  messageCorrupt: 503,
   leadershipLost: 503,
   overloaded: 503,
   shuttingDown: 503,

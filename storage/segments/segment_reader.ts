@@ -7,7 +7,15 @@
 import { type FileHandle, type FileSystem, readFull } from "../../runtime/file_system.ts";
 import { CorruptRecordError } from "../files/errors.ts";
 import { attempt } from "../files/failures.ts";
-import { readU64, type RecordFault } from "../files/record.ts";
+import {
+  markKind,
+  readU32,
+  readU64,
+  recordBytes,
+  recordDataBytesMax,
+  type RecordFault,
+  recordHeaderBytes,
+} from "../files/record.ts";
 import { borrowFile } from "./open_segments.ts";
 import { scanRecords } from "./segment.ts";
 
@@ -90,9 +98,9 @@ export function* readSegment(
 
 /**
  * Scans forward to an index and returns the chunk that contains it. A sparse segment may omit the
- * record.
+ * record. Earlier corrupt records are skipped if their length is intact.
  *
- * @throws {CorruptRecordError} when corruption or the end of the segment comes first.
+ * @throws {CorruptRecordError} when the record is corrupt, or cannot be found.
  * @throws {StorageFailedError} when the file system fails.
  */
 export function readChunkWith(
@@ -102,15 +110,49 @@ export function readChunkWith(
   options: ReadSegmentOptions,
 ): SegmentChunk {
   const { path } = segment;
-  const chunks = readSegment(borrowFile(files, segment), options);
-  let next = attempt("read", path, () => chunks.next());
-  for (; !next.done; next = attempt("read", path, () => chunks.next())) {
-    const { bytes, offsets } = next.value;
-    if (readU64(bytes, offsets.at(-1)! + 16) >= index) return next.value;
+  const file = borrowFile(files, segment);
+  let error: CorruptRecordError | undefined;
+  for (let from = options;;) {
+    const chunks = readSegment(file, from);
+    let next = attempt("read", path, () => chunks.next());
+    for (; !next.done; next = attempt("read", path, () => chunks.next())) {
+      const { bytes, offsets } = next.value;
+      if (error !== undefined && readU64(bytes, offsets[0]! + 16) > index) throw error;
+      if (readU64(bytes, offsets.at(-1)! + 16) >= index) return next.value;
+    }
+    const end = next.value;
+    const isVerified = error === undefined || end.position > from.position;
+    const damaged = options.sparse ? index : end.nextIndex;
+    const reason = end.fault?.reason ?? "it is missing";
+    if (isVerified) error = new CorruptRecordError(path, end.position, damaged, reason);
+    const after = attempt("read", path, () => placeAfter(file, end, isVerified));
+    if (after === undefined || after.nextIndex > index || after.position >= options.size) {
+      throw error;
+    }
+    from = { ...options, ...after };
   }
-  const { position, nextIndex, fault } = next.value;
-  const damaged = options.sparse ? index : nextIndex;
-  throw new CorruptRecordError(path, position, damaged, fault?.reason ?? "it is missing");
+}
+
+/**
+ * Where the record after a corrupt one starts, according to its header. Searching for it instead
+ * could find a record that a message body imitates.
+ *
+ * @param isVerified Whether a record is known to start at `position`. If not, its index must match.
+ */
+function placeAfter(
+  file: FileHandle,
+  { position, nextIndex, fault }: SegmentEnd,
+  isVerified: boolean,
+): Pick<ReadSegmentOptions, "position" | "nextIndex"> | undefined {
+  const header = new Uint8Array(recordHeaderBytes);
+  if (fault === undefined || readFull(file, header, position) < header.length) return undefined;
+  const length = readU32(header, 4);
+  if (length > recordDataBytesMax) return undefined;
+  if (!isVerified && readU64(header, 16) !== nextIndex) return undefined;
+  return {
+    position: position + recordBytes(length),
+    nextIndex: header[24] === markKind ? nextIndex : nextIndex + 1,
+  };
 }
 
 /** Reads from an offset to the end of the file. */

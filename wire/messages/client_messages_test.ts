@@ -827,6 +827,7 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
       settings: { maxDeliveries: 3, resultBytesMax: 9 },
       releases: [[7, 1]],
     },
+    { kind: "deliveryCorrupt", consumerId: 3, partitionId: 4, offset: 5 },
     { kind: "jobCanceled", consumerId: 3, partitionId: 4, offset: 2 ** 40 },
   ];
   for (const push of pushes) {

@@ -97,6 +97,21 @@ export interface ReplicaIncident {
   readonly atMs: number;
 }
 
+/** The data of a partition that is in a corrupt log file, and that no reachable node can read. */
+export interface CorruptData {
+  /** The queue name. */
+  readonly queue: string;
+  /** The partition number. */
+  readonly partition: number;
+  /** The partition id. */
+  readonly partitionId: number;
+  /**
+   * Inclusive ranges of offsets. Empty if only job results, history or pending copies are
+   * affected.
+   */
+  readonly messages: readonly { readonly first: number; readonly last: number }[];
+}
+
 /** A shard replica on the responding node. */
 export interface ShardStatus {
   /** The shard id. */
@@ -147,6 +162,13 @@ export interface ShardStatus {
   };
   /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
   readonly damagedFiles?: readonly string[];
+  /** Present once a repair has failed: the affected queues that the user can see. Since 0.5.0. */
+  readonly corruptData?: readonly CorruptData[];
+  /**
+   * While there is no leader: the nodes that this replica cannot communicate with, because they
+   * have not made its `flowmq log skip`. Since 0.5.0.
+   */
+  readonly unrepairedPeers?: readonly number[];
   /** While there is no leader: a committed index that this replica lacks. Since 0.5.0. */
   readonly missingIndex?: number;
   /** The unresolved incidents that this replica has recorded, if any. Since 0.5.0. */
@@ -306,6 +328,13 @@ const incident: Reader<ReplicaIncident> = record({
   atMs: uint,
 });
 
+export const corruptData: Reader<CorruptData> = record({
+  queue: text,
+  partition: uint,
+  partitionId: uint,
+  messages: [record({ first: uint, last: uint })],
+});
+
 const shardStatus: Reader<ShardStatus> = record({
   id: uint,
   role: text,
@@ -325,6 +354,8 @@ const shardStatus: Reader<ShardStatus> = record({
   "largestQueues?": [queueMemory],
   "diskUse?": record({ largestQueues: [queueMemory], isAnyWaiting: boolean }),
   "damagedFiles?": [text],
+  "corruptData?": [corruptData],
+  "unrepairedPeers?": [uint],
   "missingIndex?": uint,
   "incidents?": [incident],
   "failedEntry?": record({ index: uint, term: uint, command: text, "partitionId?": uint }),

@@ -13,7 +13,7 @@ import type {
   MessageHappening,
   SeenState,
 } from "../../queue/partition/message_view.ts";
-import { jobMemory, queueMemory } from "./cluster_messages.ts";
+import { type CorruptData, corruptData, jobMemory, queueMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";
 import {
@@ -201,6 +201,8 @@ export interface PartitionInspection {
   };
   /** The same for disk space. Since 0.5.0. */
   readonly diskShortage?: NonNullable<PartitionInspection["memoryShortage"]>;
+  /** Its data that no reachable node can read, if any. Since 0.5.0. */
+  readonly corruptData?: readonly CorruptData[];
   /** Present while dead letters wait in the partition. They count as delayed. */
   readonly parked?: {
     /** The number of dead letters. */
@@ -327,6 +329,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
   "jobMemory?": jobMemory,
   "memoryShortage?": record({ message: text, largestQueues: [queueMemory] }),
   "diskShortage?": record({ message: text, largestQueues: [queueMemory] }),
+  "corruptData?": [corruptData],
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,
     queue: text,

@@ -118,4 +118,6 @@ export const sessionPushes = {
   }],
   /** A message that was delivered to the consumer has been canceled. */
   jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
+  /** The consumer's next message is corrupt, and its repair has failed. Since 0.5.0. */
+  deliveryCorrupt: [207, { consumerId: uint, partitionId: uint, offset: uint }],
 } as const;

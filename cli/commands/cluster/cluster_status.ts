@@ -304,8 +304,8 @@ export const clusterStatus = clusterCommand({
   summary: "Show node health, shard leaders and replication lag",
   synonyms: ["status", "cluster info", "cluster ls", "cluster nodes"],
   description: [
-    "The exit code is 0 if every node is replicating every shard and no recovery has left a " +
-    "second cluster, and 1 otherwise. A script can use it to wait for a healthy cluster " +
+    "The exit code is 0 if every node is replicating every shard, no data is corrupt or lost, " +
+    "and no recovery has left a second cluster, and 1 otherwise. A script can use it to wait for a healthy cluster " +
     "before stopping the next node. Health is judged by the leaders: a node that responds to " +
     "this command but not to them is cut off.",
     "Lag is the number of committed entries that a node has yet to apply. Publishes are " +
@@ -365,6 +365,7 @@ export const clusterStatus = clusterCommand({
       text: [
         summary(clusterId, health, paint) +
         (findings.some(({ kind }) => kind === "diskFull") ? paint.red(", disk shares full") : "") +
+        (findings.some(({ kind }) => kind === "corruptSegment") ? paint.red(", corrupt log") : "") +
         (findings.some(({ kind }) => kind === "memoryFull") ? paint.red(", memory full") : "") +
         (findings.some(({ kind }) => kind === "jobRecordsFull")
           ? paint.red(", job record memory full")

@@ -30,7 +30,7 @@ export const explain = clusterCommand({
     "With --json, each line is an object with reason, sentence, and the message id or shard " +
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
     "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, heldBack, noCredit, underWay, " +
-    "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, jobRecordsFull, jobRecordsNearlyFull, noQuorum and noLeader. For a topic, it is empty, underWay, noSubscription or copiesBlocked.",
+    "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, jobRecordsFull, jobRecordsNearlyFull, corrupt, noQuorum and noLeader. For a topic, it is empty, underWay, noSubscription or copiesBlocked.",
   ],
   positionals: [{
     name: "TARGET",

@@ -1,0 +1,62 @@
+/**
+ * Describes corrupt log files and the data in them, for the cluster's findings and for `explain`.
+ *
+ * @module
+ */
+
+import { formatMany } from "../text/counts.ts";
+import type { CorruptData, NodeStatus } from "../wire/mod.ts";
+
+/** More findings would hide the cluster's other problems. */
+const NAMED_MAX = 5;
+
+const NO_COPY = "no reachable node has an intact copy";
+const MANUAL = '"Corrupt log files" in docs/RECOVERY.md';
+
+export function hasCorruptFiles({ shards }: NodeStatus): boolean {
+  return shards.some(({ damagedFiles }) => damagedFiles !== undefined);
+}
+
+/** One message for each replica with corrupt files, and one for each affected queue. */
+export function corruptionProblems(statuses: readonly NodeStatus[]): string[] {
+  const files = statuses.flatMap(({ nodeId, shards }) =>
+    shards.flatMap(({ id, damagedFiles, corruptData }) => {
+      if (damagedFiles === undefined) return [];
+      const state = corruptData === undefined
+        ? "It is repairing them"
+        : `It cannot repair them, because ${NO_COPY}: see ${MANUAL}`;
+      const names = damagedFiles.join(", ");
+      return `Node ${nodeId} has corrupt log files in shard ${id}: ${names}. ${state}. Check its disk.`;
+    })
+  );
+  const data = statuses.flatMap(({ shards }) => shards.flatMap((one) => one.corruptData ?? []));
+  const queues = [...Map.groupBy(data, ({ queue }) => queue).values()];
+  const more = queues.length - NAMED_MAX;
+  return [
+    ...files,
+    ...queues.slice(0, NAMED_MAX).map(describeCorruptData),
+    ...more > 0 ? [`Corrupt data affects ${formatMany(more, "more queue")}.`] : [],
+  ];
+}
+
+/** Describes the data of one queue, which several nodes may report. */
+export function describeCorruptData(data: readonly CorruptData[]): string {
+  const { queue } = data[0]!;
+  const name = JSON.stringify(queue);
+  // Other names would need quoting, which depends on the shell.
+  const word = /^\w[\w.:-]*$/.test(queue) ? queue : "QUEUE";
+  const ids = new Set(
+    data.flatMap(({ partition, messages }) =>
+      messages.map(({ first, last }) =>
+        `${word}/${partition}/${first === last ? first : `{${first}..${last}}`}`
+      )
+    ),
+  );
+  if (ids.size === 0) {
+    return `Job results, history or pending copies of queue ${name} are corrupt, and ${NO_COPY}. ` +
+      `If a node is down, start it. Otherwise see ${MANUAL}.`;
+  }
+  return `Queue ${name} has corrupt messages that block its consumers, and ${NO_COPY}. If a node ` +
+    "is down, start it. Otherwise stop the consumers, and remove the messages with: " +
+    `flowmq msg rm ${[...ids].join(" ")}`;
+}
