@@ -5,7 +5,7 @@
  */
 
 import type { NodeStatus } from "../wire/mod.ts";
-import { describeLargest } from "./memory.ts";
+import { withLargestQueues } from "../text/memory_use.ts";
 
 export interface DiskProblem {
   readonly kind: "diskFull" | "diskNearlyFull";
@@ -20,7 +20,8 @@ export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
   const problem = isFull
     ? "The disks are nearly full. Publishes to the largest queues wait."
     : "Queues use over three quarters of their disk space. Publishes to the largest ones will wait when it is nearly full.";
-  const largest = describeLargest(uses.flatMap(({ largestQueues }) => largestQueues));
-  const fix = "Consume or purge them, shorten their retention, or free disk space.";
-  return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message: `${problem} ${largest}${fix}` }];
+  const largest = uses.flatMap(({ largestQueues }) => largestQueues);
+  const fix = "Consume or purge them, shorten their retention, or free disk space";
+  const message = `${withLargestQueues(`${problem} ${fix}`, largest)}.`;
+  return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message }];
 }

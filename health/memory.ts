@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { QueueMemory } from "../queue/format/queue_info.ts";
+import { withLargestQueues } from "../text/memory_use.ts";
 import { formatBytes } from "../text/sizes.ts";
 import type { NodeStatus } from "../wire/mod.ts";
 
@@ -37,18 +37,11 @@ export function memoryProblems(statuses: readonly NodeStatus[]): MemoryProblem[]
   const effect = isFull
     ? "Publishes to the largest ones wait."
     : "Publishes to the largest ones will wait soon.";
-  const largest = describeLargest(shards.flatMap(({ largestQueues = [] }) => largestQueues));
-  const message = `${use} ${effect} ${largest}Consume or purge them, or raise --memory-limit.`;
+  const largest = shards.flatMap(({ largestQueues = [] }) => largestQueues);
+  const message = `${
+    withLargestQueues(`${use} ${effect} Free their memory, or raise --memory-limit`, largest)
+  }.`;
   return [{ kind: isFull ? "memoryFull" : "memoryNearlyFull", message }, ...low];
-}
-
-/** Names the largest queues in a sentence that ends with a space; empty if there are none. */
-export function describeLargest(parts: readonly QueueMemory[]): string {
-  const byName = new Map<string, number>();
-  for (const { name, bytes } of parts) byName.set(name, (byName.get(name) ?? 0) + bytes);
-  const names = [...byName].sort((a, b) => b[1] - a[1]).slice(0, 3)
-    .map(([name, bytes]) => `${JSON.stringify(name)} (${formatBytes(bytes)})`);
-  return names.length === 0 ? "" : `Largest queues: ${names.join(", ")}. `;
 }
 
 function fractionOf({ stateBytes = 0, stateBytesMax = Infinity }: NodeStatus): number {

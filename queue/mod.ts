@@ -159,4 +159,8 @@ export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
 export { ANY_JOB } from "./features/job_table.ts";
 export { batchBytes, type MemoryCost, ROW_BYTES } from "./memory/memory_costs.ts";
 export type { QueueMemory } from "./format/queue_info.ts";
+export type { MemoryLedger } from "./memory/memory_ledger.ts";
+export type { Owner } from "./memory/tenant_ledger.ts";
+export { POLICIES_MAX } from "./policies/policies.ts";
+export { Tenants } from "./policies/tenants.ts";
 export type { TableUse } from "./memory/table_shares.ts";

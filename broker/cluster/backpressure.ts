@@ -12,7 +12,7 @@ import {
   type Command,
   hasFeature,
   type JobMemory,
-  type MemoryCost,
+  type Owner,
   type QueueMemory,
   ROW_BYTES,
   type SettleCommand,
@@ -24,6 +24,8 @@ import type { NodeId } from "../../raft/mod.ts";
 import { fairShare } from "../common/memory_budgets.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "./shard_host.ts";
+import { exceedsCustomIds, type Growth, tenantExcess, tenantRowsRefusal } from "./tenant_shares.ts";
+import { retentionAdvice, withLargestQueues } from "../../text/memory_use.ts";
 import { formatBytes } from "../../text/sizes.ts";
 
 /** Why a request must wait. */
@@ -45,6 +47,9 @@ const LARGEST_COUNT = 5;
 const LARGE_BYTES = 1 << 20;
 const LARGEST_CACHE_MS = 500;
 
+/** An error does not blame a queue that has less than this fraction of the memory in use. */
+const BLAMED_FRACTION = 1 / 100;
+
 /** A result of this size takes about as much of the log as an ack without one. */
 const SMALL_RESULT_BYTES = 128;
 
@@ -52,12 +57,12 @@ const STILL_CONSUMED = "Existing messages can still be consumed";
 
 export class Backpressure {
   readonly #shard: Pick<RunningShard, "machine" | "configuration">;
-  readonly #host: Pick<ShardHost, "nodeId" | "clock" | "memory" | "capacity">;
+  readonly #host: Pick<ShardHost, "nodeId" | "clock" | "memory" | "shardCount" | "capacity">;
   #largest: { readonly queues: readonly QueueMemory[]; readonly atMs: number } | undefined;
 
   constructor(
     shard: Pick<RunningShard, "machine" | "configuration">,
-    host: Pick<ShardHost, "nodeId" | "clock" | "memory" | "capacity">,
+    host: Pick<ShardHost, "nodeId" | "clock" | "memory" | "shardCount" | "capacity">,
   ) {
     this.#shard = shard;
     this.#host = host;
@@ -124,11 +129,30 @@ export class Backpressure {
   }
 
   /** Why a client's command must be rejected for lack of memory or of rows in a table, if it must. */
-  refusalOf(command: Command): string | undefined {
+  refusalOf(command: Command, canSee: (queue: string) => boolean): string | undefined {
     const { memory } = this.#shard.machine;
     const cost = memory.costOf(command);
-    return (cost && this.memoryShortage(cost.partitionId, cost.bytes)?.message) ??
-      tableRefusal(memory.tableUseOf(command));
+    const shortage = cost && this.memoryShortage(cost.owner, cost.bytes);
+    if (shortage !== undefined) return this.withCulprits(shortage, canSee).message;
+    return this.tableRefusal(memory.tableUseOf(command));
+  }
+
+  /** Why an owner may not have another row, because of its own rows or those of its tenant. */
+  tableRefusal(use: TableUse | undefined): string | undefined {
+    return use &&
+      (ownRowsRefusal(use) ?? tenantRowsRefusal(this.#shard.machine.memory, this.#host, use));
+  }
+
+  /** The largest queues that a user may see, unless they are too small to cause a shortage. */
+  culprits(canSee: (queue: string) => boolean): QueueMemory[] {
+    const bytesMin = BLAMED_FRACTION * this.#host.memory.stateBytes;
+    return this.largestQueues.filter(({ name, bytes }) => bytes >= bytesMin && canSee(name));
+  }
+
+  /** Adds the queues that use the memory to the message for a user. */
+  withCulprits(shortage: Shortage, canSee: (queue: string) => boolean): Shortage {
+    if (shortage.reason !== "memoryFull") return shortage;
+    return { ...shortage, message: withLargestQueues(shortage.message, this.culprits(canSee)) };
   }
 
   /**
@@ -203,12 +227,12 @@ export class Backpressure {
   }
 
   /**
-   * Set if a partition, or without one the definitions of queues, may not grow by `bytes`.
+   * Set if a partition, or the definition of the queue with that name, may not grow by `bytes`.
    *
    * @param counted The part of its memory that counts toward its share; by default all.
    */
   memoryShortage(
-    partitionId: MemoryCost["partitionId"],
+    owner: Owner,
     bytes: number,
     counted?: (ownBytes: number) => number,
   ): Shortage | undefined {
@@ -217,43 +241,78 @@ export class Backpressure {
     if (low.length > 0) {
       return memoryFull(`The memory of ${listOf(low)} is nearly full`, "Free some");
     }
+    const { machine: { memory: ledger } } = this.#shard;
+    const isPartition = typeof owner === "number";
+    if (isPartition && counted === undefined && exceedsCustomIds(ledger, this.#host, owner)) {
+      const message = `${this.#subjectOf(owner)} must wait: the queues of its policy have used ` +
+        "their share of the memory for custom job ids. Lower their resultTtlMs or maxResults";
+      return { reason: "memoryFull", message };
+    }
     const { node, stateBytesMax } = capacity.smallestMemory;
     // Hot path: with half of the budget free, every queue is within its share.
     if (memory.stateBytes + memory.pendingBytes + bytes < stateBytesMax / 2) return undefined;
-    const { machine } = this.#shard;
     const usedBytes = memory.measureState() + memory.pendingBytes;
-    const ownBytes = partitionId === undefined
-      ? machine.memory.definitionBytes
-      : machine.memory.bytesOf(partitionId);
-    // One batch must not take all that is left.
-    const fits = bytes <= (stateBytesMax - usedBytes) / 2;
+    const ownBytes = isPartition ? ledger.bytesOf(owner) : this.#definitionBytes(owner);
     const countedBytes = counted?.(ownBytes) ?? ownBytes;
-    if (fits && countedBytes + bytes <= fairShare(usedBytes, stateBytesMax)) return undefined;
-    // Estimates can jump, and retries cannot be rejected, so small queues may use a margin.
-    const isSmall = ownBytes + bytes <= SMALL_FRACTION * stateBytesMax;
-    if (isSmall && usedBytes + bytes <= (1 + MARGIN_FRACTION) * stateBytesMax) return undefined;
-    const use = `${formatBytes(ownBytes)}, and all queues ${formatBytes(usedBytes)} of the ${
+    const growth = { owner, bytes, ownBytes, countedBytes, usedBytes, stateBytesMax };
+    const excess = tenantExcess(ledger, this.#host, growth);
+    if (excess === undefined && isWithinShare(growth)) return undefined;
+    const total = `${formatBytes(usedBytes)} of the ${
       formatBytes(stateBytesMax)
     } that node ${node} has for them`;
-    if (partitionId === undefined) {
+    const use = `${formatBytes(ownBytes)}, ${excess ? `${excess}, ` : ""}and all queues ${total}`;
+    const freeLargest = "Free memory in the largest queues (see flowmq cluster status)";
+    if (!isPartition) {
+      const problem = "There is no memory for more queues or subscriptions";
+      if (ownBytes >= usedBytes / 4) {
+        return memoryFull(`${problem}: their definitions use ${use}`, "Delete unused ones");
+      }
+      const cause = excess ? `for "${owner}", ${excess}` : `queues use ${total}`;
+      return memoryFull(`${problem}: ${cause}`, freeLargest);
+    }
+    const subject = this.#subjectOf(owner);
+    if (ownBytes < BLAMED_FRACTION * usedBytes) {
       return memoryFull(
-        `There is no memory for more queues or subscriptions: their definitions use ${use}`,
-        "Delete unused ones",
+        `${subject} waits for memory that other queues have: it uses ${use}`,
+        freeLargest,
       );
     }
-    const name = machine.identity(partitionId)?.queueName ?? "";
+    const name = this.#shard.machine.identity(owner)?.queueName ?? "";
+    const problem = `${subject} has reached its share of memory: it uses ${use}`;
+    const advice = retentionAdvice({ name, bytes: ownBytes, ...ledger.retainedBy(owner) });
+    if (advice === undefined) return memoryFull(problem, "Consume or purge the largest queues");
+    return memoryFull(`${problem}. ${advice}`, "Otherwise wait");
+  }
+
+  /** The memory of all definitions of the same tenant as a queue, or of all without a tenant. */
+  #definitionBytes(name: string): number {
+    const { memory } = this.#shard.machine;
+    const tenants = memory.byTenant(this.#host.memory.tenants);
+    const tenant = tenants?.tenantOf(name);
+    const bytes = tenants?.useOf(tenant).definitionBytes ?? 0;
+    return tenant === undefined ? Math.max(0, memory.definitionBytes - bytes) : bytes;
+  }
+
+  #subjectOf(partitionId: number): string {
+    const name = this.#shard.machine.identity(partitionId)?.queueName ?? "";
     const topic = topicNameOf(name);
-    const subject = topic === undefined ? `Queue "${name}"` : `Topic "${topic}"`;
-    return memoryFull(
-      `${subject} has reached its share of memory: it uses ${use}`,
-      "Consume or purge the largest queues",
-    );
+    return topic === undefined ? `Queue "${name}"` : `Topic "${topic}"`;
   }
 }
 
-/** Why an owner may not have another row. A full table is left to the state machine. */
-export function tableRefusal(use: TableUse | undefined): string | undefined {
-  if (use === undefined) return undefined;
+function isWithinShare(
+  { bytes, ownBytes, countedBytes, usedBytes, stateBytesMax }: Growth,
+): boolean {
+  // One batch must not take all that is left.
+  const fits = bytes <= (stateBytesMax - usedBytes) / 2;
+  if (fits && countedBytes + bytes <= fairShare(usedBytes, stateBytesMax)) return true;
+  // Estimates can jump, and retries cannot be rejected, so small queues may use a margin.
+  const isSmall = ownBytes + bytes <= SMALL_FRACTION * stateBytesMax;
+  return isSmall && usedBytes + bytes <= (1 + MARGIN_FRACTION) * stateBytesMax;
+}
+
+/** A full table is left to the state machine. */
+function ownRowsRefusal(use: TableUse): string | undefined {
   const { rows, owner, own, used, capacity } = use;
   if (used >= capacity || own < fairShare(used, capacity)) return undefined;
   return `${owner} has reached its share of the shard's ${rows}: it has ${own}, and ${used} of ` +

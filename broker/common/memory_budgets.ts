@@ -41,3 +41,10 @@ export function fairShare(used: number, capacity: number): number {
   const free = Math.max(0, capacity - used);
   return SHARE_FACTOR * free * (free / capacity);
 }
+
+/** The size at which one owner reaches its {@linkcode fairShare}, if the others stay as they are. */
+export function ownerCapacity(usedByOthers: number, capacity: number): number {
+  const available = Math.max(0, capacity - usedByOthers);
+  const root = Math.sqrt(1 + 4 * SHARE_FACTOR * available / capacity);
+  return available - capacity * (root - 1) / (2 * SHARE_FACTOR);
+}

@@ -8,6 +8,8 @@
  * @module
  */
 
+import { POLICIES_MAX, Tenants } from "../../queue/mod.ts";
+import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
 import type { Logger } from "./logger.ts";
 import { type MemoryBudgets, memoryBudgets } from "./memory_budgets.ts";
@@ -38,14 +40,20 @@ export interface NodeMemoryHost {
   readonly counters: Uint32Array;
   /** The memory of the state of this thread's shards. */
   stateBytes(): number;
+  /** The part of it that is a tenant's. */
+  tenantBytes(tenants: Tenants, tenant: number): number;
   readonly log: Logger;
   /** Called when `isLow` changes. */
   changed(): void;
 }
 
+/** A thread has a counter for its whole state, and then one for each tenant. */
+const THREAD_COUNTERS = 1 + POLICIES_MAX;
+
 /** Allocates the counters in which each thread publishes the size of its state, in KiB. */
 export function stateCounters(threads: number): Uint32Array {
-  return threads === 1 ? new Uint32Array(1) : new Uint32Array(new SharedArrayBuffer(4 * threads));
+  if (threads === 1) return new Uint32Array(THREAD_COUNTERS);
+  return new Uint32Array(new SharedArrayBuffer(4 * THREAD_COUNTERS * threads));
 }
 
 export class NodeMemory {
@@ -55,6 +63,7 @@ export class NodeMemory {
   pendingBytes = 0;
   readonly #host: NodeMemoryHost;
   #stateBytes = 0;
+  #tenants = new Tenants([]);
   #isLow = false;
   #collectAtMs = -Infinity;
   /** The lowest resident size since the last collection. */
@@ -63,7 +72,7 @@ export class NodeMemory {
   constructor(host: NodeMemoryHost) {
     this.#host = host;
     this.limitBytes = host.limitBytes;
-    this.budgets = memoryBudgets(host.limitBytes, host.counters.length);
+    this.budgets = memoryBudgets(host.limitBytes, host.counters.length / THREAD_COUNTERS);
   }
 
   /** Whether the process is close to its limit, for any reason. */
@@ -76,18 +85,55 @@ export class NodeMemory {
     return this.#stateBytes;
   }
 
-  measureState(): number {
-    const { counters, thread } = this.#host;
-    const ownBytes = this.#host.stateBytes();
-    counters[thread] = Math.ceil(ownBytes / 1024);
-    const othersKiB = counters.reduce((sum, kiB, at) => at === thread ? sum : sum + kiB, 0);
-    return this.#stateBytes = ownBytes + othersKiB * 1024;
+  get tenants(): Tenants {
+    return this.#tenants;
   }
 
-  /** Called as often as the disk is checked. */
-  check(): void {
+  /** Called with the policies of this node's replica of shard 0, whenever they change. */
+  setPolicies(policies: readonly Policy[]): void {
+    this.#tenants = new Tenants(policies);
+  }
+
+  measureState(): number {
+    return this.#stateBytes = this.#sum(0, this.#host.stateBytes());
+  }
+
+  /** The memory of one of the `tenants` in all shards. */
+  measureTenant(tenant: number): number {
+    return this.#sum(1 + tenant, this.#host.tenantBytes(this.#tenants, tenant));
+  }
+
+  /** Publishes this thread's value of a counter, and adds those of the other threads. */
+  #sum(counter: number, ownBytes: number): number {
+    const { counters, thread } = this.#host;
+    const own = thread * THREAD_COUNTERS + counter;
+    counters[own] = Math.ceil(ownBytes / 1024);
+    let bytes = ownBytes;
+    for (let at = counter; at < counters.length; at += THREAD_COUNTERS) {
+      if (at !== own) bytes += counters[at]! * 1024;
+    }
+    return bytes;
+  }
+
+  /** Publishes the memory of all tenants, while leaders on other threads may need it. */
+  #publishTenants(stateBytesMax: number): void {
+    if (this.#host.counters.length === THREAD_COUNTERS) return;
+    const isNeeded = this.#stateBytes >= stateBytesMax / 4;
+    for (const tenant of this.#tenants.policies.keys()) {
+      if (isNeeded) this.measureTenant(tenant);
+      else this.#sum(1 + tenant, 0);
+    }
+  }
+
+  /**
+   * Called as often as the disk is checked.
+   *
+   * @param stateBytesMax The budget that applies to the cluster.
+   */
+  check(stateBytesMax: number): void {
     const { runtime, limitBytes, log } = this.#host;
     const stateBytes = this.measureState();
+    this.#publishTenants(stateBytesMax);
     if (limitBytes === Infinity) return;
     const residentBytes = this.#collect(runtime.memoryBytes());
     const isLow = residentBytes >= (this.#isLow ? RECOVERY_FRACTION : LOW_FRACTION) * limitBytes;

@@ -67,9 +67,7 @@ export function withMemoryShortage(
   const bytes = backpressure.batchBytes(found.partitionId, TYPICAL_BATCH_COUNT, true);
   const shortage = backpressure.memoryShortage(found.partitionId, bytes);
   if (shortage === undefined) return found;
-  const largestQueues = backpressure.largestQueues.filter(({ name }) =>
-    authorizer.canSee(caller, name)
-  );
+  const largestQueues = backpressure.culprits((name) => authorizer.canSee(caller, name));
   return { ...found, memoryShortage: { message: shortage.message, largestQueues } };
 }
 

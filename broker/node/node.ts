@@ -297,6 +297,7 @@ class Node implements RunningNode {
       ...counters,
       capacityChanged: announce,
       halted: announce,
+      policiesChanged: (policies) => threads?.setPolicies(policies),
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,
       otherThreadsBackpressure: () =>
         threads?.list().find((shard) => shard.congested)?.whenUncongested(),

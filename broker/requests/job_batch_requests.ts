@@ -26,7 +26,6 @@ import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
 import { ROW_BYTES } from "../../queue/memory/memory_costs.ts";
-import { tableRefusal } from "../cluster/backpressure.ts";
 
 /** The most batches in one page of a list. */
 const PAGE_BATCHES_MAX = 1_000;
@@ -110,7 +109,9 @@ function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
   const shortage = backpressure.diskShortage ??
     backpressure.memoryShortage(request.partitionId, ROW_BYTES.jobBatch);
   if (shortage !== undefined) return rejectShortage(link, frame, shortage);
-  const refusal = tableRefusal(shard.machine.memory.jobBatchUseOf(request.partitionId));
+  const refusal = backpressure.tableRefusal(
+    shard.machine.memory.jobBatchUseOf(request.partitionId),
+  );
   if (refusal !== undefined) return call.reject("limitReached", refusal);
   if (shard.full) return call.reject("overloaded", "Too many requests are pending");
   shard.propose(encodeCreateBatch(request, body, headers), (outcome) => {

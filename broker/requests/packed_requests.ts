@@ -310,7 +310,8 @@ function rejectWithoutCapacity(
 
 function rejectForShortage(link: ClientLink, frame: Frame, shard: Shard, shortage: Shortage): void {
   shard.counters.publishRejected(shortage.reason);
-  rejectShortage(link, frame, shortage);
+  const canSee = (name: string): boolean => shard.authorizer.canSee(link, name);
+  rejectShortage(link, frame, shard.backpressure.withCulprits(shortage, canSee));
 }
 
 /** Proposes the validated settle command in a frame. `transit` is given for an ack with messages. */

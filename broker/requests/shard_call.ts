@@ -175,7 +175,8 @@ export class ShardCall {
       ended?.();
       return this.reject("overloaded", featureLevelMessage(level, this.shard));
     }
-    const refusal = this.shard.backpressure.refusalOf(command);
+    const { backpressure, authorizer } = this.shard;
+    const refusal = backpressure.refusalOf(command, (name) => authorizer.canSee(this.link, name));
     if (refusal !== undefined) {
       ended?.();
       this.#warnOfLimit(refusal);

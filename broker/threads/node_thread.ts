@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import { clientProtocolVersion, defaultLimits, type PeerState } from "../../wire/mod.ts";
@@ -81,6 +82,8 @@ export interface ThreadHost extends
   readonly logCounters: Float64Array;
   /** Called when the state of the disk or memory must be announced. */
   capacityChanged?(): void;
+  /** Called on thread 0, because only shard 0 has the policies. */
+  policiesChanged?(policies: readonly Policy[]): void;
   /** Whether there is work outside this thread's shards. */
   isBusy?(): boolean;
   /** Resolves when other threads accept more requests; `undefined` if they already do. */
@@ -158,6 +161,13 @@ export class NodeThread {
       stateBytes: () => {
         let bytes = 0;
         for (const { machine } of this.runner.list()) bytes += machine.memory.bytes;
+        return bytes;
+      },
+      tenantBytes: (tenants, tenant) => {
+        let bytes = 0;
+        for (const { machine } of this.runner.list()) {
+          bytes += machine.memory.byTenant(tenants)!.useOf(tenant).bytes;
+        }
         return bytes;
       },
       log: eventLog,
@@ -310,10 +320,16 @@ export class NodeThread {
 
   /** Checks the free disk space and memory now and periodically. */
   watchCapacity(): void {
+    let policies: readonly Policy[] | undefined;
     const check = (): void => {
       this.disk.check();
       for (const { machine } of this.runner.list()) machine.memory.reclaim();
-      this.memory.check();
+      const current = this.runner.get(0)?.machine.catalog?.policies.list();
+      if (current !== undefined && current !== policies) {
+        this.memory.setPolicies(policies = current);
+        this.#host.policiesChanged?.(current);
+      }
+      this.memory.check(this.clusterView.capacity.smallestMemory.stateBytesMax);
     };
     check();
     this.rounds.every(DISK_CHECK_MS, check, DISK_IDLE_CHECK_MS);

@@ -221,6 +221,8 @@ class ShardThread {
       case "serve":
         this.#openShards = message.shardCount;
         return;
+      case "policies":
+        return this.#thread.memory.setPolicies(message.policies);
       case "members":
         return this.#members.follow(message.list);
       case "nodeState":

@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { NodeRuntime, ThreadPort } from "../../runtime/runtime.ts";
 import type { Frame, PeerState, ReplicaTerm, ShardStatus } from "../../wire/mod.ts";
@@ -293,6 +294,7 @@ export class ShardThreads {
   readonly #host: ThreadsHost;
   readonly #threads = new Map<number, Thread>();
   readonly #shards = new Map<number, ShardProxy>();
+  #policies: readonly Policy[] = [];
   /** Shards that are open but not started. */
   #waiting: readonly number[] = [];
   /** The peer state to replay to a new thread: connections, node states and clocks. */
@@ -361,6 +363,7 @@ export class ShardThreads {
       thread = new Thread(number, this.#runtime.startThread!(workerUrl()), this.#host);
       this.#threads.set(number, thread);
       this.#replayPeerState(thread);
+      if (this.#policies.length > 0) thread.post({ kind: "policies", policies: this.#policies });
     }
     return thread;
   }
@@ -379,6 +382,12 @@ export class ShardThreads {
       const setByMs = this.#ownMs - ownMs;
       thread.post({ kind: "clock", node, difference: shiftOffsets(difference, setByMs) });
     }
+  }
+
+  setPolicies(policies: readonly Policy[]): void {
+    if (policies.length + this.#policies.length === 0) return;
+    this.#policies = policies;
+    this.#broadcast({ kind: "policies", policies });
   }
 
   /** A shard that another thread runs. */

@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Policy } from "../../queue/format/queue_info.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { DataDirectoryMeta } from "../../storage/mod.ts";
@@ -88,6 +89,8 @@ export type MessageToShards =
   | { readonly kind: "serve"; readonly shardCount: number }
   /** The member list has changed. */
   | { readonly kind: "members"; readonly list: MemberList }
+  /** The policies of shard 0 have changed. */
+  | { readonly kind: "policies"; readonly policies: readonly Policy[] }
   /** A peer's node state. */
   | { readonly kind: "nodeState"; readonly node: NodeId; readonly nodeState: PeerState }
   /** A peer's clock offsets. */

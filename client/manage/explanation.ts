@@ -19,7 +19,7 @@ import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
-import { describeLargest } from "../../health/memory.ts";
+import { withLargestQueues } from "../../text/memory_use.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
@@ -181,8 +181,8 @@ export function explainShortages(
     const partition = partitions.find((one) => one[field]);
     if (partition === undefined) return [];
     const { message, largestQueues } = partition[field]!;
-    const sentence = `Publishes wait. ${message}. ${describeLargest(largestQueues)}`;
-    return [{ reason, sentence: sentence.trimEnd(), shard: partition.shard }];
+    const sentence = `Publishes wait. ${withLargestQueues(message, largestQueues)}.`;
+    return [{ reason, sentence, shard: partition.shard }];
   });
 }
 

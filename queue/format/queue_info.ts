@@ -90,6 +90,10 @@ export interface QueueMemory {
   readonly name: string;
   /** The estimated size. */
   readonly bytes: number;
+  /** The part of the memory for deduplication windows, if any. Consuming does not free it. */
+  readonly dedupBytes?: number;
+  /** The part of the memory for the records of completed jobs, if any. */
+  readonly resultBytes?: number;
 }
 
 /** Upper bounds for numeric queue settings. A value that means "unlimited" is above any bound. */

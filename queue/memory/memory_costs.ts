@@ -9,6 +9,7 @@ import { type QueueSettings, textSettingsBytes } from "../format/settings.ts";
 import { normalSubscription, subscriptionKey, topicTarget } from "../format/topic.ts";
 import { scheduleBytes } from "../tables/schedule_table.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
+import type { Owner } from "./tenant_ledger.ts";
 
 /** The memory of a row in the tables whose rows have about the same size. */
 export const ROW_BYTES = {
@@ -25,9 +26,9 @@ export const ROW_BYTES = {
 const BATCH_BYTES = 64;
 const MESSAGE_BYTES = 300;
 
-/** Memory that a command adds to a partition or, without one, to the definitions of queues. */
+/** Memory that a command adds to a partition, or to the definition of a queue or topic. */
 export interface MemoryCost {
-  readonly partitionId?: number;
+  readonly owner: Owner;
   readonly bytes: number;
 }
 
@@ -54,6 +55,7 @@ export function costOf(
       if (command.kind === "createQueue" && catalog?.find(command.name)) return undefined;
       const { settings } = command;
       return {
+        owner: command.name,
         bytes: ROW_BYTES.queue + settings.partitions * ROW_BYTES.idlePartition +
           textSettingsBytes(settings),
       };
@@ -64,20 +66,22 @@ export function costOf(
       const settings = { ...old, ...command.settings } as QueueSettings;
       const bytes = (settings.partitions - old.partitions) * ROW_BYTES.idlePartition +
         textSettingsBytes(settings) - textSettingsBytes(old);
-      return bytes > 0 ? { bytes } : undefined;
+      return bytes > 0 ? { owner: command.name, bytes } : undefined;
     }
-    case "createTopic":
-      return catalog?.find(topicTarget(command.topic)) ? undefined : { bytes: ROW_BYTES.queue };
+    case "createTopic": {
+      const owner = topicTarget(command.topic);
+      return catalog?.find(owner) ? undefined : { owner, bytes: ROW_BYTES.queue };
+    }
     case "subscribe": {
       const key = subscriptionKey(normalSubscription(command.subscription));
       if (catalog?.topics.subscriptions.all.has(key)) return undefined;
-      return { bytes: ROW_BYTES.subscription + 2 * key.length };
+      return { owner: command.subscription.target, bytes: ROW_BYTES.subscription + 2 * key.length };
     }
     case "addSchedule": {
       const { partitionId, id, message } = command;
       const old = schedules.find(partitionId, id);
       const bytes = scheduleBytes(message) - (old ? scheduleBytes(old.message) : 0);
-      return bytes > 0 ? { partitionId, bytes } : undefined;
+      return bytes > 0 ? { owner: partitionId, bytes } : undefined;
     }
     default:
       return undefined;

@@ -22,6 +22,10 @@ import { Counts } from "../structures/counts.ts";
 import type { Command } from "../format/commands.ts";
 import { jobBatchUseOf, type TableUse, tableUseOf } from "./table_shares.ts";
 import type { QueueMemory } from "../format/queue_info.ts";
+import { DEDUPLICATION } from "../features/deduplication.ts";
+import type { JobBudget } from "../features/job_budget.ts";
+import type { Tenants } from "../policies/tenants.ts";
+import { type Owner, TenantLedger } from "./tenant_ledger.ts";
 
 /** The tables that use memory. */
 export interface ChargedTables {
@@ -34,6 +38,7 @@ export interface ChargedTables {
   readonly catalog: Catalog | undefined;
   readonly sessions: SessionTable;
   readonly limits: MachineLimits;
+  readonly jobBudget: JobBudget;
   readonly jobBatches: { readonly usage: { readonly live: number } };
   readonly outbox: { readonly size: number };
 }
@@ -49,6 +54,7 @@ export class MemoryLedger {
   readonly #changed = new Set<number>();
   /** The partitions with many unused keys, in the order of their turns. */
   readonly #reclaimable = new Set<number>();
+  #byTenant: TenantLedger | undefined;
 
   constructor(tables: ChargedTables) {
     this.#tables = tables;
@@ -77,6 +83,8 @@ export class MemoryLedger {
    * for memory gets none. Every replica calls it periodically, between commands.
    */
   reclaim(): void {
+    // This keeps its list of changes short.
+    this.#byTenant?.chargeChanged();
     const [id] = this.#reclaimable;
     if (id === undefined) return;
     this.#reclaimable.delete(id);
@@ -103,9 +111,48 @@ export class MemoryLedger {
 
   /** The memory of a partition, with its schedules and producer windows. */
   bytesOf(partitionId: number): number {
-    const { publishers, schedules, arrivals } = this.#tables;
-    return this.#charge(partitionId) + publishers.charges.of(partitionId) +
-      schedules.charges.of(partitionId) + (arrivals.get(partitionId)?.memoryBytes ?? 0);
+    this.#charge(partitionId);
+    return this.#chargeOf(partitionId) + (this.#tables.arrivals.get(partitionId)?.memoryBytes ?? 0);
+  }
+
+  /**
+   * The charges by tenant; `undefined` if there are no tenants. The first call with these tenants
+   * visits all queues, so callers wait until a resource is half full.
+   */
+  byTenant(tenants: Tenants): TenantLedger | undefined {
+    this.#chargeChanged();
+    const wanted = tenants.policies.length === 0 ? undefined : tenants;
+    if (this.#byTenant?.tenants === wanted) return this.#byTenant;
+    const { publishers, schedules, catalog } = this.#tables;
+    const ledger = wanted && new TenantLedger(wanted, this.#tables, (id) => this.#chargeOf(id));
+    const changed = ledger && ((owner: Owner): void => ledger.changed(owner));
+    for (const charges of [this.#charges, publishers.charges, schedules.charges]) {
+      charges.observer = changed;
+      if (changed) charges.keys().forEach(changed);
+    }
+    if (catalog !== undefined) {
+      catalog.charges.observer = changed;
+      catalog.topics.subscriptions.charactersByTarget.observer = changed;
+      if (changed) catalog.list().forEach(({ name }) => changed(name));
+    }
+    return this.#byTenant = ledger;
+  }
+
+  /** The pool for custom job ids, if it is half full and the partition can add to it. */
+  crowdedCustomIds(partitionId: number): Pick<TableUse, "used" | "capacity"> | undefined {
+    const { customIdBytes: used, customIdBytesMax: capacity } = this.#tables.jobBudget;
+    if (used < capacity / 2) return undefined;
+    const recordsJobs = this.#tables.partitions.identity(partitionId)?.settings.resultTtlMs;
+    return recordsJobs ? { used, capacity } : undefined;
+  }
+
+  /** The parts of a partition's memory that consuming its messages does not free. */
+  retainedBy(partitionId: number): Required<Pick<QueueMemory, "dedupBytes" | "resultBytes">> {
+    const partition = this.#tables.partitions.findBusy(partitionId);
+    return {
+      dedupBytes: partition?.features.get(DEDUPLICATION)?.windowBytes ?? 0,
+      resultBytes: partition?.jobs?.bytes.ackedBytes ?? 0,
+    };
   }
 
   /** The memory that a client's command would add, if any. */
@@ -147,8 +194,23 @@ export class MemoryLedger {
         if (name !== undefined) byQueue.set(name, (byQueue.get(name) ?? 0) + charges.of(id));
       }
     }
-    return Array.from(byQueue, ([name, bytes]) => ({ name, bytes }))
+    const largest = Array.from(byQueue, ([name, bytes]): QueueMemory => ({ name, bytes }))
       .filter(({ bytes }) => bytes >= bytesMin).sort((a, b) => b.bytes - a.bytes).slice(0, count);
+    if (largest.length === 0) return largest;
+    const byName = new Map(largest.map((queue) => [queue.name, { ...queue }]));
+    for (const id of this.#charges.keys()) {
+      const queue = byName.get(partitions.identity(id)?.queueName ?? "");
+      if (queue === undefined) continue;
+      const { dedupBytes, resultBytes } = this.retainedBy(id);
+      if (dedupBytes > 0) queue.dedupBytes = (queue.dedupBytes ?? 0) + dedupBytes;
+      if (resultBytes > 0) queue.resultBytes = (queue.resultBytes ?? 0) + resultBytes;
+    }
+    return [...byName.values()];
+  }
+
+  #chargeOf(id: number): number {
+    const { publishers, schedules } = this.#tables;
+    return this.#charges.of(id) + publishers.charges.of(id) + schedules.charges.of(id);
   }
 
   #chargeChanged(): void {
@@ -157,12 +219,11 @@ export class MemoryLedger {
     this.#changed.clear();
   }
 
-  #charge(id: number): number {
+  #charge(id: number): void {
     const partition = this.#tables.partitions.findBusy(id);
     const bytes = partition?.memoryBytes ?? 0;
     this.#charges.add(id, bytes - this.#charges.of(id));
     if (partition !== undefined) partition.isCharged = true;
     if (partition?.unusedKeys !== undefined) this.#reclaimable.add(id);
-    return bytes;
   }
 }

@@ -8,6 +8,7 @@
 import type { Command } from "../format/commands.ts";
 import { normalSubscription, subscriptionKey } from "../format/topic.ts";
 import type { ChargedTables } from "./memory_ledger.ts";
+import type { Owner } from "./tenant_ledger.ts";
 
 /** One owner's part of a table. */
 export interface TableUse {
@@ -17,6 +18,11 @@ export interface TableUse {
   readonly own: number;
   readonly used: number;
   readonly capacity: number;
+  /** Set if the row also counts toward a tenant. */
+  readonly charged?: {
+    readonly owner: Owner;
+    readonly table: "schedules" | "subscriptions" | "jobBatches";
+  };
 }
 
 /** The table to which a command adds a row, if any. Policies limit the number of queues. */
@@ -36,7 +42,8 @@ export function tableUseOf(tables: ChargedTables, command: Command): TableUse | 
       if (schedules.find(partitionId, id) !== undefined) return undefined;
       const [own, used] = [schedules.sizeOf(partitionId), schedules.size];
       const owner = queueOf(tables, partitionId);
-      return { rows: "schedules", owner, own, used, capacity: limits.schedulesPerShard };
+      const charged = { owner: partitionId, table: "schedules" } as const;
+      return { rows: "schedules", owner, own, used, capacity: limits.schedulesPerShard, charged };
     }
     case "subscribe": {
       if (catalog === undefined) return undefined;
@@ -53,7 +60,8 @@ export function tableUseOf(tables: ChargedTables, command: Command): TableUse | 
         ? limits.subscriptions
         : Math.round(table.all.size / fraction);
       const [own, used] = [table.ofTopic(topic).size, table.all.size];
-      return { rows: "subscriptions", owner: `Topic "${topic}"`, own, used, capacity };
+      const charged = { owner: subscription.target, table: "subscriptions" } as const;
+      return { rows: "subscriptions", owner: `Topic "${topic}"`, own, used, capacity, charged };
     }
     default:
       return undefined;
@@ -69,6 +77,7 @@ export function jobBatchUseOf(tables: ChargedTables, partitionId: number): Table
     own: state === undefined ? 0 : state.batches.size - state.retainedCount,
     used: tables.jobBatches.usage.live,
     capacity: tables.limits.batches,
+    charged: { owner: partitionId, table: "jobBatches" },
   };
 }
 

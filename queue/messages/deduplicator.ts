@@ -95,8 +95,12 @@ export class Deduplicator {
   }
 
   get memoryBytes(): number {
-    return (this.#liveKeys?.memoryBytes ?? 0) + (this.#windows?.memoryBytes ?? 0) +
-      (this.#hashed?.memoryBytes ?? 0);
+    return (this.#liveKeys?.memoryBytes ?? 0) + this.windowBytes;
+  }
+
+  /** The memory that remains after the messages have ended. */
+  get windowBytes(): number {
+    return (this.#windows?.memoryBytes ?? 0) + (this.#hashed?.memoryBytes ?? 0);
   }
 
   get isEmpty(): boolean {

@@ -54,6 +54,7 @@ export class Policies {
   /** Caches `topicLimit`, which every publish to a topic needs. */
   readonly #topicLimits = new Map<string, Policy | undefined>();
   #exceedingCount = 0;
+  #list: readonly Policy[] | undefined;
 
   /** @param entries Lists the queues and topics of the catalog. */
   constructor(entries: () => Iterable<QueueInfo>) {
@@ -64,9 +65,9 @@ export class Policies {
     return this.#rows.size * POLICY_BYTES + this.#exceedingCount * EXCEEDING_BYTES;
   }
 
-  /** All policies, sorted by name. */
-  list(): Policy[] {
-    return Array.from(this.#rows.values(), ({ policy }) => policy)
+  /** All policies, sorted by name. It returns the same array until one changes. */
+  list(): readonly Policy[] {
+    return this.#list ??= Array.from(this.#rows.values(), ({ policy }) => policy)
       .sort((a, b) => a.name < b.name ? -1 : 1);
   }
 
@@ -118,6 +119,7 @@ export class Policies {
     const row = this.#rows.get(name);
     if (row === undefined) return { kind: "policy", changed: false };
     this.#rows.delete(name);
+    this.#list = undefined;
     this.#topicLimits.clear();
     this.#exceedingCount -= row.exceeding.size;
     const prefix = prefixOf(row.policy);
@@ -133,6 +135,7 @@ export class Policies {
   restore(policy: Policy): void {
     const row = this.#count(policy);
     this.#rows.set(policy.name, row);
+    this.#list = undefined;
     this.#topicLimits.clear();
     this.#exceedingCount += row.exceeding.size;
     const prefix = prefixOf(policy);
@@ -288,7 +291,8 @@ export function lowestByteLimit(policies: readonly Policy[]): Policy | undefined
     .sort((a, b) => a.limits.maxBytes! - b.limits.maxBytes!)[0];
 }
 
-function prefixOf({ pattern }: Policy): string {
+/** The part of a pattern before its first `*`. */
+export function prefixOf({ pattern }: Policy): string {
   return pattern.split("*", 1)[0]!;
 }
 

@@ -5,6 +5,8 @@
  */
 
 export class Counts<Key> {
+  /** Called for every `add`, even if it changes nothing. */
+  observer: ((key: Key) => void) | undefined;
   readonly #counts = new Map<Key, number>();
   #total = 0;
 
@@ -18,6 +20,7 @@ export class Counts<Key> {
 
   /** `change` may be negative. A key whose amount is 0 uses no memory. */
   add(key: Key, change: number): void {
+    this.observer?.(key);
     if (change === 0) return;
     const count = this.of(key) + change;
     if (count === 0) this.#counts.delete(key);

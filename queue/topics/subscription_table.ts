@@ -5,6 +5,7 @@
  */
 
 import { type Subscription, subscriptionKey } from "../format/topic.ts";
+import { Counts } from "../structures/counts.ts";
 
 /** Subscriptions by their `subscriptionKey`. */
 export type KeyedSubscriptions = ReadonlyMap<string, Subscription>;
@@ -13,10 +14,10 @@ const NONE: KeyedSubscriptions = new Map();
 
 /** Holds subscriptions in their normal form. Every map is in insertion order, which the log determines. */
 export class SubscriptionTable {
+  readonly charactersByTarget = new Counts<string>();
   readonly #all = new Map<string, Subscription>();
   readonly #byTopic = new Map<string, Map<string, Subscription>>();
   readonly #byTarget = new Map<string, Map<string, Subscription>>();
-  #characters = 0;
   /** The sorted keys of the latest listing, which its next page reuses. */
   #sorted: { readonly of: KeyedSubscriptions; readonly keys: readonly string[] } | undefined;
 
@@ -26,7 +27,7 @@ export class SubscriptionTable {
 
   /** The total length of the keys, which measures the table's memory. */
   get characters(): number {
-    return this.#characters;
+    return this.charactersByTarget.total;
   }
 
   ofTopic(topic: string): KeyedSubscriptions {
@@ -43,7 +44,7 @@ export class SubscriptionTable {
     this.#all.set(key, subscription);
     addTo(this.#byTopic, subscription.topic, key, subscription);
     addTo(this.#byTarget, subscription.target, key, subscription);
-    this.#characters += key.length;
+    this.charactersByTarget.add(subscription.target, key.length);
     this.#sorted = undefined;
     return true;
   }
@@ -55,7 +56,7 @@ export class SubscriptionTable {
     this.#all.delete(key);
     deleteFrom(this.#byTopic, subscription.topic, key);
     deleteFrom(this.#byTarget, subscription.target, key);
-    this.#characters -= key.length;
+    this.charactersByTarget.add(subscription.target, -key.length);
     this.#sorted = undefined;
     return subscription;
   }

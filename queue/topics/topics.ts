@@ -37,7 +37,6 @@ import {
 import { Router } from "../routing/router.ts";
 import type { TopicGraph } from "../routing/topic_graph.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { Policies } from "../policies/policies.ts";
 import { restoredKindProblem } from "./entry_kinds.ts";
 import { StagedSubscriptions } from "./staged_subscriptions.ts";
 import { type KeyedSubscriptions, SubscriptionTable } from "./subscription_table.ts";
@@ -47,7 +46,9 @@ export interface TopicHost {
   /** The feature level of the shard. */
   readonly level: number;
   find(name: string): QueueInfo | undefined;
-  readonly policies: Pick<Policies, "pendingBytesRejection">;
+  readonly policies: {
+    pendingBytesRejection(name: string, wanted?: number, current?: number): Reply | undefined;
+  };
   /** Adds the entry of a topic, with a task to create its partition. */
   add(name: string, settings: QueueSettings, topic: TopicSettings): Reply;
   /** Changes an entry. Partitions store none of these fields, so they get no task. */
@@ -83,7 +84,7 @@ export class Topics implements TopicGraph {
 
   get subscriptions(): Pick<
     SubscriptionTable,
-    "all" | "characters" | "ofTopic" | "ofTarget" | "list"
+    "all" | "characters" | "charactersByTarget" | "ofTopic" | "ofTarget" | "list"
   > {
     return this.#table;
   }

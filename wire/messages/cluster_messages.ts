@@ -306,7 +306,12 @@ const peer: Reader<PeerStatus> = record({
   "obstacle?": text,
 });
 
-export const queueMemory: Reader<QueueMemory> = record({ name: text, bytes: amount });
+export const queueMemory: Reader<QueueMemory> = record({
+  name: text,
+  bytes: amount,
+  "dedupBytes?": amount,
+  "resultBytes?": amount,
+});
 
 const jobMemoryPool: Reader<JobMemoryPool> = record({
   bytes: uint,

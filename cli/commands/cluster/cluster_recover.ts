@@ -18,6 +18,7 @@ import { clusterFlag, integersFlag, switchFlag, textFlag } from "../../flags/fla
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { formatNodeIds } from "../../../text/node_names.ts";
 import { skipCommand } from "../../../health/halted_shards.ts";
 import { audited } from "./offline_audit.ts";
@@ -338,10 +339,6 @@ function commandFor(own: readonly Survivor[], { texts, plan, cluster }: Recovery
     ...(members === undefined ? [] : [`--cluster ${members}`]),
     `--lost ${plan.leftOut.map(idOf)}`,
   ].join(" ");
-}
-
-function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 /** The output without `--lost`: the surviving data, the possible loss and the next steps. */

@@ -1,0 +1,199 @@
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { NodeMemory, stateCounters } from "../../broker/common/node_memory.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { memoryProblems } from "../../health/memory.ts";
+import { type Client, FlowMQError } from "../../mod.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+/** Leaves 3 MiB for the state. */
+const memoryLimitBytes = 16 << 20;
+
+/** Calls `add` until it fails, and returns the message of its error. */
+async function fill(cluster: TestCluster, add: (i: number) => Promise<unknown>): Promise<string> {
+  for (let count = 0; count < 10_000; count++) {
+    const error = await cluster.advanceDuring(add(count).then(() => undefined, (error) => error));
+    if (error === undefined) continue;
+    assert(error instanceof FlowMQError, String(error));
+    return error.message;
+  }
+  throw new Error("It never filled");
+}
+
+/** Publishes batches whose deduplication keys last for a day. */
+function deduplicated(client: Client, queue: string, count = 50): (i: number) => Promise<unknown> {
+  return (i) =>
+    client.queue(queue).publishBatch(
+      Array.from({ length: count }, (_, j) => ({
+        body: "a",
+        unique: `${count}/${i}/${j}`,
+        uniqueForMs: 86_400_000,
+        uniqueDigest: `${i}/${j}`.padStart(64, "a"),
+      })),
+      { timeoutMs: 200 },
+    );
+}
+
+/** Keeps only the deduplication keys. */
+const FORGETFUL = { maxMessages: 1, overflow: "dropOldest" } as const;
+
+async function assertUsable(cluster: TestCluster, client: Client): Promise<void> {
+  await cluster.advanceDuring(client.createQueue("bank.pay"));
+  await cluster.advanceDuring(client.topics.create("bank.events"));
+  await cluster.advanceDuring(client.topic("bank.events").subscribe("bank.pay"));
+  const batch = Array.from({ length: 300 }, (_, i) => ({ body: "a", unique: `${i}` }));
+  await cluster.advanceDuring(client.queue("bank.pay").publishBatch(batch, { timeoutMs: 1_000 }));
+}
+
+async function usedFraction(client: Client): Promise<number> {
+  const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
+  return stateBytes! / stateBytesMax!;
+}
+
+Deno.test("a tenant's deduplication keys in many queues and shards leave memory for others", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes, shards: 2 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*", maxQueues: 100 });
+  await client.policies.set("some", { pattern: "shop.1*", defaults: { leaseMs: 1_000 } });
+  const names = Array.from({ length: 12 }, (_, i) => `shop.${i}`);
+  for (const name of names) await client.createQueue(name, FORGETFUL);
+  await cluster.advance(1_000);
+  await fill(cluster, deduplicated(client, "shop.0", 500));
+  for (const name of names) {
+    assertMatch(await fill(cluster, deduplicated(client, name)), /the queues of its policy use/);
+  }
+  assert(await usedFraction(client) < 0.93);
+  await assertUsable(cluster, client);
+});
+
+Deno.test("a tenant's queues and subscriptions leave memory for those of others", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*" });
+  await client.createQueue("shop.in");
+  await client.topics.create("shop.events");
+  await cluster.advance(1_000);
+  const headers = (i: number) => ({ a: `${i}`.padEnd(3_000, "a") });
+  const subscribe = (i: number) =>
+    client.topic("shop.events").subscribe("shop.in", { headers: headers(i) });
+  assertMatch(await fill(cluster, subscribe), /their definitions use .* queues of its policy/);
+  await fill(cluster, (i) => client.createQueue(`shop.${i}`));
+  await assertUsable(cluster, client);
+  await client.deleteQueue("shop.in");
+  await client.createQueue("shop.again");
+});
+
+Deno.test("a large queue leaves room within its tenant, even after others have grown", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*" });
+  for (const name of ["shop.large", "shop.out", "bank"]) await client.createQueue(name, FORGETFUL);
+  await cluster.advance(1_000);
+  await fill(cluster, deduplicated(client, "shop.large", 500));
+  await fill(cluster, deduplicated(client, "bank"));
+  await cluster.advanceDuring(client.queue("shop.out").publish("a", { timeoutMs: 200 }));
+});
+
+Deno.test("a tenant's schedules in many queues leave rows for others", async () => {
+  await using cluster = await TestCluster.start(1, {
+    limits: { machine: { schedulesPerShard: 200 } },
+  });
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*" });
+  await cluster.advance(1_000);
+  const add = (queue: string, i: number) =>
+    client.queue(queue).schedules.ensure(`s${i}`, { cron: "@daily" });
+  for (let n = 0; n < 15; n++) {
+    await client.createQueue(`shop.${n}`);
+    assertMatch(await fill(cluster, (i) => add(`shop.${n}`, i)), /the queues of a policy have/);
+  }
+  await client.createQueue("bank");
+  for (let i = 0; i < 10; i++) await add("bank", i);
+});
+
+Deno.test("a tenant's custom job ids in many queues leave some of their pool for others", async () => {
+  await using cluster = await TestCluster.start(1, {
+    limits: { machine: { jobRecordBytes: 100_000 } },
+  });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*" });
+  await cluster.advance(1_000);
+  const add = (queue: string, i: number) =>
+    client.queue(queue).publish("a", { jobId: `job-${i}`.padEnd(100, "a"), timeoutMs: 200 });
+  for (const name of ["shop.1", "shop.2", "shop.3", "shop.4", "bank"]) {
+    await client.createQueue(name, { resultTtlMs: 60_000 });
+    if (name !== "bank") assertMatch(await fill(cluster, (i) => add(name, i)), /custom job ids/);
+  }
+  for (let i = 0; i < 5; i++) await cluster.advanceDuring(add("bank", i));
+});
+
+Deno.test("errors, the status and explain name deduplication keys, and a command that frees them", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("large", FORGETFUL);
+  await fill(cluster, deduplicated(client, "large", 500));
+  const texts = [
+    await fill(cluster, deduplicated(client, "large")),
+    memoryProblems([await client.cluster.nodeStatus()])[0]!.message,
+    (await client.explain("large")).find(({ reason }) => reason === "memoryFull")!.sentence,
+  ];
+  for (const text of texts) {
+    assertMatch(text, /Deduplication keys use .* in "large"/);
+    const command = "flowmq queue edit large --purge-deduplication && flowmq queue purge large";
+    assertEquals(text.split(command).length, 2, text);
+  }
+  await client.queue("large").purge();
+  assert(await usedFraction(client) > 0.8);
+  await client.editQueue("large", { purgeDeduplication: true });
+  await client.queue("large").purge();
+  await cluster.advance(1_000);
+  assert(await usedFraction(client) < 0.1);
+});
+
+Deno.test("an error blames the queues that fill memory, and names only visible ones", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using admin = await cluster.connect();
+  await admin.users.add("admin", ["admin"]);
+  const { token } = await admin.users.add("bank", ["manage=bank.*", "publish=bank.*"]);
+  await using bank = await cluster.connect(1, "test", { token });
+  await bank.createQueue("bank.pay");
+  await admin.createQueue("secret", FORGETFUL);
+  await fill(cluster, deduplicated(admin, "secret", 500));
+  await cluster.advance(1_000);
+  const publish = (client: Client) => fill(cluster, deduplicated(client, "bank.pay", 2_000));
+  const tags = Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`t${i}`, "a".repeat(200)]));
+  const errors = [
+    await publish(bank),
+    await fill(cluster, (i) => bank.createQueue(`bank.${i}`, { tags })),
+  ];
+  assertMatch(errors[0]!, /waits for memory that other queues have/);
+  assertMatch(errors[1]!, /more queues or subscriptions: queues use/);
+  assert(!errors.join().includes("secret"));
+  assertStringIncludes(await publish(admin), 'Largest queues: "secret"');
+});
+
+Deno.test("a tenant has one share across threads", () => {
+  const counters = stateCounters(2);
+  const policies = [{ name: "shop", pattern: "shop.*", defaults: {}, limits: {}, maxQueues: 0 }];
+  const [first, second] = [0, 1].map((thread) => {
+    const memory = new NodeMemory({
+      runtime: { clock: { monotonic: () => 0 } as Clock, memoryBytes: () => 0 },
+      limitBytes: memoryLimitBytes,
+      thread,
+      counters,
+      stateBytes: () => 1 << 20,
+      tenantBytes: () => (thread + 1) << 10,
+      log: { debug() {}, info() {}, warn() {}, error() {} },
+      changed() {},
+    });
+    memory.setPolicies(policies);
+    return memory;
+  });
+  second!.check(second!.budgets.stateBytes);
+  assertEquals([first!.measureState(), first!.measureTenant(0)], [2 << 20, 3 << 10]);
+});
