@@ -61,13 +61,13 @@ Deno.test("the client can be imported by URL, without an import map", async () =
       ackedLater: true,
     });
     const outside = [...checkout.requested].filter((path) =>
-      !/^\/(mod\.ts|client\/|wire\/|text\/|health\/(?:quorum|job_memory)\.ts|runtime\/(?!platforms\/deno_(?:node|file))|queue\/(?:format\/|ports\/reserved_tags\.ts|tables\/foreign_ids\.ts)|raft\/state\/types\.ts)/
+      !/^\/(mod\.ts|client\/|wire\/|text\/|health\/(?:quorum|corruption|transit|memory|job_memory)\.ts|runtime\/(?!platforms\/deno_(?:node|file))|queue\/(?:format\/|ports\/reserved_tags\.ts|tables\/foreign_ids\.ts)|raft\/state\/types\.ts)/
         .test(path)
     );
     assertEquals(
       outside,
       [],
-      "the client needs no part of a node but names, ids and bounds of queues",
+      "the client needs no part of a node but the names, ids, bounds and health of queues",
     );
   } finally {
     await Deno.remove(directory, { recursive: true });
