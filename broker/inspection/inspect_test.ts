@@ -27,6 +27,7 @@ function shardWith(consumers: number): Shard {
     machine,
     clients: { bindings, longPolls: waits },
     flow: { rates: () => rates },
+    repair: {},
   } as unknown as Shard;
 }
 
