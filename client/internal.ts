@@ -35,6 +35,8 @@ export { failureOf, finishedJob, jobStatus } from "./jobs/job_status.ts";
 export { cancelJob } from "./manage/cancel_job.ts";
 export { type DeadLetterLocation, deadLetterLocationVia } from "./manage/dead_letter_location.ts";
 export {
+  countDeadLetters,
+  type DeadLetterCounts,
   deleteDeadLetters,
   locateDeadLetters,
   peekDeadLetters,

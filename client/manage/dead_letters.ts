@@ -15,7 +15,13 @@ import {
   deadLetterLocation,
   inEachLocation,
 } from "./dead_letter_location.ts";
-import { asPublished, type IncomingMessage } from "./incoming.ts";
+import {
+  asPublished,
+  briefly,
+  type IncomingMessage,
+  incomingMessages,
+  type IncomingReport,
+} from "./incoming.ts";
 import {
   findMessage,
   messagePlace,
@@ -24,7 +30,7 @@ import {
 } from "./message_by_id.ts";
 import { peekBackward, type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
 import { checkNoSelection, purgeQueue } from "./purge_queue.ts";
-import { queueReport } from "./queue_report.ts";
+import { queueActivity, queueReport } from "./queue_report.ts";
 import type { LeftDeadLetter } from "./redrive_tally.ts";
 
 /**
@@ -236,12 +242,81 @@ export async function purgeDeadLetters(
   const location = await locateDeadLetters(core, queue, options);
   // Purge the current dead-letter queue first, so that dead letters that arrive there while the
   // former one is purged are kept.
-  const count = await purgeLocation(core, location, options, untilMs);
+  const count = location.only === undefined && untilMs === Infinity
+    ? await purgeWithParked(core, queue, location.queue, options)
+    : await purgeLocation(core, location, options, untilMs);
   const counts = await inEachLocation(
     location,
     async (one) => one === location ? count : await purgeLocation(core, one, options, untilMs),
   );
   return counts.reduce((sum, count) => sum + count, 0);
+}
+
+/**
+ * Purges an unshared dead-letter queue. Each purge frees the outbox for more of the dead letters that
+ * are parked in the source, so it repeats while those decrease.
+ */
+async function purgeWithParked(
+  core: ClientCore,
+  source: string,
+  deadQueue: string,
+  options: WaitOptions,
+): Promise<number> {
+  let purged = 0;
+  for (let before = Infinity;;) {
+    const parked = await countParked(core, source, deadQueue, options);
+    purged += await ifQueueExists(purgeQueue(core, deadQueue, options), 0);
+    if (parked === 0 || parked >= before) return purged;
+    before = parked;
+  }
+}
+
+/** Returns 0 for a source that is deleted, hidden or unreachable, which must not prevent a purge. */
+async function countParked(
+  core: ClientCore,
+  source: string,
+  deadQueue: string,
+  options: WaitOptions,
+): Promise<number> {
+  try {
+    const partitions = await queueActivity(core, source, briefly(core, options));
+    return partitions.reduce(
+      (sum, { parked }) => sum + (parked?.queue === deadQueue ? parked.count : 0),
+      0,
+    );
+  } catch (error) {
+    const { queueNotFound, permissionDenied, requestTimeout, unknownRequest } = ErrorCode;
+    if (hasCode(error, queueNotFound, permissionDenied, requestTimeout, unknownRequest)) return 0;
+    throw error;
+  }
+}
+
+/** The dead letters of a queue, by where they are. */
+export interface DeadLetterCounts {
+  /** Still in the source queue, waiting for outbox capacity. */
+  readonly parked: number;
+  readonly incoming: IncomingReport;
+  /** In a dead-letter queue, and not leased. */
+  readonly stored: number;
+  readonly leased: number;
+}
+
+/** Counts in the order in which dead letters move, so that none is missed. It reads the stored ones. */
+export async function countDeadLetters(
+  core: ClientCore,
+  source: string,
+  location: DeadLetterLocation,
+): Promise<DeadLetterCounts> {
+  const parked = await countParked(core, source, location.queue, {});
+  const incoming = await incomingMessages(core, location.queue, {
+    limit: 0,
+    diedIn: location.only,
+  });
+  const counts = { stored: 0, leased: 0 };
+  for await (const { state } of peekDeadLetters(core, location, {})) {
+    counts[state === "leased" ? "leased" : "stored"]++;
+  }
+  return { parked, incoming, ...counts };
 }
 
 async function purgeLocation(

@@ -175,7 +175,8 @@ async function shardIds(core: ClientCore): Promise<number[]> {
   return (await core.cluster.metadata()).shards.map(({ id }) => id);
 }
 
-function briefly(core: ClientCore, options: WaitOptions): WaitOptions {
+/** Shortens the timeout, for a request whose shard is skipped if it does not respond. */
+export function briefly(core: ClientCore, options: WaitOptions): WaitOptions {
   const timeoutMs = Math.min(options.timeoutMs ?? core.settings.requestTimeoutMs, SHARD_TIMEOUT_MS);
   return { ...waitOf(options), timeoutMs };
 }

@@ -17,6 +17,9 @@ import {
   type StartRedriveOptions,
 } from "../../../mod.ts";
 import {
+  coreOf,
+  countDeadLetters,
+  type DeadLetterCounts,
   type DeadLetterLocation,
   deadLetterLocationVia,
   hasCode,
@@ -33,10 +36,11 @@ import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { choiceFlag, integerFlag, omitUndefined, switchFlag, textFlag } from "../../flags/flags.ts";
-import { formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { bodyPreview } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
+import { shellWord } from "../../../text/shell.ts";
 import { describeRoute } from "../../../queue/routing/dead_letter_route.ts";
 
 const sourceArgument = { name: "QUEUE", help: "The source queue of the dead letters." } as const;
@@ -212,20 +216,51 @@ const queueDlqPurge = clusterCommand({
   },
 
   async answer({ positionals: [name] }, withCluster) {
-    const [purged, incoming, deadQueue] = await withCluster(async (client) => {
+    const [purged, left, location] = await withCluster(async (client) => {
       const place = await deadLetterLocationVia(client, name!);
       const count = await client.queue(name!).purgeDeadLetters();
-      const inTransit = await client.queue(place.queue).incoming({ limit: 0, diedIn: place.only });
-      if (count + inTransit.count === 0) await checkSourceQueue(client, name!, place);
-      return [count, inTransit, place.queue] as const;
+      const left = await countDeadLetters(coreOf(client), name!, place);
+      if (count + totalOf(left) === 0) await checkSourceQueue(client, name!, place);
+      return [count, left, place] as const;
     });
+    const remaining = totalOf(left);
     return {
-      json: { name, purged },
+      json: { name, purged, ...remaining > 0 && { remaining } },
       text: `purged ${formatMany(purged, "dead letter")} of queue ${name}`,
-      notes: [inTransitNote(incoming, deadQueue)],
+      notes: [
+        remaining === 0 ? undefined : remainingWarning(name!, location, left),
+        inTransitNote(left.incoming, location.queue),
+      ],
     };
   },
 });
+
+function totalOf({ parked, incoming, stored, leased }: DeadLetterCounts): number {
+  return parked + incoming.count + stored + leased;
+}
+
+function remainingWarning(
+  source: string,
+  { queue, only }: DeadLetterLocation,
+  left: DeadLetterCounts,
+): string {
+  const places: [count: number, place: string][] = [
+    [left.parked, `waiting in queue ${source}`],
+    [left.incoming.count, "in transit"],
+    [left.stored, "newly arrived"],
+    [left.leased, "leased"],
+  ];
+  const parts = places.filter(([count]) => count > 0)
+    .map(([count, place]) => `${formatCount(count)} ${place}`);
+  const purgeAll = `flowmq queue purge ${shellWord(queue)}${left.leased > 0 ? " --leased" : ""}`;
+  const alternative = only !== undefined
+    ? `. ${purgeAll} is faster, but also deletes the dead letters of other queues`
+    : left.leased > 0
+    ? `, or for leased ones: ${purgeAll}`
+    : "";
+  return `warning: ${formatMany(totalOf(left), "dead letter")} left (${parts.join(", ")}). ` +
+    `Repeat flowmq queue dlq purge ${shellWord(source)}${alternative}`;
+}
 
 /**
  * Returns a warning if a redrive target drops its oldest messages when full. A missing target is
