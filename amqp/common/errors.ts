@@ -5,6 +5,7 @@
  */
 
 import { ErrorCode, FlowMQError } from "../../client/mod.ts";
+import { inPortTerms, type PortTerms } from "../../text/policy_terms.ts";
 import { isArgumentError } from "../../wire/format/argument_errors.ts";
 import { isRetryable } from "../../wire/mod.ts";
 import { AmqpError } from "../codec/amqp_error.ts";
@@ -13,6 +14,14 @@ export { AmqpError };
 
 const UPGRADE_TEXT = "AMQP needs FlowMQ 0.4.0 or later on all nodes: see flowmq cluster status. " +
   "If a node has --hold-upgrade, run: flowmq cluster upgrade finish";
+
+const ARGUMENTS: PortTerms = {
+  maxReady: ["x-max-length"],
+  maxReadyBytes: ["x-max-length-bytes"],
+  ttlMs: ["x-message-ttl"],
+  removeUnusedMs: ["x-expires"],
+  maxDeliveries: ["x-delivery-limit", (deliveries) => deliveries - 1],
+};
 
 /** The original errors name requests and settings that an AMQP user has never seen. */
 function needsUpgrade({ code, message }: FlowMQError): boolean {
@@ -33,6 +42,8 @@ export function amqpErrorOf(error: unknown): AmqpError {
     case ErrorCode.queueNotFound:
     case ErrorCode.topicNotFound:
       return new AmqpError("NOT_FOUND", message);
+    case ErrorCode.policyViolation:
+      return new AmqpError("PRECONDITION_FAILED", inPortTerms(message, ARGUMENTS));
     case ErrorCode.permissionDenied:
       return new AmqpError("ACCESS_REFUSED", message);
     case ErrorCode.loginRequired:

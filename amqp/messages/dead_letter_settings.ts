@@ -17,7 +17,7 @@ export function deadLetterSettings(
 ): Partial<QueueSettings> {
   // No queue has the empty name.
   if (exchange === undefined || exchange === "" && routingKey === "") {
-    return { discardDeadLetters: true };
+    return { discardDeadLetters: true, deadLetterOverflow: false };
   }
   if (routingKey === OWN_ROUTING_KEY) {
     throw new AmqpError(

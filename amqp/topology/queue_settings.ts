@@ -21,7 +21,9 @@ export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueS
   const limit = (value: number, { max }: { readonly max: number }, none: number) =>
     value > max ? none : value;
   const { maxDeliveries, maxReady, maxReadyBytes, removeUnusedMs } = QUEUE_SETTINGS;
-  const overflow = text("x-overflow") ?? "drop-head";
+  const hasLength = (text("x-max-length") ?? text("x-max-length-bytes")) !== undefined;
+  // Without a length, any limit is a policy's, at which the client does not expect to lose messages.
+  const overflow = text("x-overflow") ?? (hasLength ? "drop-head" : undefined);
   return {
     tags,
     autoDelete: text("auto_delete") === "true",
@@ -33,9 +35,7 @@ export function settingsOf(tags: Tags, virtualHost: VirtualHost): Partial<QueueS
     ttlMs: text("x-message-ttl") === "0" ? 1 : number("x-message-ttl", 0),
     maxReady: limit(number("x-max-length", -1), maxReady, -1),
     maxReadyBytes: limit(number("x-max-length-bytes", -1), maxReadyBytes, -1),
-    overflow: overflow === "drop-head" && (text("x-max-length") ?? text("x-max-length-bytes"))
-      ? "dropOldest"
-      : "reject",
+    overflow: overflow === "drop-head" ? "dropOldest" : "reject",
     singleActiveConsumer: text("x-single-active-consumer") === "true",
     ...(text("x-queue-type") === "quorum" && text("x-max-priority") === undefined
       ? QUORUM_PRIORITIES
@@ -56,7 +56,7 @@ const ARGUMENTS: { readonly [Name in keyof QueueSettings]?: readonly DeclaredNam
   ttlMs: ["x-message-ttl"],
   maxReady: ["x-max-length"],
   maxReadyBytes: ["x-max-length-bytes"],
-  overflow: ["x-overflow"],
+  overflow: ["x-overflow", "x-max-length", "x-max-length-bytes"],
   discardDeadLetters: ["x-dead-letter-exchange"],
   singleActiveConsumer: ["x-single-active-consumer"],
   backoffFirstMs: [],
@@ -64,7 +64,11 @@ const ARGUMENTS: { readonly [Name in keyof QueueSettings]?: readonly DeclaredNam
 
 /** The settings that {@linkcode settingsOf} fills in although the declaration does not mention them. */
 export function impliedSettings(tags: Tags): string[] {
-  return Object.entries(ARGUMENTS)
-    .filter(([, names]) => names.every((name) => declaredArgument({ tags }, name) === undefined))
+  const isAbsent = (name: DeclaredName) => declaredArgument({ tags }, name) === undefined;
+  const implied = Object.entries(ARGUMENTS)
+    .filter(([, names]) => names.every(isAbsent))
     .map(([setting]) => setting);
+  // A dead-letter exchange gets dropped messages, but not those that a policy's limit rejects.
+  const followsOverflow = implied.includes("overflow") && !implied.includes("discardDeadLetters");
+  return followsOverflow ? [...implied, "deadLetterOverflow"] : implied;
 }

@@ -44,7 +44,11 @@ export class PoliciesModel {
       const limit = Math.min(...policies.map(({ limits }) => limits[key] ?? Infinity));
       return [setting, limit < (wanted || Infinity) ? limit : wanted];
     };
-    return Object.fromEntries(Object.entries(given).map(valueOf)) as unknown as QueueSettings;
+    const all = Object.fromEntries(Object.entries(given).map(valueOf)) as unknown as QueueSettings;
+    const rejectsAtPolicy = all.overflow === "reject" && all.maxMessages !== given.maxMessages;
+    return rejectsAtPolicy && !chosen.includes("deadLetterOverflow")
+      ? { ...all, deadLetterOverflow: false }
+      : all;
   }
 
   /** The settings of an existing queue that a repeated creation does not compare. */

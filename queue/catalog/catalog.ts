@@ -783,10 +783,10 @@ export class Catalog {
         `The cluster has reached its limit of ${this.#limits.queues} queues`,
       );
     }
-    const violation = this.policies.rejection(
-      { name, settings, ...restored },
-      this.find(name)?.settings,
-    );
+    // A backup may predate a policy, and must stay restorable. Only an admin can restore.
+    const violation = restored?.restoration === undefined
+      ? this.policies.rejection({ name, settings, ...restored }, undefined)
+      : undefined;
     if (violation !== undefined) return violation;
     const partitions = this.#allocatePartitions(0, settings.partitions, shardCount);
     if (!Array.isArray(partitions)) return partitions;

@@ -1,7 +1,7 @@
 /**
  * The policies of the catalog (`docs/design/policies.md`).
  *
- * A policy acts when a queue is created, edited or restored, and never changes an existing queue.
+ * A policy acts when a queue is created or edited, and never changes an existing queue.
  * Its counts are derived from the catalog, and kept current as entries come and go, so the cost of a
  * creation does not depend on the number of queues.
  *
@@ -47,7 +47,7 @@ interface Row {
 const NONE: readonly never[] = [];
 
 export class Policies {
-  readonly #entries: () => Iterable<QueueInfo>;
+  readonly #entries: () => Iterable<Entry>;
   readonly #rows = new Map<string, Row>();
   /** By the length and then the text of the part of a pattern before its first `*`. */
   readonly #byPrefix = new Map<number, Map<string, Set<Row>>>();
@@ -57,7 +57,7 @@ export class Policies {
   #list: readonly Policy[] | undefined;
 
   /** @param entries Lists the queues and topics of the catalog. */
-  constructor(entries: () => Iterable<QueueInfo>) {
+  constructor(entries: () => Iterable<Entry>) {
     this.#entries = entries;
   }
 
@@ -183,11 +183,17 @@ export class Policies {
       }
     }
     const wanted = { ...settings, ...pick(given, chosen) };
-    // AMQP's defaults drop messages at the client's own limits. It did not agree to that at others.
+    // AMQP's defaults suit the client's own limits. It did not agree to their effects at others.
     const isSupplied = (setting: LimitName): boolean => wanted[setting] !== given[setting];
     const isImplied = (setting: SettingName): boolean =>
       !chosen.includes(setting) && !policies.some(({ defaults }) => setting in defaults);
-    if (isImplied("overflow") && READY_LIMITS.flat().some(isSupplied)) wanted.overflow = "reject";
+    if (
+      given.deadLetterOverflow && !chosen.includes("deadLetterOverflow") &&
+      wanted.overflow === "reject" && READY_LIMITS.flat().some(isSupplied)
+    ) {
+      // The publisher retries a nacked message, so a dead letter would duplicate it.
+      wanted.deadLetterOverflow = false;
+    }
     if (isImplied("discardDeadLetters") && isSupplied("maxDeliveries")) {
       wanted.discardDeadLetters = false;
     }
@@ -212,7 +218,7 @@ export class Policies {
   /**
    * Checks an entry against all policies that cover it.
    *
-   * @param current The settings of the entry that it changes or replaces, if any. A value above a
+   * @param current The settings of the entry that it changes, if any. A value above a
    *   limit may then stay or decrease.
    */
   rejection(entry: Entry, current: QueueSettings | undefined): Reply | undefined {
@@ -296,6 +302,7 @@ export function prefixOf({ pattern }: Policy): string {
   return pattern.split("*", 1)[0]!;
 }
 
+/** `text/policy_terms.ts` parses this message. */
 function aboveLimit(
   policy: Policy,
   name: string,

@@ -121,9 +121,7 @@ Deno.test("topics, reply queues and dead-letter queues count toward maxQueues", 
   assertEquals(rig.settings("shop.failed").maxBytes, 9);
   rig.restart();
   assertEquals(rig.counts("shop"), [4, 0]);
-  for (
-    const text of [topic("shop.c"), rig.create("shop.c"), rig.stage("shop.c", { maxBytes: 1 })]
-  ) {
+  for (const text of [topic("shop.c"), rig.create("shop.c")]) {
     assertMatch(text, /^policyViolation: Policy "shop" has reached its limit of 4/);
   }
   assertEquals(rig.create("other"), "ok");
@@ -140,19 +138,18 @@ Deno.test("the policies of a queue cover its dead-letter queue", () => {
   assertEquals([rig.settings("mail.dead").maxMessages, rig.counts("mail")], [5, [1, 0]]);
 });
 
-Deno.test("a restore cannot raise a setting above a limit", () => {
+Deno.test("a restore keeps settings above a limit, and may exceed maxQueues", () => {
   const rig = new Rig();
-  rig.create("jobs", { maxMessages: 500 });
+  rig.create("jobs", { maxMessages: 50 });
   rig.completeTasks();
-  rig.set("all", "*", { limits: { maxMessages: 100 }, maxQueues: 2 });
-  assertMatch(rig.stage("copy", { maxMessages: 500 }), /^policyViolation/);
-  assertMatch(rig.stage("jobs", {}, true), /^policyViolation/);
-  assertEquals(rig.stage("copy", { maxMessages: 100 }), "ok");
-  assertEquals(rig.stage("jobs", { maxMessages: 50 }, true), "ok");
+  rig.set("all", "*", { limits: { maxMessages: 100 }, maxQueues: 1 });
+  assertEquals(rig.stage("copy", { maxMessages: 500 }), "ok");
+  assertEquals(rig.stage("jobs", {}, true), "ok");
   rig.restart();
   rig.apply({ kind: "endRestoration", restoration: "jobs", shardCount: 1 });
   rig.completeTasks();
-  assertEquals(rig.counts("all"), [2, 0]);
+  assertEquals([rig.settings("copy").maxMessages, rig.settings("jobs").maxMessages], [500, 0]);
+  assertEquals(rig.counts("all"), [2, 2]);
 });
 
 Deno.test("setting a policy is idempotent, validated and needs feature level 4", () => {

@@ -73,6 +73,8 @@ Deno.test("the recipes for RabbitMQ policies", async (t) => {
       await declare("short", "overflow: reject-publish");
       await assertRejects(() => send("short", "d"), Error, "nacked");
       assertEquals(`${(await next("short")).content}`, "b");
+      await using client = await amqp.cluster.connect();
+      assertEquals((await client.queue("short").info()).dead, 1, "the nacked one is not included");
     },
   );
 

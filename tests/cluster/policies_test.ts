@@ -1,8 +1,10 @@
 import { assertEquals, assertMatch, assertObjectMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
+import { coreOf, Restoration } from "../../client/internal.ts";
 import { REPLY_QUEUE_SETTINGS } from "../../client/request/reply_queue.ts";
 import { replyQueueOf } from "../../queue/format/reply_queue.ts";
+import { queueSettings } from "../../queue/format/settings.ts";
 import { until } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
@@ -124,7 +126,10 @@ Deno.test("an AMQP declaration gets the values of a policy, and cannot exceed it
   const connection = await amqp.connect();
   const open = async () => (await connection.createChannel()).on("error", () => {});
   const tooLong = async () => await (await open()).assertQueue("long", { maxLength: 11 });
-  assertMatch((await assertRejects(tooLong, Error)).message, /406.*Policy "all" limits maxReady/);
+  assertMatch(
+    (await assertRejects(tooLong, Error)).message,
+    /406.*Policy "all" limits x-max-length /,
+  );
   await (await open()).assertQueue("", { exclusive: true });
   const tooMany = async () => await (await open()).assertExchange("events", "topic");
   assertMatch((await assertRejects(tooMany, Error)).message, /406.*Policy "all" has reached/);
@@ -150,7 +155,12 @@ Deno.test("an SQS queue gets the values of a policy, and cannot exceed it", asyn
   for (const [action, input] of Object.entries(requests)) {
     const { status, body } = await requestJson(url, action, input);
     assertEquals([status, body["__type"]], [403, "com.amazonaws.sqs#OverLimit"]);
-    assertMatch(String(body["message"]), /Policy "all"/);
+    assertMatch(
+      String(body["message"]),
+      action === "CreateQueue"
+        ? /Policy "all" has reached/
+        : /Policy "all" limits MessageRetentionPeriod of "jobs" to 60: requested value is 61\./,
+    );
   }
   const metrics = await (await fetch(`${url}/metrics`)).text();
   assertMatch(metrics, /^flowmq_policy_queues\{policy="all"\} 1$/m);
@@ -209,16 +219,19 @@ Deno.test("an AMQP length above a policy's limit on all messages is rejected, no
   await client.policies.set("all", { pattern: "*", limits });
   const connection = await amqp.connect();
   const tooHigh = {
-    "x-max-length": "maxReady",
-    "x-max-length-bytes": "maxReadyBytes",
-    "x-message-ttl": "ttlMs",
-    "x-delivery-limit": "maxDeliveries",
+    "x-max-length": 100,
+    "x-max-length-bytes": 9_000,
+    "x-message-ttl": 9_000,
+    "x-delivery-limit": 4,
   };
-  for (const [name, setting] of Object.entries(tooHigh)) {
+  for (const [name, limit] of Object.entries(tooHigh)) {
     const channel = (await connection.createChannel()).on("error", () => {});
     const declare = () => channel.assertQueue("jobs", { arguments: { [name]: 10_000 } });
     const { message } = await assertRejects(declare, Error);
-    assertMatch(message, new RegExp(`406.*limits ${setting} of "jobs" to .*is 1000.\\. Lower it`));
+    assertMatch(
+      message,
+      new RegExp(`406.*limits ${name} of "jobs" to ${limit}: .*is 10000\\. Lower it`),
+    );
   }
   await client.createQueue("native", { maxReady: 100 });
   await client.createQueue("unlimited");
@@ -233,7 +246,7 @@ Deno.test("a limit from a policy drops no message through a default of AMQP", as
   await client.policies.set("a", { pattern: "a.*", limits: { maxBytes: 2_000, maxDeliveries: 1 } });
   await client.policies.set("b", { pattern: "b.*", defaults: { maxMessages: 2 } });
   const channel = await (await amqp.connect()).createConfirmChannel();
-  await channel.assertQueue("a.jobs", { maxLength: 50 });
+  await channel.assertQueue("a.jobs");
   let confirmed = 0;
   for (let i = 0; i < 5; i++) {
     const error = await amqp.cluster.advanceDuring(
@@ -275,4 +288,59 @@ Deno.test("maxResults needs a resultTtlMs, from the client or from a policy", as
   await assertFails(ErrorCode.settingsInvalid, () => client.editQueue("jobs", { maxResults: 5 }));
   await client.editQueue("jobs", { maxResults: 5, resultTtlMs: 1_000 });
   await client.editQueue("jobs", { resultTtlMs: 0 });
+});
+
+Deno.test("a tenant cannot use a restore to exceed its policy", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using admin = await cluster.connect();
+  await admin.users.add("admin", ["admin"]);
+  const { token } = await admin.users.add("shop", ["manage=*", "publish=*", "consume=*"]);
+  await using shop = await cluster.connect(1, "test", { token });
+  await admin.policies.set("shop", { pattern: "shop.*", limits: { maxMessages: 9 } });
+  const queue = { name: "shop.a", settings: queueSettings({}), paused: false, restoration: "r" };
+  const restore = new Restoration(coreOf(shop));
+  await assertFails(ErrorCode.permissionDenied, () => restore.restoreQueue(queue));
+  await assertFails(
+    ErrorCode.permissionDenied,
+    () => restore.stageQueue({ ...queue, replace: true }),
+  );
+  assertEquals(await admin.queues(), []);
+});
+
+Deno.test("under a policy, AMQP keeps drop-head, and dead-letters a nacked message only on request", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using client = await amqp.cluster.connect();
+  await client.policies.set("a", { pattern: "a.*", limits: { maxMessages: 2, maxBytes: 1 << 30 } });
+  const limits = { maxMessages: 2, maxDeliveries: 5 };
+  await client.policies.set("b", { pattern: "b.*", limits, defaults: { overflow: "dropOldest" } });
+  await client.policies.set("c", {
+    pattern: "c.*",
+    limits,
+    defaults: { deadLetterOverflow: true },
+  });
+  const channel = await (await amqp.connect()).createConfirmChannel();
+  await channel.assertExchange("dlx", "fanout");
+  const dlx = { "x-dead-letter-exchange": "dlx" };
+  const cases: [queue: string, args: Record<string, unknown>, nacked: number, dead: number][] = [
+    ["a.length", { ...dlx, "x-max-length": 1 }, 0, 2],
+    ["a.bytes", { ...dlx, "x-max-length-bytes": 1 << 20 }, 0, 1],
+    ["a.drop", { ...dlx, "x-overflow": "drop-head" }, 0, 1],
+    ["a.plain", dlx, 1, 0],
+    ["a.reject", { ...dlx, "x-overflow": "reject-publish" }, 1, 0],
+    ["a.both", { ...dlx, "x-overflow": "reject-publish-dlx" }, 1, 1],
+    ["b.plain", dlx, 0, 1],
+    ["c.plain", dlx, 1, 0],
+    ["c.bare", {}, 1, 0],
+  ];
+  for (const [queue, args, ...expected] of cases) {
+    await channel.assertQueue(queue, { arguments: args });
+    let nacked = 0;
+    for (let i = 0; i < 3; i++) {
+      const error = await amqp.cluster.advanceDuring(
+        new Promise((resolve) => channel.sendToQueue(queue, Buffer.from("x"), {}, resolve)),
+      );
+      if (error) nacked++;
+    }
+    assertEquals([nacked, (await client.queue(queue).info()).dead], expected, queue);
+  }
 });

@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch, assertObjectMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertNotMatch, assertObjectMatch } from "@std/assert";
 import { connect } from "../../../mod.ts";
 import { until } from "../../../tests/waiting.ts";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
@@ -51,9 +51,6 @@ Deno.test("a backup has the policies, and the dead letters that wait because of 
       );
       assertEquals((await call(["backup", path])).code, ExitCode.ok);
       assertMatch((await flowmq(["backup", "check", path])).stdout, /, 1 policy/);
-      const renamed = await call(["restore", path, "--queue", "shop.other", "--as", "shop.copy"]);
-      assertEquals(renamed.code, ExitCode.refused);
-      assertMatch(renamed.stderr.join(), /olicy "shop"/);
     });
     await withNode(async (call, server) => {
       const restored = JSON.parse((await call(["restore", path, "--json"])).stdout);
@@ -72,6 +69,35 @@ Deno.test("a backup has the policies, and the dead letters that wait because of 
       assertEquals((await client.policies.list()).length, 1);
     });
   }));
+
+Deno.test("a backup that predates a policy is restored as it was, with warnings", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      const path = `${directory}/all.backup`;
+      const restore = async (...flags: string[]): Promise<string> => {
+        const { code, stderr } = await call(["restore", path, ...flags]);
+        assertEquals(code, ExitCode.ok, stderr.join());
+        return stderr.join("\n");
+      };
+      await using client = await connect(server);
+      for (const name of ["shop.a", "shop.b"]) await client.queue(name).publish("x");
+      await call(["backup", path]);
+      for (const name of ["shop.a", "shop.b"]) await client.deleteQueue(name);
+      await call(SET);
+      const full = await restore();
+      assertMatch(full, /above the limits of policy shop: "shop\.a", "shop\.b"\./);
+      assertNotMatch(full, /--max-queues/);
+      for (const flags of [["--dry-run"], []]) {
+        const copied = await restore("--queue", "shop.a", "--as", "shop.copy", ...flags);
+        assertMatch(copied, /above the limits of policy shop: "shop\.copy"\./);
+        assertMatch(copied, /policy shop covers 3 queues and topics, above its limit of 2/);
+      }
+      const { ready, settings } = await client.queue("shop.copy").info();
+      assertEquals([ready, settings.maxBytes], [1, 0]);
+      assertObjectMatch(await client.policies.info("shop"), { queues: 3, exceeding: 3 });
+      assertNotMatch(await restore("--queue", "shop.a", "--as", "free"), /policy/);
+    })
+  ));
 
 Deno.test("the manual's example policy bounds the disk space of results and history", () =>
   withNode(async (call, server) => {

@@ -20,6 +20,7 @@ import {
   skippedWarning,
   total,
 } from "../../backup/messages_in_transit.ts";
+import { policyWarnings } from "../../backup/policy_warnings.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
 import { tokenId } from "../../../http/common/json_forms.ts";
@@ -160,9 +161,11 @@ export const restore = clusterCommand({
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
       const users = isEmpty || flags.users || usersOnly ? missing : [];
+      const currentPolicies = hasFeature(level, "policies") ? await client.policies.list() : [];
+      const hasPolicy = new Set(currentPolicies.map(({ name }) => name));
       const missingPolicies = usersOnly && !flags.policies
         ? []
-        : await policiesMissingIn(client, restorer);
+        : restorer.policies.filter(({ name }) => !hasPolicy.has(name));
       const policies = isEmpty || flags.policies ? missingPolicies : [];
       if (dryRun || usersOnly) await withFileErrors(restorer.verify());
       else {
@@ -181,7 +184,7 @@ export const restore = clusterCommand({
           },
         });
       }
-      // After the queues, because those that predate a policy may be above its limits.
+      // After the queues, so that a failed restore changes nothing.
       for (const policy of dryRun ? [] : policies) await client.policies.set(policy.name, policy);
       if (!dryRun) await restoreUsers(client, users, existing.size === 0);
       const wantsUsers = flags.users || usersOnly;
@@ -190,6 +193,7 @@ export const restore = clusterCommand({
       const userNames = users.map(({ name }) => JSON.stringify(name));
       const warnings = [
         ...replacementWarnings(effects),
+        ...policyWarnings([...currentPolicies, ...policies], all, plan.queues),
         ...isEmpty || wantsUsers ? extraTokens(currentUsers, restorer.users) : [],
       ];
       const counts = {
@@ -388,16 +392,6 @@ function queuesExistError(queues: readonly QueueInfo[]): CommandError {
 
 function progressOf({ arrived, messages }: Restorer): string {
   return `${formatCount(Math.min(arrived, messages))} of ${formatMany(messages, "message")}`;
-}
-
-async function policiesMissingIn(
-  client: Client,
-  { policies }: Restorer,
-): Promise<Restorer["policies"]> {
-  // The cluster may be too old to list policies, unless the backup has some.
-  if (policies.length === 0) return [];
-  const existing = new Set((await client.policies.list()).map(({ name }) => name));
-  return policies.filter(({ name }) => !existing.has(name));
 }
 
 /** @param isOpen The cluster has no users yet. */

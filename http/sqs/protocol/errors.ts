@@ -6,6 +6,7 @@
 
 import type { HttpRequest } from "../../common/host.ts";
 import type { Logger } from "../../../broker/mod.ts";
+import { inPortTerms, type PortTerms } from "../../../text/policy_terms.ts";
 import type { ErrorName } from "../../../wire/format/error_codes.ts";
 import { describeProblem } from "../../common/problem.ts";
 
@@ -34,6 +35,16 @@ const CODES: Readonly<Partial<Record<ErrorName, readonly [code: string, status: 
   unknownRequest: ["ServiceUnavailable", 503],
   limitReached: [THROTTLED, 400],
   policyViolation: ["OverLimit", 403],
+};
+
+const toSeconds = (ms: number): number => ms / 1_000;
+
+const ATTRIBUTES: PortTerms = {
+  ttlMs: ["MessageRetentionPeriod", toSeconds],
+  leaseMs: ["VisibilityTimeout", toSeconds],
+  delayMs: ["DelaySeconds", toSeconds],
+  receiveWaitMs: ["ReceiveMessageWaitTimeSeconds", toSeconds],
+  maxDeliveries: ["maxReceiveCount"],
 };
 
 /** An error with an SQS error code. */
@@ -90,5 +101,6 @@ export function sqsErrorOf(error: unknown, request: HttpRequest, log: Logger): S
     (status >= 500
       ? ["ServiceUnavailable", status === 500 ? 500 : 503]
       : ["InvalidParameterValue", 400]);
-  return new SqsError(code, detail, sqsStatus);
+  const message = name === "policyViolation" ? inPortTerms(detail, ATTRIBUTES) : detail;
+  return new SqsError(code, message, sqsStatus);
 }
