@@ -12,16 +12,22 @@ export interface DiskProblem {
   readonly message: string;
 }
 
-/** Names the queues that fill the disks. Leaders report them only while space is short. */
+/** Names the queues and tenants that fill the disks. Leaders report them only while space is short. */
 export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
-  const uses = statuses.flatMap(({ shards }) => shards.flatMap(({ diskUse }) => diskUse ?? []));
+  const leaders = statuses.filter(({ shards }) => shards.some(({ diskUse }) => diskUse));
+  const shards = leaders.flatMap(({ shards }) => shards);
+  const uses = shards.flatMap(({ diskUse }) => diskUse ?? []);
   if (uses.length === 0) return [];
   const isFull = uses.some(({ isAnyWaiting }) => isAnyWaiting);
   const problem = isFull
     ? "The disks are nearly full. Publishes to the largest queues wait."
     : "Queues use over three quarters of their disk space. Publishes to the largest ones will wait when it is nearly full.";
   const largest = uses.flatMap(({ largestQueues }) => largestQueues);
-  const fix = "Consume or purge them, shorten their retention, or free disk space";
-  const message = `${withLargestQueues(`${problem} ${fix}`, largest)}.`;
+  const totalBytes = Math.min(
+    ...leaders.map(({ shards }) => shards.reduce((sum, { logBytes }) => sum + logBytes, 0)),
+  );
+  const whole = { totalBytes, isComplete: !shards.some(({ hidesQueues }) => hidesQueues) };
+  const fix = "Free their space, or enlarge the disks";
+  const message = `${withLargestQueues(`${problem} ${fix}`, largest, whole)}.`;
   return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message }];
 }

@@ -38,9 +38,9 @@ export function memoryProblems(statuses: readonly NodeStatus[]): MemoryProblem[]
     ? "Publishes to the largest ones wait."
     : "Publishes to the largest ones will wait soon.";
   const largest = shards.flatMap(({ largestQueues = [] }) => largestQueues);
-  const message = `${
-    withLargestQueues(`${use} ${effect} Free their memory, or raise --memory-limit`, largest)
-  }.`;
+  const whole = { totalBytes: stateBytes!, isComplete: !shards.some((one) => one.hidesQueues) };
+  const fix = "Free their memory, or raise --memory-limit";
+  const message = `${withLargestQueues(`${use} ${effect} ${fix}`, largest, whole)}.`;
   return [{ kind: isFull ? "memoryFull" : "memoryNearlyFull", message }, ...low];
 }
 

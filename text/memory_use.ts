@@ -1,5 +1,5 @@
 /**
- * Describes which queues use memory or disk space, and how to free it.
+ * Describes which queues and tenants use memory or disk space, and how to free it.
  *
  * @module
  */
@@ -7,43 +7,139 @@
 import { shellWord } from "./shell.ts";
 import { formatBytes } from "./sizes.ts";
 
-/** The memory of a queue, or of a part of it. */
+/** The memory or disk space of a queue, or of a part of it. See `QueueMemory`. */
 interface Use {
   readonly name: string;
   readonly bytes: number;
   readonly dedupBytes?: number;
   readonly resultBytes?: number;
+  readonly resultCount?: number;
+  readonly historyBytes?: number;
+  readonly copyBytes?: number;
+  readonly tenant?: {
+    readonly policy: string;
+    readonly pattern: string;
+    readonly bytes: number;
+    readonly data: string;
+  };
 }
 
-/** How to free a queue's memory, if consuming its messages would leave most of it. */
-export function retentionAdvice(
-  { name, bytes, dedupBytes = 0, resultBytes = 0 }: Use,
-): string | undefined {
-  if (dedupBytes + resultBytes <= bytes / 2) return undefined;
-  const [quoted, word] = [JSON.stringify(name), shellWord(name)];
-  return dedupBytes >= resultBytes
-    ? `Deduplication keys use ${formatBytes(dedupBytes)} in ${quoted} until their windows end. ` +
-      "To delete them and the queue's messages now, run: " +
-      `flowmq queue edit ${word} --purge-deduplication && flowmq queue purge ${word}`
-    : `Job records use ${formatBytes(resultBytes)} in ${quoted}. To delete older ones, run: ` +
-      `flowmq queue edit ${word} --max-results 1000`;
+/** The data that consuming or purging a queue does not free. */
+const RETAINED = [
+  ["dedupBytes", "deduplication keys"],
+  ["resultBytes", "job results"],
+  ["historyBytes", "history"],
+  ["copyBytes", "waiting copies"],
+] as const;
+
+const SUMMED = [...RETAINED.map(([field]) => field), "resultCount"] as const;
+
+/** Adds up the parts of a queue, or the queues of a tenant, under the first name. */
+export function sumOfUses(parts: readonly Use[]): Use {
+  const sum: { -readonly [Field in keyof Use]: Use[Field] } = { name: parts[0]!.name, bytes: 0 };
+  for (const part of parts) {
+    sum.bytes += part.bytes;
+    for (const field of SUMMED) if (part[field]) sum[field] = (sum[field] ?? 0) + part[field];
+  }
+  return sum;
 }
 
-/** Appends the three largest queues to a message, and the advice that it lacks for the first. */
-export function withLargestQueues(message: string, parts: readonly Use[]): string {
-  const largest = Array.from(Map.groupBy(parts, ({ name }) => name), ([name, some]) => {
-    const sum = (field: Exclude<keyof Use, "name">): number =>
-      some.reduce((total, part) => total + (part[field] ?? 0), 0);
-    return {
-      name,
-      bytes: sum("bytes"),
-      dedupBytes: sum("dedupBytes"),
-      resultBytes: sum("resultBytes"),
-    };
-  }).sort((a, b) => b.bytes - a.bytes).slice(0, 3);
-  if (largest.length === 0) return message;
-  const names = largest.map(({ name, bytes }) => `${JSON.stringify(name)} (${formatBytes(bytes)})`);
-  const hasAdvice = message.includes(`flowmq queue edit ${shellWord(largest[0]!.name)} `);
-  const advice = hasAdvice ? undefined : retentionAdvice(largest[0]!);
-  return `${message}. Largest queues: ${names.join(", ")}${advice ? `. ${advice}` : ""}`;
+/** The size of the queue's tenant, or of the queue if it has none. */
+export function ownerBytes({ bytes, tenant }: Use): number {
+  return tenant?.bytes ?? bytes;
+}
+
+/** Whether an owner has enough of a resource to be blamed for its shortage. */
+export function isMajorOwner(bytes: number, totalBytes: number): boolean {
+  return bytes >= totalBytes / 10;
+}
+
+/** What most of the bytes are used for. */
+export function dataKindOf(use: Use): "messages" | typeof RETAINED[number][1] {
+  const sizes = RETAINED.map(([field]) => use[field] ?? 0);
+  if (sizes.reduce((sum, bytes) => sum + bytes) <= use.bytes / 2) return "messages";
+  return RETAINED[sizes.indexOf(Math.max(...sizes))]![1];
+}
+
+/** How to free a queue's memory or disk space, if consuming its messages would leave most of it. */
+export function retentionAdvice(use: Use): string | undefined {
+  const word = shellWord(use.name);
+  const size = (bytes = 0): string => `${formatBytes(bytes)} in ${JSON.stringify(use.name)}`;
+  const edit = `flowmq queue edit ${word}`;
+  switch (dataKindOf(use)) {
+    case "messages":
+      return undefined;
+    case "deduplication keys":
+      return `Deduplication keys use ${size(use.dedupBytes)} until their windows end. ` +
+        "To delete them and the queue's messages now, run: " +
+        `${edit} --purge-deduplication && flowmq queue purge ${word}`;
+    case "job results":
+      return `Job results use ${size(use.resultBytes)}, and a purge keeps them. To delete older ` +
+        "ones, lower --result-ttl, or run: " +
+        `${edit} --max-results ${Math.max(1, Math.floor((use.resultCount ?? 0) / 10))}`;
+    case "history":
+      return `Acked messages in the history use ${size(use.historyBytes)}, and a purge keeps ` +
+        `them. Shorten the history, or delete it with: ${edit} --history 0`;
+    case "waiting copies":
+      return `Copies that wait for other queues keep ${size(use.copyBytes)}. Consume or purge ` +
+        `their target queues. To list those, run: flowmq explain ${word}`;
+  }
+}
+
+/** What a list of the largest queues is a part of. */
+interface Whole {
+  /** The bytes of all queues. */
+  readonly totalBytes: number;
+  /** Whether the list covers all shards, and hides no queue from the user. */
+  readonly isComplete: boolean;
+}
+
+const OTHERS = "Other queues or shards use most of it. An admin can see which with: " +
+  "flowmq cluster status";
+
+/**
+ * Appends the three largest owners to a message, and the advice that it lacks for the first. It
+ * never advises deleting the data of an owner that is too small to have caused the shortage.
+ */
+export function withLargestQueues(
+  message: string,
+  parts: readonly Use[],
+  { totalBytes, isComplete }: Whole,
+): string {
+  const owners = mergeOwners(parts).filter((one) =>
+    isComplete || isMajorOwner(ownerBytes(one), totalBytes)
+  );
+  const [first] = owners;
+  const sentences = [message];
+  if (first !== undefined) {
+    sentences.push(`Largest queues: ${owners.slice(0, 3).map(describeOwner).join(", ")}`);
+  }
+  const listedBytes = owners.reduce((sum, one) => sum + ownerBytes(one), 0);
+  if (!isComplete && listedBytes < totalBytes / 2) sentences.push(OTHERS);
+  if (first !== undefined && isMajorOwner(ownerBytes(first), totalBytes)) {
+    const advice = retentionAdvice(first) ?? `Consume or purge ${JSON.stringify(first.name)}`;
+    // The error may have the same advice with a newer size.
+    if (!message.includes(advice.split(/\d/, 1)[0]!)) sentences.push(advice);
+  } else if (first !== undefined) sentences.push("None of them uses a tenth of the total");
+  return sentences.join(". ");
+}
+
+/** Combines the reports of several shards, largest owner first. */
+function mergeOwners(parts: readonly Use[]): Use[] {
+  const keyOf = ({ name, tenant }: Use): string => tenant ? `policy ${tenant.policy}` : `"${name}`;
+  return Array.from(Map.groupBy(parts, keyOf).values(), (some): Use => {
+    const largest = Array.from(Map.groupBy(some, ({ name }) => name).values(), sumOfUses)
+      .reduce((a, b) => b.bytes > a.bytes ? b : a);
+    const { tenant } = some.reduce((a, b) => ownerBytes(b) > ownerBytes(a) ? b : a);
+    const bytes = some.reduce((sum, one) => sum + ownerBytes(one), 0);
+    return tenant === undefined ? largest : { ...largest, tenant: { ...tenant, bytes } };
+  }).sort((a, b) => ownerBytes(b) - ownerBytes(a));
+}
+
+function describeOwner({ name, bytes, tenant }: Use): string {
+  const [quoted, size] = [JSON.stringify(name), formatBytes(bytes)];
+  if (tenant === undefined) return `${quoted} (${size})`;
+  return `${JSON.stringify(tenant.pattern)} of policy ${JSON.stringify(tenant.policy)} (${
+    formatBytes(tenant.bytes)
+  }, mostly ${tenant.data}; the largest is ${quoted} with ${size})`;
 }

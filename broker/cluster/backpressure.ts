@@ -23,9 +23,10 @@ import { topicNameOf } from "../../queue/format/topic.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { fairShare } from "../common/memory_budgets.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "./largest_owners.ts";
 import type { ShardHost } from "./shard_host.ts";
 import { exceedsCustomIds, type Growth, tenantExcess, tenantRowsRefusal } from "./tenant_shares.ts";
-import { retentionAdvice, withLargestQueues } from "../../text/memory_use.ts";
+import { isMajorOwner, retentionAdvice } from "../../text/memory_use.ts";
 import { formatBytes } from "../../text/sizes.ts";
 
 /** Why a request must wait. */
@@ -42,13 +43,8 @@ const PREFETCH_MIN = 16;
 const SMALL_FRACTION = 1 / 2_000;
 const MARGIN_FRACTION = 1 / 16;
 
-/** Reports name this many queues, if they use this much, or a thousandth of the budget. */
-const LARGEST_COUNT = 5;
+/** Reports name owners that use this much, or a thousandth of the budget. */
 const LARGE_BYTES = 1 << 20;
-const LARGEST_CACHE_MS = 500;
-
-/** An error does not blame a queue that has less than this fraction of the memory in use. */
-const BLAMED_FRACTION = 1 / 100;
 
 /** A result of this size takes about as much of the log as an ack without one. */
 const SMALL_RESULT_BYTES = 128;
@@ -68,13 +64,14 @@ export class Backpressure {
     this.#host = host;
   }
 
-  /** The queues that use the most memory. Cached, because finding them visits many partitions. */
+  /** The queues and tenants that use the most memory. */
   get largestQueues(): readonly QueueMemory[] {
     const atMs = this.#host.clock.monotonic();
-    if (this.#largest === undefined || atMs - this.#largest.atMs >= LARGEST_CACHE_MS) {
+    if (this.#largest === undefined || atMs - this.#largest.atMs >= RANKING_CACHE_MS) {
       const { stateBytesMax } = this.#host.capacity.smallestMemory;
       const bytesMin = Math.min(LARGE_BYTES, stateBytesMax / 1_000);
-      const queues = this.#shard.machine.memory.largestQueues(LARGEST_COUNT, bytesMin);
+      const uses = this.#shard.machine.memory.partitionUses();
+      const queues = largestOwners(uses, this.#host.memory.tenants, bytesMin);
       this.#largest = { queues, atMs };
     }
     return this.#largest.queues;
@@ -143,16 +140,18 @@ export class Backpressure {
       (ownRowsRefusal(use) ?? tenantRowsRefusal(this.#shard.machine.memory, this.#host, use));
   }
 
-  /** The largest queues that a user may see, unless they are too small to cause a shortage. */
-  culprits(canSee: (queue: string) => boolean): QueueMemory[] {
-    const bytesMin = BLAMED_FRACTION * this.#host.memory.stateBytes;
-    return this.largestQueues.filter(({ name, bytes }) => bytes >= bytesMin && canSee(name));
-  }
-
-  /** Adds the queues that use the memory to the message for a user. */
+  /** Adds the owners of the memory to the message for a user. */
   withCulprits(shortage: Shortage, canSee: (queue: string) => boolean): Shortage {
-    if (shortage.reason !== "memoryFull") return shortage;
-    return { ...shortage, message: withLargestQueues(shortage.message, this.culprits(canSee)) };
+    const { memory, capacity } = this.#host;
+    // Queues are not the cause if the process or the pool for custom job ids is full.
+    if (memory.stateBytes < capacity.smallestMemory.stateBytesMax / 2) return shortage;
+    const message = withVisibleOwners(shortage.message, {
+      largest: this.largestQueues,
+      totalBytes: memory.stateBytes,
+      tenants: memory.tenants,
+      tenantBytes: (tenant) => memory.measureTenant(tenant),
+    }, canSee);
+    return { ...shortage, message };
   }
 
   /**
@@ -261,7 +260,7 @@ export class Backpressure {
       formatBytes(stateBytesMax)
     } that node ${node} has for them`;
     const use = `${formatBytes(ownBytes)}, ${excess ? `${excess}, ` : ""}and all queues ${total}`;
-    const freeLargest = "Free memory in the largest queues (see flowmq cluster status)";
+    const freeLargest = "Free memory in the largest queues";
     if (!isPartition) {
       const problem = "There is no memory for more queues or subscriptions";
       if (ownBytes >= usedBytes / 4) {
@@ -271,14 +270,19 @@ export class Backpressure {
       return memoryFull(`${problem}: ${cause}`, freeLargest);
     }
     const subject = this.#subjectOf(owner);
-    if (ownBytes < BLAMED_FRACTION * usedBytes) {
+    const identity = this.#shard.machine.identity(owner);
+    const name = identity?.queueName ?? "";
+    const queueBytes = ownBytes * (identity?.settings.partitions ?? 1);
+    const tenant = memory.tenants.of(name);
+    const ownerBytes = tenant === undefined ? queueBytes : memory.measureTenant(tenant);
+    if (!isMajorOwner(ownerBytes, usedBytes)) {
       return memoryFull(
         `${subject} waits for memory that other queues have: it uses ${use}`,
-        freeLargest,
+        "Wait until they free some",
       );
     }
-    const name = this.#shard.machine.identity(owner)?.queueName ?? "";
     const problem = `${subject} has reached its share of memory: it uses ${use}`;
+    if (queueBytes < ownerBytes / 2) return memoryFull(problem, freeLargest);
     const advice = retentionAdvice({ name, bytes: ownBytes, ...ledger.retainedBy(owner) });
     if (advice === undefined) return memoryFull(problem, "Consume or purge the largest queues");
     return memoryFull(`${problem}. ${advice}`, "Otherwise wait");

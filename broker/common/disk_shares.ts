@@ -1,16 +1,19 @@
 /**
- * Divides the disk between partitions. `docs/design/full-disks.md` has the reasons.
+ * Divides the disk between tenants and partitions. `docs/design/full-disks.md` has the reasons.
  *
  * @module
  */
 
-import { fairShare } from "./memory_budgets.ts";
+import { fairShare, ownerCapacity } from "./memory_budgets.ts";
 
-/** A partition may keep this much until the disks are low. */
+/** A tenant, or a partition without one, may keep this much until the disks are low. */
 export const SMALL_DISK_BYTES: number = 1 << 20;
 
 /** A disk is far larger than a memory budget, so one partition may use 97% of it instead of 91%. */
 const SHARE_FACTOR = 8;
+
+/** The overshoot depends on the write rate, so a larger reserve needs no larger second one. */
+const SECOND_RESERVE_BYTES_MAX = 64 << 20;
 
 export interface DiskUse {
   /** How much can be written before the disk is low. */
@@ -23,7 +26,32 @@ export interface DiskUse {
 /** The most that one partition may keep on disk. */
 export function diskShare(use: DiskUse): number {
   const share = SHARE_FACTOR * fairShare(use.logBytes, use.logBytes + sharedRoom(use));
-  return Math.max(SMALL_DISK_BYTES, Math.floor(share));
+  return Math.max(smallestShare(use), Math.floor(share));
+}
+
+/**
+ * What any owner may keep: half of what is left of the second reserve. One that has overshot its
+ * share thus does not stop those of moderate size.
+ */
+export function smallestShare(use: DiskUse): number {
+  return Math.max(SMALL_DISK_BYTES, Math.floor((use.roomBytes - sharedRoom(use)) / 2));
+}
+
+/**
+ * What a tenant may keep as one owner, and the part of that for one of its partitions.
+ *
+ * @param shares 2 for transfers and results, which may fill twice the share.
+ */
+export function tenantDiskShare(
+  use: DiskUse,
+  tenantBytes: number,
+  shares: number,
+): { readonly capacityBytes: number; readonly shareBytes: number } {
+  const factor = shares * SHARE_FACTOR;
+  const ofOthers = Math.max(0, use.logBytes - tenantBytes);
+  const capacity = ownerCapacity(ofOthers, use.logBytes + sharedRoom(use), factor);
+  const capacityBytes = Math.max(shares * smallestShare(use), Math.floor(capacity));
+  return { capacityBytes, shareBytes: factor * fairShare(tenantBytes, capacityBytes) };
 }
 
 /** Whether the logs have three quarters of their space, so that partitions must be measured. */
@@ -31,12 +59,12 @@ export function isDiskFilling(use: DiskUse): boolean {
   return use.logBytes > Math.max(SMALL_DISK_BYTES, 3 * sharedRoom(use));
 }
 
-/** Whether a partition may reach its share soon: the share is less than four times the logs. */
+/** Whether a partition may reach its share soon. A tenant's only queue does with 6% free. */
 export function isDiskTight(use: DiskUse): boolean {
-  return use.logBytes > Math.max(SMALL_DISK_BYTES, 16 * sharedRoom(use));
+  return use.logBytes > Math.max(SMALL_DISK_BYTES, 12 * sharedRoom(use));
 }
 
 /** Large partitions can overshoot between two checks, so a second reserve is left to small ones. */
 function sharedRoom({ roomBytes, reserveBytes }: DiskUse): number {
-  return Math.max(0, roomBytes - reserveBytes);
+  return Math.max(0, roomBytes - Math.min(reserveBytes, SECOND_RESERVE_BYTES_MAX));
 }

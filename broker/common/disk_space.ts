@@ -52,11 +52,6 @@ const WRITE_FAILURE_MS = 5 * DISK_CHECK_MS;
 /** While the disk fills, peers are notified when the free space has changed by this fraction. */
 const ANNOUNCE_FRACTION = 1 / 32;
 
-/** Allocates the counters in which each thread publishes the size of its logs. */
-export function logCounters(threads: number): Float64Array {
-  return threads === 1 ? new Float64Array(1) : new Float64Array(new SharedArrayBuffer(8 * threads));
-}
-
 export interface DiskSpaceHost {
   readonly files: FileSystem;
   /** The data directory. */
@@ -66,6 +61,8 @@ export interface DiskSpaceHost {
   unwrittenBytes(): number;
   /** The size of the logs of all shards, on all threads. */
   logBytes(): number;
+  /** What a tenant keeps in them, as far as it has been measured. */
+  tenantBytes(tenant: number): number;
   readonly clock: Clock;
   readonly log: Logger;
   /** Called when `isLow` changes. */
@@ -112,6 +109,11 @@ export class DiskSpace {
   /** The size of the node's logs at the last check. */
   get logBytes(): number {
     return this.#logBytes;
+  }
+
+  /** What a tenant keeps in the logs of all shards; 0 while there is plenty of space. */
+  measureTenant(tenant: number): number {
+    return this.#host.tenantBytes(tenant);
   }
 
   get reserveBytes(): number {

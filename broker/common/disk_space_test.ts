@@ -18,6 +18,7 @@ function watch(freeBytes: number) {
     path: "data",
     reserveBytes: 1_000,
     unwrittenBytes: () => 400,
+    tenantBytes: () => 0,
     logBytes: () => 0,
     roomChanged: () => {},
     clock,

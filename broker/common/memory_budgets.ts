@@ -42,9 +42,13 @@ export function fairShare(used: number, capacity: number): number {
   return SHARE_FACTOR * free * (free / capacity);
 }
 
-/** The size at which one owner reaches its {@linkcode fairShare}, if the others stay as they are. */
-export function ownerCapacity(usedByOthers: number, capacity: number): number {
+/**
+ * The size at which one owner reaches `shares` times its {@linkcode fairShare}, if the others stay
+ * as they are.
+ */
+export function ownerCapacity(usedByOthers: number, capacity: number, shares = 1): number {
   const available = Math.max(0, capacity - usedByOthers);
-  const root = Math.sqrt(1 + 4 * SHARE_FACTOR * available / capacity);
-  return available - capacity * (root - 1) / (2 * SHARE_FACTOR);
+  const factor = shares * SHARE_FACTOR;
+  const root = Math.sqrt(1 + 4 * factor * available / capacity);
+  return available - capacity * (root - 1) / (2 * factor);
 }

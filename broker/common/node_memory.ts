@@ -8,11 +8,12 @@
  * @module
  */
 
-import { POLICIES_MAX, Tenants } from "../../queue/mod.ts";
+import { Tenants } from "../../queue/mod.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
 import type { Logger } from "./logger.ts";
 import { type MemoryBudgets, memoryBudgets } from "./memory_budgets.ts";
+import { sumOverThreads, threadCountOf } from "./thread_counters.ts";
 
 /** From this fraction of the limit on, the node collects garbage. */
 const COLLECT_FRACTION = 0.75;
@@ -36,8 +37,8 @@ export interface NodeMemoryHost {
   readonly limitBytes: number;
   /** The number of this thread. */
   readonly thread: number;
-  /** From {@linkcode stateCounters}, shared by all threads. */
-  readonly counters: Uint32Array;
+  /** From `threadCounters`, shared by all threads. */
+  readonly counters: Float64Array;
   /** The memory of the state of this thread's shards. */
   stateBytes(): number;
   /** The part of it that is a tenant's. */
@@ -45,15 +46,6 @@ export interface NodeMemoryHost {
   readonly log: Logger;
   /** Called when `isLow` changes. */
   changed(): void;
-}
-
-/** A thread has a counter for its whole state, and then one for each tenant. */
-const THREAD_COUNTERS = 1 + POLICIES_MAX;
-
-/** Allocates the counters in which each thread publishes the size of its state, in KiB. */
-export function stateCounters(threads: number): Uint32Array {
-  if (threads === 1) return new Uint32Array(THREAD_COUNTERS);
-  return new Uint32Array(new SharedArrayBuffer(4 * THREAD_COUNTERS * threads));
 }
 
 export class NodeMemory {
@@ -72,7 +64,7 @@ export class NodeMemory {
   constructor(host: NodeMemoryHost) {
     this.#host = host;
     this.limitBytes = host.limitBytes;
-    this.budgets = memoryBudgets(host.limitBytes, host.counters.length / THREAD_COUNTERS);
+    this.budgets = memoryBudgets(host.limitBytes, threadCountOf(host.counters));
   }
 
   /** Whether the process is close to its limit, for any reason. */
@@ -95,33 +87,24 @@ export class NodeMemory {
   }
 
   measureState(): number {
-    return this.#stateBytes = this.#sum(0, this.#host.stateBytes());
+    const { counters, thread } = this.#host;
+    return this.#stateBytes = sumOverThreads(counters, thread, this.#host.stateBytes());
   }
 
   /** The memory of one of the `tenants` in all shards. */
   measureTenant(tenant: number): number {
-    return this.#sum(1 + tenant, this.#host.tenantBytes(this.#tenants, tenant));
-  }
-
-  /** Publishes this thread's value of a counter, and adds those of the other threads. */
-  #sum(counter: number, ownBytes: number): number {
     const { counters, thread } = this.#host;
-    const own = thread * THREAD_COUNTERS + counter;
-    counters[own] = Math.ceil(ownBytes / 1024);
-    let bytes = ownBytes;
-    for (let at = counter; at < counters.length; at += THREAD_COUNTERS) {
-      if (at !== own) bytes += counters[at]! * 1024;
-    }
-    return bytes;
+    return sumOverThreads(counters, thread, this.#host.tenantBytes(this.#tenants, tenant), tenant);
   }
 
   /** Publishes the memory of all tenants, while leaders on other threads may need it. */
   #publishTenants(stateBytesMax: number): void {
-    if (this.#host.counters.length === THREAD_COUNTERS) return;
+    const { counters, thread } = this.#host;
+    if (threadCountOf(counters) === 1) return;
     const isNeeded = this.#stateBytes >= stateBytesMax / 4;
     for (const tenant of this.#tenants.policies.keys()) {
       if (isNeeded) this.measureTenant(tenant);
-      else this.#sum(1 + tenant, 0);
+      else sumOverThreads(counters, thread, 0, tenant);
     }
   }
 

@@ -67,8 +67,11 @@ export function withMemoryShortage(
   const bytes = backpressure.batchBytes(found.partitionId, TYPICAL_BATCH_COUNT, true);
   const shortage = backpressure.memoryShortage(found.partitionId, bytes);
   if (shortage === undefined) return found;
-  const largestQueues = backpressure.culprits((name) => authorizer.canSee(caller, name));
-  return { ...found, memoryShortage: { message: shortage.message, largestQueues } };
+  const { message } = backpressure.withCulprits(
+    shortage,
+    (name) => authorizer.canSee(caller, name),
+  );
+  return { ...found, memoryShortage: { message } };
 }
 
 /** Adds why publishes to a partition wait for disk space, if they do. */
@@ -79,10 +82,8 @@ export function withDiskShortage(
 ): PartitionInspection {
   const shortage = backpressure.diskShortage ?? diskShares.shortage(found.partitionId);
   if (shortage === undefined) return found;
-  const largestQueues = diskShares.largestQueues.filter(({ name }) =>
-    authorizer.canSee(caller, name)
-  );
-  return { ...found, diskShortage: { message: shortage.message, largestQueues } };
+  const { message } = diskShares.withCulprits(shortage, (name) => authorizer.canSee(caller, name));
+  return { ...found, diskShortage: { message } };
 }
 
 /** Adds the shard's memory for job records to the first partition that depends on it. */

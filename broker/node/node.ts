@@ -50,8 +50,7 @@ import type { MeasureRequest } from "../shard/shard_measures.ts";
 import { NodeThread, type ThreadMeasures } from "../threads/node_thread.ts";
 import { ShardThreads } from "../threads/shard_threads.ts";
 import { betweenThreads } from "../threads/thread_connection.ts";
-import { stateCounters } from "../common/node_memory.ts";
-import { logCounters } from "../common/disk_space.ts";
+import { threadCounters } from "../common/thread_counters.ts";
 
 /** How often the node sends its clock reading to its peers. */
 const CLOCK_ANNOUNCE_MS = 10_000;
@@ -242,8 +241,8 @@ class Node implements RunningNode {
       this.#nodeRelays.outgoing.leaderMoved(shard, leader);
     };
     const counters = {
-      stateCounters: stateCounters(config.threads ?? 1),
-      logCounters: logCounters(config.threads ?? 1),
+      stateCounters: threadCounters(config.threads ?? 1),
+      logCounters: threadCounters(config.threads ?? 1),
     };
     if ((config.threads ?? 1) > 1) {
       const { shards = identity.firstShards } = directory.meta;

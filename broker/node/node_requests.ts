@@ -121,6 +121,8 @@ export class NodeRequests {
       ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
       ...shard.corruptData &&
         { corruptData: shard.corruptData.filter(({ queue }) => canSee(queue)) },
+      ...[...shard.largestQueues ?? [], ...shard.diskUse?.largestQueues ?? []]
+        .some(({ name }) => !canSee(name)) && { hidesQueues: true },
       ...shard.largestQueues &&
         { largestQueues: shard.largestQueues.filter(({ name }) => canSee(name)) },
       ...shard.diskUse && {

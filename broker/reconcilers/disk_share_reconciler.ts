@@ -1,19 +1,31 @@
 /**
- * Gives each partition a share of the disk, so that the largest ones wait before the disks are low
- * and all must wait (`docs/design/full-disks.md`).
+ * Gives each tenant and partition a share of the disk, so that the largest ones wait before the
+ * disks are low and all must wait (`docs/design/full-disks.md`).
  *
- * The state machine does not know the sizes of log entries. The leader measures what each partition
- * keeps, in the background, and adds what it has stored since. With plenty of space it does nothing.
+ * The state machine does not know the sizes of log entries. Each replica measures what its
+ * partitions keep, in the background, and the leader adds what they have stored since. Followers
+ * measure too, because a leader needs a tenant's size in all shards. With plenty of space it does
+ * nothing.
  *
  * @module
  */
 
 import { topicNameOf } from "../../queue/format/topic.ts";
-import type { QueueMemory } from "../../queue/mod.ts";
+import type { QueueMemory, Tenants } from "../../queue/mod.ts";
+import { isMajorOwner, retentionAdvice } from "../../text/memory_use.ts";
 import { formatBytes } from "../../text/sizes.ts";
 import type { Shortage } from "../cluster/backpressure.ts";
+import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
-import { diskShare, isDiskFilling, SMALL_DISK_BYTES } from "../common/disk_shares.ts";
+import {
+  diskShare,
+  type DiskUse,
+  isDiskFilling,
+  isDiskTight,
+  SMALL_DISK_BYTES,
+  smallestShare,
+  tenantDiskShare,
+} from "../common/disk_shares.ts";
 import { Slices } from "../common/slices.ts";
 import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
 import { Reconciler } from "./reconciler.ts";
@@ -27,52 +39,74 @@ const PAUSES: Record<Round, { readonly factor: number; readonly msMin: number }>
   all: { factor: 100, msMin: 2_000 },
 };
 
-const LARGEST_COUNT = 5;
-
-interface Measurement {
-  readonly bytes: number;
-  /** The partition's `bytesPublished`, and the size of its results, at that time. */
+interface Counters {
   readonly bytesPublished: number;
   readonly resultBytes: number;
+}
+
+/** What a partition kept when it had these counters. */
+interface Measurement extends Counters {
+  readonly bytes: number;
+  readonly name: string;
+}
+
+/** The most that a partition may keep, and what its tenant keeps if that is the reason. */
+interface Limit {
+  readonly shareBytes: number;
+  readonly tenant?: { readonly bytes: number; readonly capacityBytes: number };
+}
+
+interface Report {
+  /** The queues and tenants that keep the most on disk, largest first. */
+  readonly largestQueues: readonly QueueMemory[];
+  /** Whether any partition had reached its share when it was last measured. */
+  readonly isAnyWaiting: boolean;
 }
 
 export class DiskShareReconciler extends Reconciler<Round> {
   protected override readonly failureMessage = "Failed to measure disk usage; retrying";
   /** By partition. */
   readonly #measurements = new Map<number, Measurement>();
+  /** The sums of the measurements, by index in `#tenants`. */
+  readonly #byTenant = new Map<number, { bytes: number; partitions: number }>();
+  #tenants: Tenants | undefined;
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
   readonly #nextAtMs: Record<Round, number> = { large: 0, all: 0 };
+  /** The applied index at the start of the last `all` round. */
+  #measuredIndex = 0;
   #updateAtMs = 0;
   #isFilling = false;
-  /** `Infinity` while no partition can have reached it. */
-  #shareBytes = Infinity;
+  /** `undefined` while no partition can have reached its share. */
+  #use: DiskUse | undefined;
+  #report: { readonly value: Report; readonly atMs: number } | undefined;
 
-  override setLeading(leading: boolean): void {
-    this.#reset();
-    super.setLeading(leading);
+  protected override get isActive(): boolean {
+    return !this.shard.isClosed;
   }
 
-  /** The queues that keep the most on disk, largest first. Empty while there is plenty of space. */
-  get largestQueues(): QueueMemory[] {
-    const byName = new Map<string, number>();
-    for (const [id, { bytes }] of this.#measurements) {
-      const name = this.shard.machine.identity(id)?.queueName;
-      if (name !== undefined) byName.set(name, (byName.get(name) ?? 0) + bytes);
+  /** `undefined` while there is plenty of space, or no owner is large. */
+  get report(): Report | undefined {
+    if (!this.#isFilling) return undefined;
+    const atMs = this.host.clock.monotonic();
+    if (this.#report === undefined || atMs - this.#report.atMs >= RANKING_CACHE_MS) {
+      const uses = Array.from(this.#measurements, ([id, last]) => this.#describe(id, last));
+      const largestQueues = largestOwners(uses, this.host.memory.tenants, SMALL_DISK_BYTES);
+      const isAnyWaiting = this.#use !== undefined &&
+        uses.some(({ name, bytes }) => bytes > 0 && bytes >= this.#limit(name, 0, 1).shareBytes);
+      this.#report = { value: { largestQueues, isAnyWaiting }, atMs };
     }
-    return Array.from(byName, ([name, bytes]) => ({ name, bytes }))
-      .filter(({ bytes }) => bytes >= SMALL_DISK_BYTES)
-      .sort((a, b) => b.bytes - a.bytes).slice(0, LARGEST_COUNT);
+    return this.#report.value.largestQueues.length > 0 ? this.#report.value : undefined;
   }
 
-  /** Whether any partition had reached its share when it was last measured. */
-  get isAnyWaiting(): boolean {
-    return this.#measurements.values().some(({ bytes }) => bytes >= this.#shareBytes);
+  /** What a tenant keeps in this shard. */
+  bytesOfTenant(tenant: number): number {
+    return this.#sums().get(tenant)?.bytes ?? 0;
   }
 
   /** Set if a partition has reached its share, so that its publishers must wait. */
-  shortage(partitionId: number): Shortage | undefined {
-    return this.#shareBytes === Infinity ? undefined : this.#shortage(partitionId, 1);
+  shortage(partitionId: number, addedBytes = 0): Shortage | undefined {
+    return this.#use && this.#shortage(partitionId, addedBytes, 1);
   }
 
   /**
@@ -80,7 +114,21 @@ export class DiskShareReconciler extends Reconciler<Round> {
    * first, and the backlog can drain.
    */
   drainShortage(partitionId: number): Shortage | undefined {
-    return this.#shareBytes === Infinity ? undefined : this.#shortage(partitionId, 2);
+    return this.#use && this.#shortage(partitionId, 0, 2);
+  }
+
+  /** Adds the owners of the disk space to the message for a user. */
+  withCulprits(shortage: Shortage, canSee: (queue: string) => boolean): Shortage {
+    const { disk, memory: { tenants } } = this.host;
+    // Other programs have filled the disk.
+    if (!this.#isFilling) return shortage;
+    const message = withVisibleOwners(shortage.message, {
+      largest: this.report?.largestQueues ?? [],
+      totalBytes: disk.logBytes,
+      tenants,
+      tenantBytes: (tenant) => disk.measureTenant(tenant),
+    }, canSee);
+    return { ...shortage, message };
   }
 
   protected override tasks(): Iterable<Round> {
@@ -90,25 +138,31 @@ export class DiskShareReconciler extends Reconciler<Round> {
       this.#updateAtMs = nowMs + DISK_CHECK_MS / 2;
     }
     if (!this.#isFilling) return [];
+    // A purge may be the last turn before the node becomes idle, and reports must show it.
+    const waitMs = this.#nextAtMs.all - nowMs;
+    if (this.leading && waitMs > 0 && this.#measuredIndex !== this.shard.machine.appliedIndex) {
+      this.checkIn(Math.ceil(waitMs));
+    }
     const rounds: Round[] = this.#due.size > 0 ? ["large", "all"] : ["all"];
     return rounds.filter((round) => nowMs >= this.#nextAtMs[round]);
   }
 
-  protected override async execute(round: Round, term: AbortSignal): Promise<void> {
+  protected override async execute(round: Round): Promise<void> {
     const { clock } = this.host;
     const startMs = clock.monotonic();
+    if (round === "all") this.#measuredIndex = this.shard.machine.appliedIndex;
     const ids = round === "large"
       ? [...this.#due]
       : new Set([...this.shard.machine.partitionsInLog(), ...this.#measurements.keys()]);
     const slices = new Slices(clock);
     for (const id of ids) {
       const measurement = await this.#measure(id, slices);
-      if (term.aborted || !this.#isFilling) return;
+      if (!this.isActive || !this.#isFilling) return;
       this.#due.delete(id);
-      if (measurement === undefined) this.#measurements.delete(id);
-      else this.#measurements.set(id, measurement);
+      this.#record(id, measurement);
       await slices.step();
     }
+    if (round === "all") this.#report = undefined;
     const { factor, msMin } = PAUSES[round];
     this.#nextAtMs[round] = startMs + Math.max(msMin, factor * (clock.monotonic() - startMs));
   }
@@ -117,24 +171,49 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const { capacity, disk, nodeId } = this.host;
     const roomBytes = capacity.majorityRoom(this.shard.configuration, nodeId, disk.writableBytes);
     const use = { roomBytes, logBytes: disk.logBytes, reserveBytes: disk.reserveBytes };
-    if (!isDiskFilling(use)) return this.#reset();
-    this.#isFilling = true;
-    const shareBytes = diskShare(use);
-    this.#shareBytes = shareBytes > use.logBytes ? Infinity : shareBytes;
+    this.#use = isDiskTight(use) ? use : undefined;
+    const wasFilling = this.#isFilling;
+    this.#isFilling = isDiskFilling(use);
+    if (this.#isFilling || !wasFilling) return;
+    this.#nextAtMs.all = 0;
+    this.#report = undefined;
+    this.#measurements.clear();
+    this.#byTenant.clear();
+    this.#due.clear();
   }
 
-  #reset(): void {
-    this.#isFilling = false;
-    this.#shareBytes = Infinity;
-    this.#nextAtMs.all = this.#updateAtMs = 0;
-    this.#measurements.clear();
-    this.#due.clear();
+  /** The sums by tenant, for the current policies. */
+  #sums(): ReadonlyMap<number, { readonly bytes: number; readonly partitions: number }> {
+    const { tenants } = this.host.memory;
+    if (tenants !== this.#tenants) {
+      this.#tenants = tenants;
+      this.#byTenant.clear();
+      for (const measurement of this.#measurements.values()) this.#count(measurement, 1);
+    }
+    return this.#byTenant;
+  }
+
+  #record(id: number, measurement: Measurement | undefined): void {
+    this.#count(this.#measurements.get(id), -1);
+    this.#count(measurement, 1);
+    if (measurement === undefined) this.#measurements.delete(id);
+    else this.#measurements.set(id, measurement);
+  }
+
+  #count(measurement: Measurement | undefined, sign: 1 | -1): void {
+    if (measurement === undefined || measurement.bytes === 0) return;
+    const tenant = this.#tenants?.of(measurement.name);
+    if (tenant === undefined) return;
+    const { bytes = 0, partitions = 0 } = this.#byTenant.get(tenant) ?? {};
+    const sum = { bytes: bytes + sign * measurement.bytes, partitions: partitions + sign };
+    this.#byTenant.set(tenant, sum);
   }
 
   /** `undefined` if the partition is not in this shard, or is frozen for a move. */
   #countersOf(id: number): Omit<Measurement, "bytes"> | undefined {
     const partition = this.shard.machine.partition(id);
     return partition && {
+      name: partition.identity.queueName,
       bytesPublished: partition.stats().bytesPublished,
       resultBytes: partition.results?.storedBytes ?? 0,
     };
@@ -145,29 +224,91 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (counters === undefined) return undefined;
     const { machine, store: { segments } } = this.shard;
     const live = await gatherLiveSet(machine.partition(id)!.capture(), slices);
-    return { ...counters, bytes: Math.round(await liveBytesIn(segments, live, slices)) };
+    const bytes = Math.round(await liveBytesIn(segments, live, slices));
+    // The estimate assumes entries of equal size, but acks with results are far larger than others.
+    return { ...counters, bytes: Math.max(bytes, counters.resultBytes) };
   }
 
-  #shortage(id: number, shares: number): Shortage | undefined {
+  /**
+   * Divides a measurement by the kind of data. The size of the results is known, and the rest is
+   * divided by message counts. Without any such data, a purge has made the measurement stale.
+   */
+  #describe(id: number, { name, bytes, resultBytes: measuredResults }: Measurement): QueueMemory {
+    const partition = this.shard.machine.partition(id);
+    if (partition?.firstEntryIndex === undefined) return { name, bytes: 0 };
+    const { ready, leased, delayed } = partition.stats();
+    const acked = partition.history?.replayable ?? 0;
+    const copies = partition.longestCopyBacklog;
+    const count = ready + leased + delayed + acked + copies;
+    const restBytes = count === 0 ? 0 : Math.max(0, bytes - measuredResults);
+    const resultBytes = partition.results?.storedBytes ?? 0;
+    return {
+      name,
+      bytes: restBytes + resultBytes,
+      resultBytes,
+      resultCount: partition.results?.recordCount ?? 0,
+      historyBytes: Math.floor(restBytes * acked / (count || 1)),
+      copyBytes: Math.floor(restBytes * copies / (count || 1)),
+    };
+  }
+
+  #limit(name: string, addedBytes: number, shares: number): Limit {
+    const { disk, memory } = this.host;
+    const own = { shareBytes: shares * diskShare(this.#use!) };
+    const tenant = memory.tenants.of(name);
+    if (tenant === undefined) return own;
+    const bytes = disk.measureTenant(tenant);
+    if (bytes < shares * smallestShare(this.#use!)) return own;
+    const { capacityBytes, shareBytes: part } = tenantDiskShare(this.#use!, bytes, shares);
+    // Its small partitions divide what one owner may always keep, so that a pipeline can drain.
+    const partitions = (1 + (this.#sums().get(tenant)?.partitions ?? 0)) * this.host.shardCount();
+    const shareBytes = Math.max(0, part, shares * SMALL_DISK_BYTES / partitions - addedBytes);
+    return shareBytes < own.shareBytes ? { shareBytes, tenant: { bytes, capacityBytes } } : own;
+  }
+
+  #shortage(id: number, addedBytes: number, shares: number): Shortage | undefined {
     const now = this.#countersOf(id);
     if (now === undefined) return undefined;
-    let last = this.#measurements.get(id);
-    if (last === undefined) {
-      this.#measurements.set(id, last = { ...now, bytes: 0 });
-      this.#due.add(id);
-    }
-    const bytes = last.bytes + now.bytesPublished - last.bytesPublished +
+    const last = this.#measurements.get(id);
+    const bytes = last === undefined ? 0 : last.bytes + now.bytesPublished - last.bytesPublished +
       Math.max(0, now.resultBytes - last.resultBytes);
+    const measurement = { ...now, bytes };
+    this.#record(id, measurement);
+    const { shareBytes, tenant } = this.#limit(now.name, addedBytes, shares);
     // Only a measurement shows what has been acked, purged or evicted since the last one.
-    if (2 * bytes >= this.#shareBytes) this.#due.add(id);
-    if (bytes < shares * this.#shareBytes) return undefined;
-    const name = this.shard.machine.identity(id)!.queueName;
+    if (last === undefined || 2 * shares * bytes >= shareBytes) this.#due.add(id);
+    if (bytes < shareBytes) return undefined;
+    const use = `it keeps ${formatBytes(bytes)}, and ${
+      tenant === undefined
+        ? `the share is ${formatBytes(shareBytes / shares)}`
+        : `the queues of its policy keep ${formatBytes(tenant.bytes)} of the ${
+          formatBytes(tenant.capacityBytes)
+        } that they share`
+    }`;
+    const message = `${
+      this.#problem(id, measurement, use)
+    }. Existing messages can still be consumed`;
+    return { reason: "diskFull", message };
+  }
+
+  /** Advises deleting a queue's data only if that would help. */
+  #problem(id: number, measurement: Measurement, use: string): string {
+    const { disk, memory } = this.host;
+    const { name, bytes } = measurement;
     const topic = topicNameOf(name);
     const subject = topic === undefined ? `Queue "${name}"` : `Topic "${topic}"`;
-    const message = `${subject} has reached its share of the disks, which are nearly full: it ` +
-      `keeps ${formatBytes(bytes)}, and the share is ${formatBytes(this.#shareBytes)}. Consume ` +
-      "or purge the largest queues, shorten their retention, or free disk space. Existing " +
-      "messages can still be consumed";
-    return { reason: "diskFull", message };
+    const queueBytes = bytes * this.shard.machine.identity(id)!.settings.partitions;
+    const tenant = memory.tenants.of(name);
+    const ownerBytes = tenant === undefined ? queueBytes : disk.measureTenant(tenant);
+    if (!isMajorOwner(ownerBytes, disk.logBytes)) {
+      return `${subject} waits for disk space that other queues have: ${use}. Wait until they ` +
+        "free some, or enlarge the disks";
+    }
+    const advice = queueBytes < ownerBytes / 2
+      ? undefined
+      : retentionAdvice(this.#describe(id, measurement));
+    return `${subject} has reached its share of the disks, which are nearly full: ${use}. ${
+      advice ?? "Free space in the largest queues, or enlarge the disks"
+    }`;
   }
 }

@@ -79,7 +79,7 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   const hasOptions = publishDetails(frame.payload)?.hasOptions ?? false;
   const bytes = backpressure.batchBytes(partitionId, publishCount(frame.payload), hasOptions);
   const shortage = backpressure.memoryShortage(partitionId, bytes) ??
-    shard.reconcilers.diskShares.shortage(partitionId);
+    shard.reconcilers.diskShares.shortage(partitionId, frame.payload.length);
   if (shortage !== undefined) {
     advanceLogTime(shard, partitionId);
     return rejectForShortage(link, frame, shard, shortage);
@@ -311,7 +311,8 @@ function rejectWithoutCapacity(
 function rejectForShortage(link: ClientLink, frame: Frame, shard: Shard, shortage: Shortage): void {
   shard.counters.publishRejected(shortage.reason);
   const canSee = (name: string): boolean => shard.authorizer.canSee(link, name);
-  rejectShortage(link, frame, shard.backpressure.withCulprits(shortage, canSee));
+  const shares = shortage.reason === "diskFull" ? shard.reconcilers.diskShares : shard.backpressure;
+  rejectShortage(link, frame, shares.withCulprits(shortage, canSee));
 }
 
 /** Proposes the validated settle command in a frame. `transit` is given for an ack with messages. */

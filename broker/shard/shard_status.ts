@@ -32,7 +32,7 @@ export function statusOf(
 ): ShardStatus {
   const status = shard.status();
   const { largestQueues } = shard.backpressure;
-  const { largestQueues: onDisk, isAnyWaiting } = shard.reconcilers.diskShares;
+  const diskUse = shard.leading ? shard.reconcilers.diskShares.report : undefined;
   const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
   const { damagedFiles, corruptData } = shard.repair;
   const { unrepairedPeers } = shard.peers;
@@ -59,7 +59,7 @@ export function statusOf(
     ...(jobMemory && { jobMemory }),
     ...(transit && { transit }),
     ...(largestQueues.length > 0 && { largestQueues }),
-    ...(onDisk.length > 0 && { diskUse: { largestQueues: onDisk, isAnyWaiting } }),
+    ...(diskUse && { diskUse }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
     ...(corruptData && { corruptData }),
     ...(unrepairedPeers.length > 0 && { unrepairedPeers }),

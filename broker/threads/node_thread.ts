@@ -44,6 +44,7 @@ import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
 import { NodeMemory } from "../common/node_memory.ts";
+import { sumOverThreads, threadCountOf } from "../common/thread_counters.ts";
 
 /** How often connections are checked for timeouts and invalid tokens. */
 const CONNECTION_CHECK_MS = 400;
@@ -77,8 +78,8 @@ export interface ThreadHost extends
   nodeState(): LocalNodeState | undefined;
   readonly passOn: RequestHost["passOn"];
   /** The size of each thread's state: see `node_memory.ts`. */
-  readonly stateCounters: Uint32Array;
-  /** The size of each thread's logs: see `disk_space.ts`. */
+  readonly stateCounters: Float64Array;
+  /** The size of each thread's logs: see `thread_counters.ts`. */
   readonly logCounters: Float64Array;
   /** Called when the state of the disk or memory must be announced. */
   capacityChanged?(): void;
@@ -140,8 +141,14 @@ export class NodeThread {
       logBytes: () => {
         let bytes = 0;
         for (const { store } of this.runner.list()) bytes += store.logBytes;
-        host.logCounters[thread] = bytes;
-        return host.logCounters.reduce((sum, one) => sum + one);
+        return sumOverThreads(host.logCounters, thread, bytes);
+      },
+      tenantBytes: (tenant) => {
+        let bytes = 0;
+        for (const { reconcilers } of this.runner.list()) {
+          bytes += reconcilers.diskShares.bytesOfTenant(tenant);
+        }
+        return sumOverThreads(host.logCounters, thread, bytes, tenant);
       },
       roomChanged: () => host.capacityChanged?.(),
       clock,
@@ -323,13 +330,20 @@ export class NodeThread {
     let policies: readonly Policy[] | undefined;
     const check = (): void => {
       this.disk.check();
-      for (const { machine } of this.runner.list()) machine.memory.reclaim();
+      for (const { machine, reconcilers } of this.runner.list()) {
+        machine.memory.reclaim();
+        // A quiesced shard has no turns, but its data counts toward its tenants.
+        reconcilers.diskShares.check();
+      }
       const current = this.runner.get(0)?.machine.catalog?.policies.list();
       if (current !== undefined && current !== policies) {
         this.memory.setPolicies(policies = current);
         this.#host.policiesChanged?.(current);
       }
       this.memory.check(this.clusterView.capacity.smallestMemory.stateBytesMax);
+      if (threadCountOf(this.#host.logCounters) === 1) return;
+      // This publishes the sums for the leaders on other threads.
+      for (const tenant of this.memory.tenants.policies.keys()) this.disk.measureTenant(tenant);
     };
     check();
     this.rounds.every(DISK_CHECK_MS, check, DISK_IDLE_CHECK_MS);

@@ -109,7 +109,7 @@ export class ShardProxy {
 export interface ThreadsHost {
   readonly log: Logger;
   readonly members: KnownMembers;
-  readonly stateCounters: Uint32Array;
+  readonly stateCounters: Float64Array;
   readonly logCounters: Float64Array;
   /**
    * Handles a thread's relay frame: a request from its reconcilers, or a response from its shards.

@@ -75,7 +75,7 @@ export type MessageToShards =
     readonly shards: readonly number[];
     readonly isInitialMember: boolean;
     /** In shared memory: see `node_memory.ts`. */
-    readonly stateCounters: Uint32Array;
+    readonly stateCounters: Float64Array;
     readonly logCounters: Float64Array;
     /** How many shards share the memory of the node. */
     readonly sharing: number;

@@ -19,7 +19,6 @@ import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
-import { withLargestQueues } from "../../text/memory_use.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
@@ -180,8 +179,7 @@ export function explainShortages(
   return SHORTAGES.flatMap(([reason, field]) => {
     const partition = partitions.find((one) => one[field]);
     if (partition === undefined) return [];
-    const { message, largestQueues } = partition[field]!;
-    const sentence = `Publishes wait. ${withLargestQueues(message, largestQueues)}.`;
+    const sentence = `Publishes wait. ${partition[field]!.message}.`;
     return [{ reason, sentence, shard: partition.shard }];
   });
 }

@@ -143,7 +143,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.queue }} uses {{ $value | humanizePercentage }} of the memory for all queues"
-          description: "Consume or purge it, shorten its retention, or raise --memory-limit."
+          description: "flowmq cluster status shows how to free it. Otherwise raise --memory-limit."
 
       - alert: FlowMQTableNearlyFull
         expr: max by (job, shard, table) (flowmq_table_rows / flowmq_table_rows_limit) >= 0.8

@@ -6,6 +6,7 @@
  */
 
 import type { QueueMemory } from "../../queue/format/queue_info.ts";
+import { dataKindOf, ownerBytes } from "../../text/memory_use.ts";
 import type {
   LatencyCounts,
   PartitionMeasures,
@@ -198,14 +199,17 @@ function capacityMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
   const largest = (
     queuesOf: (shard: NodeStatus["shards"][number]) => readonly QueueMemory[] | undefined,
   ) =>
-    isRestricted
-      ? []
-      : status.shards.flatMap((one) =>
-        (queuesOf(one) ?? []).map(({ name: queue, bytes: value }) => ({
-          value,
-          labels: { shard: one.id, queue },
-        }))
-      );
+    isRestricted ? [] : status.shards.flatMap((one) =>
+      (queuesOf(one) ?? []).map((use) => ({
+        value: ownerBytes(use),
+        labels: {
+          shard: one.id,
+          queue: use.tenant?.pattern ?? use.name,
+          ...use.tenant && { policy: use.tenant.policy },
+          data: use.tenant?.data ?? dataKindOf(use),
+        },
+      }))
+    );
   return [
     gauge("memory_bytes_limit", "Memory that the process may use", status.memoryLimitBytes),
     gauge(
@@ -218,13 +222,13 @@ function capacityMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
     labeled(
       "largest_queue_state_bytes",
       "gauge",
-      "Estimated memory of the largest queues of each shard",
+      "Estimated memory of the largest queues and tenants of each shard",
       largest(({ largestQueues }) => largestQueues),
     ),
     labeled(
       "largest_queue_disk_bytes",
       "gauge",
-      "Estimated disk space of the largest queues of each shard, on its leader, while space is short",
+      "Estimated disk space of the largest queues and tenants of each shard, on its leader, while space is short",
       largest(({ diskUse }) => diskUse?.largestQueues),
     ),
   ];

@@ -121,6 +121,10 @@ export class JobTable implements RecordObserver {
     return this.#budget.admitsCustomIds(this.#bytes);
   }
 
+  get recordCount(): number {
+    return this.#records.size;
+  }
+
   /** The size of the results that it keeps in the log. */
   get storedBytes(): number {
     return this.#records.storedBytes;

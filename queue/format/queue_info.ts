@@ -92,8 +92,25 @@ export interface QueueMemory {
   readonly bytes: number;
   /** The part of the memory for deduplication windows, if any. Consuming does not free it. */
   readonly dedupBytes?: number;
-  /** The part of the memory for the records of completed jobs, if any. */
+  /** The part for the records or the results of completed jobs, if any. */
   readonly resultBytes?: number;
+  /** The number of job records, if any. */
+  readonly resultCount?: number;
+  /** The part of the disk space for acked messages in the history, if any. */
+  readonly historyBytes?: number;
+  /** The part of the disk space for copies that wait for other queues, if any. */
+  readonly copyBytes?: number;
+  /** Present if the queues of a policy count as one owner. This queue is then their largest. */
+  readonly tenant?: {
+    /** The policy's name. */
+    readonly policy: string;
+    /** The policy's pattern. */
+    readonly pattern: string;
+    /** The size of all its queues. */
+    readonly bytes: number;
+    /** What most of that is used for, such as `messages` or `job results`. */
+    readonly data: string;
+  };
 }
 
 /** Upper bounds for numeric queue settings. A value that means "unlimited" is above any bound. */

@@ -147,11 +147,12 @@ export class MemoryLedger {
   }
 
   /** The parts of a partition's memory that consuming its messages does not free. */
-  retainedBy(partitionId: number): Required<Pick<QueueMemory, "dedupBytes" | "resultBytes">> {
+  retainedBy(partitionId: number): Pick<QueueMemory, "dedupBytes" | "resultBytes" | "resultCount"> {
     const partition = this.#tables.partitions.findBusy(partitionId);
     return {
       dedupBytes: partition?.features.get(DEDUPLICATION)?.windowBytes ?? 0,
       resultBytes: partition?.jobs?.bytes.ackedBytes ?? 0,
+      resultCount: partition?.jobs?.recordCount ?? 0,
     };
   }
 
@@ -183,29 +184,17 @@ export class MemoryLedger {
     return jobBatchUseOf(this.#tables, partitionId);
   }
 
-  /** The queues that use the most, largest first. The cost is linear in the partitions that use any. */
-  largestQueues(count: number, bytesMin: number): QueueMemory[] {
+  /** The memory of each partition that uses any, under the name of its queue. */
+  *partitionUses(): Generator<QueueMemory> {
     const { partitions, publishers, schedules } = this.#tables;
     this.#chargeChanged();
-    const byQueue = new Map<string, number>();
     for (const charges of [this.#charges, publishers.charges, schedules.charges]) {
       for (const id of charges.keys()) {
         const name = partitions.identity(id)?.queueName;
-        if (name !== undefined) byQueue.set(name, (byQueue.get(name) ?? 0) + charges.of(id));
+        if (name === undefined) continue;
+        yield { name, bytes: charges.of(id), ...charges === this.#charges && this.retainedBy(id) };
       }
     }
-    const largest = Array.from(byQueue, ([name, bytes]): QueueMemory => ({ name, bytes }))
-      .filter(({ bytes }) => bytes >= bytesMin).sort((a, b) => b.bytes - a.bytes).slice(0, count);
-    if (largest.length === 0) return largest;
-    const byName = new Map(largest.map((queue) => [queue.name, { ...queue }]));
-    for (const id of this.#charges.keys()) {
-      const queue = byName.get(partitions.identity(id)?.queueName ?? "");
-      if (queue === undefined) continue;
-      const { dedupBytes, resultBytes } = this.retainedBy(id);
-      if (dedupBytes > 0) queue.dedupBytes = (queue.dedupBytes ?? 0) + dedupBytes;
-      if (resultBytes > 0) queue.resultBytes = (queue.resultBytes ?? 0) + resultBytes;
-    }
-    return [...byName.values()];
   }
 
   #chargeOf(id: number): number {

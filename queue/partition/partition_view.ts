@@ -127,7 +127,7 @@ export class PartitionView {
   }
 
   /** The results that it keeps in the log; `undefined` without job records. */
-  get results(): Pick<JobTable, "storedBytes" | "storedResults"> | undefined {
+  get results(): Pick<JobTable, "recordCount" | "storedBytes" | "storedResults"> | undefined {
     return this.features.get(JOBS);
   }
 
@@ -160,6 +160,15 @@ export class PartitionView {
   /** The number of dead letters that wait for outbox capacity. */
   get parked(): number {
     return this.features.get(PARKING)?.count ?? 0;
+  }
+
+  /** The most copies that wait for one target partition. */
+  get longestCopyBacklog(): number {
+    let count = 0;
+    for (const { offsets } of this.features.get(FAN_OUT)?.waiting ?? []) {
+      count = Math.max(count, offsets.size);
+    }
+    return count;
   }
 
   /** Whether a fan-out copy of a message waits for outbox capacity. */

@@ -1,5 +1,12 @@
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { diskShare } from "../../broker/common/disk_shares.ts";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
+import { diskShare, tenantDiskShare } from "../../broker/common/disk_shares.ts";
 import { diskProblems } from "../../health/disk.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";
@@ -41,6 +48,111 @@ Deno.test("one partition alone may use 96% of a large disk, and a hundred leave 
   assert(shareAt(0.96 * capacity) > 0.96 * capacity);
   assert(shareAt(0.98 * capacity) < 0.98 * capacity);
   assert(shareAt(0.997 * capacity) < 0.997 * capacity / 100);
+});
+
+Deno.test("a large reserve does not keep a second one of its size from the shares", () => {
+  const GIB = 2 ** 30;
+  assert(diskShare({ logBytes: 20 * GIB, roomBytes: 10 * GIB, reserveBytes: 30 * GIB }) > 20 * GIB);
+});
+
+Deno.test("a tenant of moderate size keeps room after another has overshot its share", () => {
+  const use = { logBytes: 320 * MIB, roomBytes: 50 * MIB, reserveBytes: 64 * MIB };
+  assert(tenantDiskShare(use, 12 * MIB, 1).shareBytes > 12 * MIB);
+  assertEquals(tenantDiskShare(use, 308 * MIB, 1).shareBytes, 0);
+});
+
+/** Fills the disk with 24 queues of the tenant `lab`, each far below 1 MiB. Returns their errors. */
+async function fillAsLab(cluster: TestCluster, client: Client, ids = [1]): Promise<string[]> {
+  await client.policies.set("lab", { pattern: "lab.*" });
+  await client.policies.set("shop", { pattern: "shop.*" });
+  const open = new Set(Array.from({ length: 24 }, (_, i) => `lab.${i}`));
+  for (const name of [...open, "shop.orders"]) {
+    await cluster.advanceDuring(client.createQueue(name));
+  }
+  cluster.ignoreStalls();
+  for (const id of ids) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes + 16 * MIB;
+  await cluster.advance(1_000);
+  for (let i = 0; i < 6; i++) await cluster.advanceDuring(publisher(client, "shop.orders")());
+  const errors: string[] = [];
+  while (open.size > 0) {
+    for (const name of open) {
+      const published = client.queue(name).publish(BODY.subarray(100_000), { timeoutMs: 200 });
+      await cluster.advanceDuring(published.catch(({ message }) => {
+        errors.push(message);
+        open.delete(name);
+      }));
+      await cluster.advance(100);
+    }
+  }
+  return errors;
+}
+
+Deno.test("a tenant's small queues share one owner's part of the disk, under several leaders", async () => {
+  await using cluster = await TestCluster.start(3, { ...SETTINGS, shards: 3 });
+  await using client = await cluster.connect();
+  for (const error of await fillAsLab(cluster, client, [1, 2, 3])) {
+    assertMatch(error, /its share of the disks.*the queues of its policy keep/);
+  }
+  await cluster.advanceDuring(publisher(client, "shop.orders")());
+});
+
+Deno.test("reports of the disk rank a tenant as one owner, and forget its purged queues", async () => {
+  await using node = await HttpNode.start(SETTINGS);
+  const { cluster } = node;
+  await using client = await cluster.connect();
+  const errors = await fillAsLab(cluster, client);
+  await cluster.advance(3_000);
+  const finding = async () => diskProblems([await client.cluster.nodeStatus()])[0]?.message ?? "";
+  for (const text of [errors.at(-1)!, await finding()]) {
+    assertMatch(
+      text,
+      /Largest queues: "lab.\*" of policy "lab" \(1.\.\d MiB, mostly messages; the/,
+    );
+    assertMatch(text, /Consume or purge "lab.\d+"/);
+  }
+  assertMatch(
+    await (await node.ask("GET /metrics")).text(),
+    /disk_bytes\{shard="0",queue="lab.\*",policy="lab",data="messages"\} \d{8}\n/,
+  );
+  for (let i = 0; i < 24; i++) await client.queue(`lab.${i}`).purge();
+  await cluster.advance(500);
+  assertNotMatch(await finding(), /lab/);
+});
+
+Deno.test("a small queue that waits for the disk is not blamed, and learns no hidden name", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using admin = await cluster.connect();
+  await admin.users.add("admin", ["admin"]);
+  const { token } = await admin.users.add("shop", [
+    "monitor=shop.*",
+    "manage=shop.*",
+    "publish=shop.*",
+  ]);
+  await using shop = await cluster.connect(1, "test", { token });
+  await fillAsLab(cluster, admin);
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 2 * MIB;
+  await cluster.advance(1_000);
+  const { error } = await fill(cluster, publisher(shop, "shop.orders"));
+  assertMatch(error.message, /waits for disk space that other queues have/);
+  for (const text of [error.message, diskProblems([await shop.cluster.nodeStatus()])[0]!.message]) {
+    assertMatch(text, /An admin can see which/);
+    assertNotMatch(text, /lab|purge/);
+  }
+});
+
+Deno.test("a topic whose waiting copies fill the disk is told where to free them", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  await client.createQueue("stopped", { maxMessages: 1 });
+  await client.topics.create("events", { maxPendingBytes: 100 * MIB });
+  await client.topic("events").subscribe("stopped");
+  await shrinkDisks(cluster);
+  const batch = Array.from({ length: 1_000 }, () => ({ body: BODY.subarray(0, 200) }));
+  const publish = () => client.topic("events").publishBatch(batch, { timeoutMs: 1_000 });
+  assertMatch(
+    (await fill(cluster, publish)).error.message,
+    /Copies that wait for other queues keep .* flowmq explain topic:events/,
+  );
 });
 
 Deno.test("a queue that has reached its share of the disk waits, and the others do not", async () => {
@@ -88,7 +200,7 @@ for (
     resultBytesMax: MIB,
   }]] as const
 ) {
-  Deno.test(`an empty queue is charged for the disk space of its ${kept}`, async () => {
+  Deno.test(`an empty queue is charged for its ${kept} on disk, and told how to free it`, async () => {
     await using cluster = await TestCluster.start(1, SETTINGS);
     await using client = await cluster.connect();
     await client.createQueue("jobs", settings);
@@ -100,6 +212,20 @@ for (
     });
     assertMatch(error.message, /Queue "jobs" has reached its share of the disks/);
     await publisher(client, "small")();
+    await queue.purge();
+    await cluster.advance(3_000);
+    const texts = [
+      error.message,
+      diskProblems([await client.cluster.nodeStatus()])[0]!.message,
+      (await client.explain("jobs")).find(({ reason }) => reason === "diskFull")!.sentence,
+    ];
+    const flag = kept === "history" ? "--history 0" : "--max-results 2.";
+    for (const text of texts) {
+      assertStringIncludes(text, `flowmq queue edit jobs ${flag}`);
+      assertNotMatch(text, /or purge/);
+    }
+    await client.editQueue("jobs", kept === "history" ? { historyMs: 0 } : { maxResults: 2 });
+    await cluster.advanceDuring(publisher(client, "jobs", 30_000)());
   });
 }
 
@@ -133,11 +259,17 @@ Deno.test("the findings, explain and a metric name the queue that fills the disk
   await fill(cluster, publisher(client, "large"));
   const [problem] = diskProblems([await client.cluster.nodeStatus()]);
   assertEquals(problem?.kind, "diskFull");
-  assertMatch(problem!.message, /Largest queues: "large" \([\d.]+ MiB\)\./);
+  assertMatch(
+    problem!.message,
+    /Largest queues: "large" \([\d.]+ MiB\)\. Consume or purge "large"/,
+  );
   const found = (await client.explain("large")).find(({ reason }) => reason === "diskFull");
   assertMatch(found!.sentence, /its share of the disks.*Largest queues: "large"/);
   const metrics = await (await node.ask("GET /metrics")).text();
-  assertMatch(metrics, /flowmq_largest_queue_disk_bytes\{shard="0",queue="large"\} \d{7}\n/);
+  assertMatch(
+    metrics,
+    /flowmq_largest_queue_disk_bytes\{shard="0",queue="large",data="messages"\} \d{7}\n/,
+  );
 });
 
 /** Creates a queue with one job, and leaves no space for a large result. */

@@ -1,5 +1,12 @@
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { NodeMemory, stateCounters } from "../../broker/common/node_memory.ts";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertNotMatch,
+  assertStringIncludes,
+} from "@std/assert";
+import { NodeMemory } from "../../broker/common/node_memory.ts";
+import { threadCounters } from "../../broker/common/thread_counters.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { memoryProblems } from "../../health/memory.ts";
 import { type Client, FlowMQError } from "../../mod.ts";
@@ -177,8 +184,47 @@ Deno.test("an error blames the queues that fill memory, and names only visible o
   assertStringIncludes(await publish(admin), 'Largest queues: "secret"');
 });
 
+Deno.test("reports of memory rank a tenant's many queues above another's larger queue", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using admin = await cluster.connect();
+  await admin.users.add("admin", ["admin"]);
+  const { token } = await admin.users.add("shop", [
+    "monitor=shop.*",
+    "manage=shop.*",
+    "publish=shop.*",
+    "consume=shop.*",
+  ]);
+  await using shop = await cluster.connect(1, "test", { token });
+  for (const name of ["lab", "shop"]) await admin.policies.set(name, { pattern: `${name}.*` });
+  const names = Array.from({ length: 40 }, (_, i) => `lab.${i}`);
+  for (const name of names) await admin.createQueue(name, FORGETFUL);
+  await shop.createQueue("shop.orders", { order: "key" });
+  await cluster.advance(1_000);
+  await fill(cluster, (i) => deduplicated(admin, names[i % names.length]!)(i));
+  await cluster.advance(1_000);
+  const reports = async (client: Client): Promise<string[]> => [
+    await fill(cluster, (i) =>
+      client.queue("shop.orders").publishBatch(
+        Array.from({ length: 50 }, (_, j) => ({ body: "a", key: `${i}/${j}` })),
+        { timeoutMs: 200 },
+      )),
+    memoryProblems([await client.cluster.nodeStatus()])[0]!.message,
+    (await client.explain("shop.orders")).find(({ reason }) => reason === "memoryFull")!.sentence,
+  ];
+  for (const text of await reports(admin)) {
+    assertMatch(text, /Largest queues: "lab.\*" of policy "lab" \(.*, mostly deduplication keys;/);
+    assertMatch(text, /flowmq queue edit lab.\d+ --purge-deduplication/);
+    assertNotMatch(text, /or purge/);
+  }
+  for (const text of await reports(shop)) {
+    assertMatch(text, /An admin can see which/);
+    assertNotMatch(text, /lab|purge/);
+  }
+});
+
 Deno.test("a tenant has one share across threads", () => {
-  const counters = stateCounters(2);
+  const counters = threadCounters(2);
   const policies = [{ name: "shop", pattern: "shop.*", defaults: {}, limits: {}, maxQueues: 0 }];
   const [first, second] = [0, 1].map((thread) => {
     const memory = new NodeMemory({

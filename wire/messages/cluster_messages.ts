@@ -151,15 +151,17 @@ export interface ShardStatus {
   readonly jobMemory?: JobMemory;
   /** The messages in transit to other queues; absent if there are none. Since 0.5.0. */
   readonly transit?: TransitStatus;
-  /** Up to five queues that use much memory, largest first, if the user can see them. Since 0.5.0. */
+  /** Up to five queues or tenants that use much memory, largest first. Since 0.5.0. */
   readonly largestQueues?: readonly QueueMemory[];
   /** Reported by the leader once queues use three quarters of their disk space. Since 0.5.0. */
   readonly diskUse?: {
-    /** Up to five queues that keep the most on disk, largest first, if the user can see them. */
+    /** Up to five queues or tenants that keep the most on disk, largest first. */
     readonly largestQueues: readonly QueueMemory[];
     /** Whether a partition has reached its share, so that its publishers wait. */
     readonly isAnyWaiting: boolean;
   };
+  /** Set if these two lists omit queues that the user cannot see. Since 0.5.0. */
+  readonly hidesQueues?: boolean;
   /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
   readonly damagedFiles?: readonly string[];
   /** Present once a repair has failed: the affected queues that the user can see. Since 0.5.0. */
@@ -306,11 +308,15 @@ const peer: Reader<PeerStatus> = record({
   "obstacle?": text,
 });
 
-export const queueMemory: Reader<QueueMemory> = record({
+const queueMemory: Reader<QueueMemory> = record({
   name: text,
   bytes: amount,
   "dedupBytes?": amount,
   "resultBytes?": amount,
+  "resultCount?": amount,
+  "historyBytes?": amount,
+  "copyBytes?": amount,
+  "tenant?": record({ policy: text, pattern: text, bytes: amount, data: text }),
 });
 
 const jobMemoryPool: Reader<JobMemoryPool> = record({
@@ -358,6 +364,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "transit?": transitStatus,
   "largestQueues?": [queueMemory],
   "diskUse?": record({ largestQueues: [queueMemory], isAnyWaiting: boolean }),
+  "hidesQueues?": boolean,
   "damagedFiles?": [text],
   "corruptData?": [corruptData],
   "unrepairedPeers?": [uint],

@@ -13,7 +13,7 @@ import type {
   MessageHappening,
   SeenState,
 } from "../../queue/partition/message_view.ts";
-import { type CorruptData, corruptData, jobMemory, queueMemory } from "./cluster_messages.ts";
+import { type CorruptData, corruptData, jobMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";
 import {
@@ -32,7 +32,6 @@ import {
   uintOr0,
   word,
 } from "../format/readers.ts";
-import type { QueueMemory } from "../../queue/format/queue_info.ts";
 
 /** A consumer of a partition. */
 export interface ConsumerReport {
@@ -196,8 +195,6 @@ export interface PartitionInspection {
   readonly memoryShortage?: {
     /** The error that publishers get. */
     readonly message: string;
-    /** The largest queues of the shard that the user can see. */
-    readonly largestQueues: readonly QueueMemory[];
   };
   /** The same for disk space. Since 0.5.0. */
   readonly diskShortage?: NonNullable<PartitionInspection["memoryShortage"]>;
@@ -327,8 +324,8 @@ export const partitionInspection: Reader<PartitionInspection> = record({
     share: uint,
   }),
   "jobMemory?": jobMemory,
-  "memoryShortage?": record({ message: text, largestQueues: [queueMemory] }),
-  "diskShortage?": record({ message: text, largestQueues: [queueMemory] }),
+  "memoryShortage?": record({ message: text }),
+  "diskShortage?": record({ message: text }),
   "corruptData?": [corruptData],
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,

@@ -1,0 +1,33 @@
+/**
+ * Adds up a resource over the threads of a node, in total and by tenant.
+ *
+ * @module
+ */
+
+import { POLICIES_MAX } from "../../queue/mod.ts";
+
+/** A thread has a counter for its total, and then one for each tenant. */
+const PER_THREAD = 1 + POLICIES_MAX;
+
+/** Allocates the counters of one resource, in shared memory if there are several threads. */
+export function threadCounters(threads: number): Float64Array {
+  if (threads === 1) return new Float64Array(PER_THREAD);
+  return new Float64Array(new SharedArrayBuffer(8 * PER_THREAD * threads));
+}
+
+export function threadCountOf(counters: Float64Array): number {
+  return counters.length / PER_THREAD;
+}
+
+/** Publishes a thread's bytes, in total or of a tenant, and adds those of the other threads. */
+export function sumOverThreads(
+  counters: Float64Array,
+  thread: number,
+  ownBytes: number,
+  tenant = -1,
+): number {
+  counters[thread * PER_THREAD + 1 + tenant] = ownBytes;
+  let bytes = 0;
+  for (let at = 1 + tenant; at < counters.length; at += PER_THREAD) bytes += counters[at]!;
+  return bytes;
+}
