@@ -46,7 +46,7 @@ export {
 } from "./manage/dead_letters.ts";
 export { explainGone } from "./manage/explanation.ts";
 export { purgeAndCount } from "./manage/purge_queue.ts";
-export { asPublished } from "./manage/incoming.ts";
+export { asPublished, purgeIncoming } from "./manage/incoming.ts";
 export type { LiveReports } from "./manage/live_reports.ts";
 export { clusterNode, memberList } from "./manage/cluster_admin.ts";
 export { messagePlace, promoteMessage, removeMessage } from "./manage/message_by_id.ts";

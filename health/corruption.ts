@@ -4,13 +4,13 @@
  * @module
  */
 
+import { NO_COPY, shellWord } from "../text/corruption_advice.ts";
 import { formatMany } from "../text/counts.ts";
 import type { CorruptData, NodeStatus } from "../wire/mod.ts";
 
 /** More findings would hide the cluster's other problems. */
 const NAMED_MAX = 5;
 
-const NO_COPY = "no reachable node has an intact copy";
 const MANUAL = '"Corrupt log files" in docs/RECOVERY.md';
 
 export function hasCorruptFiles({ shards }: NodeStatus): boolean {
@@ -43,8 +43,7 @@ export function corruptionProblems(statuses: readonly NodeStatus[]): string[] {
 export function describeCorruptData(data: readonly CorruptData[]): string {
   const { queue } = data[0]!;
   const name = JSON.stringify(queue);
-  // Other names would need quoting, which depends on the shell.
-  const word = /^\w[\w.:-]*$/.test(queue) ? queue : "QUEUE";
+  const word = shellWord(queue);
   const ids = new Set(
     data.flatMap(({ partition, messages }) =>
       messages.map(({ first, last }) =>

@@ -5,6 +5,7 @@
  */
 
 import { topicNameOf } from "../queue/format/topic.ts";
+import { describeCorruptTransit } from "../text/corruption_advice.ts";
 import { formatMany } from "../text/counts.ts";
 import type { TransitBacklog, TransitStatus } from "../wire/mod.ts";
 
@@ -27,14 +28,24 @@ export function mergeBacklogs(backlogs: readonly TransitBacklog[]): TransitBackl
   for (const one of backlogs) {
     const other = byQueue.get(one.queue);
     const sources = [...new Set([...other?.sources ?? [], ...one.sources])];
-    byQueue.set(one.queue, { ...one, ...other, count: one.count + (other?.count ?? 0), sources });
+    const count = one.count + (other?.count ?? 0);
+    const corrupt = (one.corrupt ?? 0) + (other?.corrupt ?? 0);
+    byQueue.set(one.queue, { ...one, ...other, count, ...corrupt > 0 && { corrupt }, sources });
   }
   return [...byQueue.values()].sort((a, b) => b.count - a.count);
 }
 
-export function describeBacklog({ queue, count, obstacle, sources }: TransitBacklog): string {
+export function describeBacklog(
+  { queue, count, obstacle, corrupt, sources }: TransitBacklog,
+): string {
   const from = sources.length === 0 ? "" : ` from ${sources.map(describeName).join(", ")}`;
-  return `${formatMany(count, "message")} in transit${from} ${count === 1 ? "is" : "are"} ` +
+  const subject = `${formatMany(count, "message")} in transit${from}`;
+  if (corrupt !== undefined) {
+    return `${subject} cannot reach ${describeName(queue)}. ${
+      describeCorruptTransit(queue, corrupt)
+    }`;
+  }
+  return `${subject} ${count === 1 ? "is" : "are"} ` +
     `blocked by ${describeName(queue)}. ${obstacle}. They arrive once it accepts messages again.`;
 }
 

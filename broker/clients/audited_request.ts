@@ -21,6 +21,7 @@ const TOKEN_ID_LENGTH = 12;
 
 /** Request fields that are logged unchanged. */
 const PLAIN_FIELDS = [
+  "corrupt",
   "partitionId",
   "offset",
   "id",

@@ -55,7 +55,10 @@ export interface RunningShard extends ReplicaName, LogDates {
   readonly machine: ShardMachine;
   readonly store: ShardStore;
   readonly installer: SnapshotSink;
-  readonly repair: { hasFailedFor(index: number): boolean };
+  readonly repair: {
+    hasFailedFor(index: number): boolean;
+    readonly lostIndexes: ReadonlySet<number>;
+  };
   readonly isClosed: boolean;
   /** The entry at which this replica has halted. A halted replica is also closed. */
   readonly failedEntry: FailedEntry | undefined;

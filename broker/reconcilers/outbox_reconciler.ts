@@ -35,6 +35,7 @@ import {
   PublishArena,
   PublishBatch,
 } from "../../wire/mod.ts";
+import { describeCorruptTransit } from "../../text/corruption_advice.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { LaneScheduler } from "./lane_scheduler.ts";
@@ -243,7 +244,11 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       }
       lastIndex = transfer.entryIndex;
       reader ??= new MessageReader(this.shard.store);
-      const data = this.#readMessage(reader, transfer);
+      const data = this.#readMessage(reader, transfer, at === 0);
+      if (data === undefined) {
+        transfers.length = at;
+        break;
+      }
       const { start, end } = reader.bounds;
       bytes += end - start;
       const { headers } = decodeMessage(data, start, end);
@@ -347,7 +352,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
 
   /**
    * Reads the first of `transfers` from the log, and encodes them as one command. The batch ends at
-   * a limit, or where `isReturn()` changes.
+   * a limit, before a corrupt entry, or where `isReturn()` changes.
    */
   #read(
     transfers: readonly Transfer[],
@@ -366,7 +371,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       if (messages.bytes >= BATCH_BYTES_MAX || isReturn(transfer) !== areReturns) break;
       if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
       lastIndex = entryIndex;
-      const data = this.#readMessage(reader, transfer);
+      const data = this.#readMessage(reader, transfer, ids.length === 0);
+      if (data === undefined) break;
       addTransferred(messages, this.shard, transfer, data, reader.bounds, firstPartitionId);
       ids.push(id);
       const replyQueue = mayReply ? replyQueueFor(transfer, data, reader.bounds) : undefined;
@@ -383,12 +389,19 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
   }
 
-  #readMessage(reader: MessageReader, { entryIndex, position }: Transfer): Uint8Array {
+  /** Returns `undefined` for a corrupt entry, so that the transfers before it can still be sent. */
+  #readMessage(
+    reader: MessageReader,
+    { entryIndex, position, target }: Transfer,
+    isFirst: boolean,
+  ): Uint8Array | undefined {
     try {
       return reader.read(entryIndex, position);
     } catch (error) {
+      if (!isFirst && this.shard.reportDamage(error)) return undefined;
       this.shard.failOnCorruption(error);
-      throw error;
+      if (!this.shard.repair.lostIndexes.has(entryIndex)) throw error;
+      throw new Error(describeCorruptTransit(target.queue), { cause: error });
     }
   }
 

@@ -25,12 +25,13 @@ interface Backlog {
   count: number;
   obstacle: string | undefined;
   failingMs: number;
+  corrupt: number;
   /** The sources in which copies wait. */
   readonly waitingIn: Set<string>;
 }
 
 export class TransitReports {
-  readonly #shard: Pick<RunningShard, "machine" | "intactEntry">;
+  readonly #shard: Pick<RunningShard, "machine" | "intactEntry" | "repair">;
   readonly #outbox: OutboxReconciler;
   readonly #clock: Clock;
   /** The partitions whose acks published these transfers. Finding one reads the log. */
@@ -38,7 +39,7 @@ export class TransitReports {
   #cached: { readonly status: TransitStatus; readonly atMs: number } | undefined;
 
   constructor(
-    shard: Pick<RunningShard, "machine" | "intactEntry">,
+    shard: Pick<RunningShard, "machine" | "intactEntry" | "repair">,
     outbox: OutboxReconciler,
     clock: Clock,
   ) {
@@ -82,20 +83,33 @@ export class TransitReports {
       .map((one) => reportOf(one, [source]));
   }
 
+  /** The ids of the transfers to a queue that no reachable node can read. */
+  corruptTransfers(queue: string, countMax: number): number[] {
+    const lost = this.#shard.repair.lostIndexes;
+    return this.#shard.machine.outbox.lanesTo(queue).flatMap(({ transfers }) => transfers.values())
+      .filter(({ entryIndex }) => lost.has(entryIndex)).map(({ id }) => id).take(countMax)
+      .toArray();
+  }
+
   #all(): Backlog[] {
     const { machine } = this.#shard;
     const byQueue = new Map<string, Backlog>();
     const add = (queue: string, count: number): Backlog => {
       const backlog = byQueue.get(queue) ??
-        { queue, count: 0, obstacle: undefined, failingMs: 0, waitingIn: new Set() };
+        { queue, count: 0, obstacle: undefined, failingMs: 0, corrupt: 0, waitingIn: new Set() };
       byQueue.set(queue, backlog);
       backlog.count += count;
       return backlog;
     };
+    const lost = this.#shard.repair.lostIndexes;
+    const isLost = ({ entryIndex }: Transfer) => lost.has(entryIndex);
     for (const { target, transfers } of machine.outbox.lanes) {
       const backlog = add(target.queue, transfers.size);
       backlog.obstacle ??= this.#outbox.failureTo(target);
       backlog.failingMs = Math.max(backlog.failingMs, this.#outbox.failingMs(target));
+      if (lost.size > 0 && isLost(transfers.values().next().value!)) {
+        backlog.corrupt += transfers.values().filter(isLost).toArray().length;
+      }
     }
     for (const { source, target, count } of machine.pendingCopies()) {
       add(target.queue, count).waitingIn.add(source.queueName);
@@ -151,6 +165,15 @@ function largest(backlogs: Backlog[], countMax: number): Backlog[] {
   return backlogs.sort((a, b) => b.count - a.count).slice(0, countMax);
 }
 
-function reportOf({ queue, count, obstacle }: Backlog, sources: readonly string[]): TransitBacklog {
-  return { queue, count, ...obstacle && { obstacle }, sources: sources.slice(0, SOURCES_MAX) };
+function reportOf(
+  { queue, count, obstacle, corrupt }: Backlog,
+  sources: readonly string[],
+): TransitBacklog {
+  return {
+    queue,
+    count,
+    ...obstacle && { obstacle },
+    ...corrupt > 0 && { corrupt },
+    sources: sources.slice(0, SOURCES_MAX),
+  };
 }

@@ -22,7 +22,7 @@ import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
 import { skippedTo } from "../../queue/structures/offset_gaps.ts";
 
 /** The margin for transfer IDs: more than a survivor can have missed. */
-const TRANSFERS_AHEAD = 2 ** 32;
+export const TRANSFERS_AHEAD = 2 ** 32;
 
 /**
  * The margin for queue IDs, partition IDs and revisions: more than a survivor can have missed, yet

@@ -20,6 +20,7 @@ import {
 import {
   commandTimestampMs,
   decodeMessage,
+  MalformedFrameError,
   type Message,
   messageBoundsIn,
 } from "../../wire/mod.ts";
@@ -144,7 +145,7 @@ function earlierResult(
 async function saveCopy(
   files: FileSystem,
   copy: string,
-  { report, entry, droppedMessages, droppedCopies }: SkipPlan,
+  { report, entry, droppedMessages, droppedCopies, atRisk }: SkipPlan,
   store: ShardStore,
   format: MessageFormat,
 ): Promise<void> {
@@ -155,7 +156,14 @@ async function saveCopy(
     return `${format({ ...message, publishedAtMs: commandTimestampMs(data), dueAtMs })}\n`;
   };
   function* skippedLines(): Generator<string> {
-    for (let at = 0; at < report.skipped.messages; at++) yield lineOf(entry, at);
+    for (let at = 0; at < report.skipped.messages; at++) {
+      try {
+        yield lineOf(entry, at);
+      } catch (error) {
+        // A malformed message may be what halted the shard. The file `entry` has its bytes.
+        if (!(error instanceof MalformedFrameError)) throw error;
+      }
+    }
   }
   function* linesOf(messages: SkipPlan["droppedMessages"]): Generator<string> {
     let last: { readonly index: number; readonly data: Uint8Array } | undefined;
@@ -164,11 +172,18 @@ async function saveCopy(
       yield lineOf(last.data, position, dueAtMs);
     }
   }
+  function* laterLines(): Generator<string> {
+    for (const { index, count } of atRisk) {
+      const { data } = store.entry(index);
+      for (let at = 0; at < count; at++) yield lineOf(data, at);
+    }
+  }
   await makeDirectoryDurable(files, copy);
   await writeFile(files, joinPath(copy, "entry"), [entry]);
   await writeFile(files, joinPath(copy, "entry.jsonl"), chunksOf(skippedLines()));
   await writeFile(files, joinPath(copy, "partition.jsonl"), chunksOf(linesOf(droppedMessages)));
   await writeFile(files, joinPath(copy, "copies.jsonl"), chunksOf(linesOf(droppedCopies)));
+  await writeFile(files, joinPath(copy, "later.jsonl"), chunksOf(laterLines()));
   // Written last, because it also syncs the directory.
   await writeCheckedFile(files, joinPath(copy, "report"), "skip", REPORT_VERSION, report);
 }

@@ -1,6 +1,12 @@
 /** Halted shards and their repair, with exceptions that the tests plant. */
 
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
 import { findingsOf } from "../../health/findings.ts";
 import { healthOf } from "../../health/cluster_health.ts";
 import { allChecksPass, readiness } from "../../http/health/readiness.ts";
@@ -8,10 +14,11 @@ import { type Client, FlowMQError, type Queue } from "../../mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
-import { ErrorCode, type ShardStatus } from "../../wire/mod.ts";
+import { encodeCommand, ErrorCode, type ShardStatus } from "../../wire/mod.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import type { Shard } from "../shard/shard.ts";
 import { previewSkip, skipEntry, type SkipResult } from "./skip_entry.ts";
 import type { SkipRequest } from "./skip_plan.ts";
 import { RecoveryError } from "./survivor.ts";
@@ -392,4 +399,114 @@ Deno.test("dropping a partition frees its stored results and deduplication windo
   assertEquals(offset, 2);
   await queue.work(() => "new", { drain: true });
   assertEquals(await queue.waitForJob(id), "new");
+});
+
+/** Publishes 0 to 9 in batches of two, and acks 0 to 6. Returns the entry with 2 and 3. */
+async function publishAndAck({ bad, shard }: Stage): Promise<SkipRequest> {
+  await bad.purge();
+  const receipts = [];
+  for (let i = 0; i < 10; i += 2) {
+    receipts.push(...await bad.publishBatch([{ body: `${i}` }, { body: `${i + 1}` }]));
+  }
+  await bad.work(() => {}, { maxJobs: 7 });
+  return { shard, index: receipts[2]!.index, term: receipts[2]!.term };
+}
+
+async function bodiesIn({ cluster, bad }: Stage): Promise<string[]> {
+  await using client = await cluster.connect();
+  const messages = await Array.fromAsync(client.queue(bad.name).peek());
+  return messages.map(({ body }) => new TextDecoder().decode(body));
+}
+
+Deno.test("a publish that applies is skipped only by force, and later acks hit no other messages", async () => {
+  await using stage = await Stage.start(1);
+  const request = await publishAndAck(stage);
+  await stage.client.close();
+  await assertRejects(() => stage.repair(1, request), RecoveryError, "applies without an error");
+  const result = await stage.skip(1, { ...request, force: true });
+  assertEquals(stage.copy(1, result, "entry.jsonl"), "2\n3\n");
+  assertEquals([result.isForced, result.laterMessages], [true, undefined]);
+  await stage.cluster.startNode(1);
+  assertEquals(await bodiesIn(stage), ["7", "8", "9"]);
+  assertEquals((await stage.recovered()).nextOffset, 12);
+});
+
+Deno.test("a forced skip is refused if it would lose later messages", async () => {
+  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, heldLevel: 3 });
+  const request = { ...await publishAndAck(stage), force: true };
+  await stage.client.close();
+  await assertRejects(() => stage.repair(1, request), RecoveryError, "3 other messages would be");
+});
+
+Deno.test("a publish that fails only in a replay needs force, and the later messages are saved", async () => {
+  await using stage = await Stage.start(1);
+  const request = await publishAndAck(stage);
+  await stage.client.close();
+  using _ = plantCommandBug((_, { shard, appliedIndex }) => {
+    return shard === request.shard && appliedIndex === request.index;
+  });
+  await assertRejects(() => stage.repair(1, request), RecoveryError, "a replica has applied it");
+  const result = await stage.skip(1, { ...request, force: true });
+  assertEquals([result.wasApplied, result.laterMessages], [true, 6]);
+  assertEquals(stage.copy(1, result, "later.jsonl"), "4\n5\n6\n7\n8\n9\n");
+  await stage.cluster.startNode(1);
+  assertEquals(await bodiesIn(stage), ["7", "8", "9"]);
+});
+
+Deno.test("a retry of a skipped publish is rejected, and its publisher continues", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster, bad } = stage;
+  const { machine } = stage.replicas.get(1)!;
+  const index = machine.appliedIndex;
+  using _ = plantCommandBug((command, { appliedIndex }) => {
+    return command.kind === "publish" && command.count === 2 && appliedIndex <= index + 1;
+  });
+  const published = Promise.allSettled([bad.publish("a"), bad.publish("b")]);
+  const request = await stage.halted();
+  for (const node of [1, 2, 3]) await stage.repair(node, request);
+  const outcomes = await cluster.advanceDuring(published);
+  assertEquals(outcomes.map(({ status }) => status), ["rejected", "rejected"]);
+  assertEquals((await cluster.advanceDuring(bad.publish("c"))).offset, 3);
+  assertEquals(await bodiesIn(stage), ["secret body", "c"]);
+});
+
+Deno.test("after a skipped publish to a topic, its subscribers still get every other copy", async () => {
+  await using stage = await Stage.start(1, 0);
+  const { cluster, client, good } = stage;
+  await client.topics.ensure("events");
+  await client.topic("events").subscribe(good.name);
+  const { index, term } = await client.topic("events").publish("skipped");
+  await cluster.advanceUntil("it arrives", async () => (await good.info()).ready === 2);
+  await client.close();
+  await stage.repair(1, { shard: 0, index, term, force: true });
+  await using again = await cluster.connect();
+  await again.topic("events").publish("after");
+  await cluster.advanceUntil("the next arrives", async () => {
+    return (await again.queue(good.name).info()).ready === 3;
+  });
+});
+
+Deno.test("an entry that cannot be decoded halts only its shard, and can be skipped", async () => {
+  await using stage = await Stage.start(3);
+  const leader = stage.replicas.get(stage.status(1).leader) as Shard;
+  leader.propose(encodeCommand({ kind: "purgePartition", partitionId: 1 }).fill(0xff, 16));
+  const request = await stage.halted();
+  await stage.cluster.advanceDuring(stage.good.publish("more"));
+  for (const node of [1, 2, 3]) {
+    assertEquals((await stage.repair(node, request)).skipped.command, "undecodable");
+  }
+  assertEquals((await stage.recovered()).ready, 2);
+});
+
+Deno.test("an entry of a newer feature level asks for an upgrade, and cannot be skipped", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster } = stage;
+  await stage.client.close();
+  const { failed } = cluster.nodes.get(1)!;
+  const leader = stage.replicas.get(1) as Shard;
+  const request = { shard: 1, index: leader.store.lastIndex() + 1, term: leader.term, force: true };
+  leader.propose(encodeCommand({ kind: "raiseLevel", level: 99 }));
+  assertStringIncludes((await cluster.advanceDuring(failed)).message, "too old for its cluster");
+  await cluster.stopNode(1);
+  assertThrows(() => previewSkip(cluster.disk(1), "/data", request), Error, "too old for its");
 });

@@ -14,11 +14,19 @@ import {
 import type { Command, MessageLocation, ShardMachine } from "../../queue/mod.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { crc32c, inspectShard, type ShardSnapshotMetadata } from "../../storage/mod.ts";
-import { commandTimestampMs, publishCount } from "../../wire/mod.ts";
+import { commandTimestampMs, decodeCommand } from "../../wire/mod.ts";
+import { formatMany } from "../../text/counts.ts";
 import { repairedReplica, type ReplicaId } from "../common/replica_id.ts";
-import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
+import { applyCommand, ApplyError, UNDECODABLE } from "../snapshots/apply_failure.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { decodeMachine, encodeMachine } from "../snapshots/machine_codec.ts";
+import { TRANSFERS_AHEAD } from "./after_loss.ts";
+import {
+  displacedMessages,
+  messageCount,
+  type MessageEntry,
+  replayLater,
+} from "./later_entries.ts";
 import { RecoveryError } from "./survivor.ts";
 
 /** The same on every node. */
@@ -28,7 +36,7 @@ export interface SkipRequest {
   readonly term: number;
   /** The ID of a partition whose contents are dropped too. */
   readonly dropPartition?: number | undefined;
-  /** Skips the entry even if it applies without an exception on this replica. */
+  /** Skips the entry even if it applies without an exception here, or did on another replica. */
   readonly force?: boolean;
 }
 
@@ -58,6 +66,10 @@ export interface SkipReport {
   };
   /** Present if the entry applies without an exception on this replica. */
   readonly isForced?: true;
+  /** Present if the entry fails here, but a later one proves that a replica has applied it. */
+  readonly wasApplied?: true;
+  /** The number of messages of later entries that may be lost, and are saved; absent if none. */
+  readonly laterMessages?: number;
   /** The number of later entries in this replica's log. They are kept. */
   readonly laterEntries: number;
 }
@@ -79,6 +91,8 @@ export interface SkipPlan {
   readonly droppedMessages: readonly DroppedMessage[];
   /** Its messages with pending fan-out copies, by offset. */
   readonly droppedCopies: readonly DroppedMessage[];
+  /** The later entries whose messages may be lost. */
+  readonly atRisk: readonly MessageEntry[];
 }
 
 const PAGE_MESSAGES = 10_000;
@@ -99,9 +113,8 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   if (summary?.configuration === undefined) throw noReplicaError(files, directory, shard);
   const before = new LogReplay(files, path, shard, index, { skipsCovered: true });
   const { configuration, found } = readUpTo(before, summary.configuration, request);
-  const { machine } = before;
-  const skipped = describe(found.command, found.data, machine);
-  const unchanged = [...encodeMachine(machine.capture().parts())];
+  const skipped = describe(found.command, found.data, before.machine);
+  const unchanged = [...encodeMachine(before.machine.capture().parts())];
   const isForced = !fails(decodeMachine(shard, unchanged), request, found);
   if (isForced && request.force !== true) {
     throw new RecoveryError(
@@ -110,8 +123,9 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
         "shard needs this node for a majority: in a running shard, it isolates the node",
     );
   }
+  const machine = stateWithout(found.command, () => decodeMachine(shard, unchanged));
   const drop = dropPartition === undefined ? undefined : dropFrom(machine, dropPartition);
-  const state = drop === undefined ? unchanged : [...encodeMachine(machine.capture().parts())];
+  const state = [...encodeMachine(machine.capture().parts())];
   const checksum = state.reduce(
     (crc, piece) => crc32c(piece, crc),
     crc32c(new TextEncoder().encode(`${index} ${term}`)),
@@ -119,12 +133,28 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   const rename = (replica: ReplicaId): ReplicaId => repairedReplica(replica, checksum);
   const neededIndex = Math.min(machine.lowestLiveEntryIndex() ?? Infinity, index + 1);
   // Decoding also checks the invariants of the new state.
-  const after = new LogReplay(files, path, shard, Infinity, {
-    base: { index, open: () => decodeMachine(shard, state) },
-    skipsCovered: true,
-  });
-  let laterEntries = 0;
-  for (const { entry } of after.entries()) if (entry.index > index) laterEntries++;
+  const base = { index, open: () => decodeMachine(shard, state) };
+  const replay = (stopIndex: number | undefined, from?: typeof base) =>
+    new LogReplay(files, path, shard, stopIndex, { ...from && { base: from }, skipsCovered: true });
+  const after = replay(undefined, base);
+  const later = replayLater(after, before.machine, index);
+  if (isForced) {
+    const whole = replay(after.failure?.entry.index);
+    whole.finish();
+    const repaired = whole.failure && replay(whole.failure.entry.index, base).finish();
+    checkLaterMessages(request, whole.machine, repaired ?? after.machine);
+  }
+  const wasApplied = !isForced && later.dependentIndex !== undefined;
+  // Without a state that includes the entry, nothing shows which later messages are affected.
+  const atRisk = wasApplied ? later.withMessages : later.rejected;
+  const laterMessages = atRisk.reduce((sum, { count }) => sum + count, 0);
+  if (wasApplied && request.force !== true) {
+    throw new RecoveryError(
+      `Entry ${index} of shard ${shard} (${skipped.command}) fails here, but entry ` +
+        `${later.dependentIndex} shows that a replica has applied it. Start the version that did, ` +
+        "which loses nothing. To skip it anyway, add --force, first with --dry-run",
+    );
+  }
   return {
     report: {
       repairId: checksum.toString(16).padStart(8, "0"),
@@ -132,7 +162,9 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
       skipped,
       ...(drop && { dropped: drop.dropped }),
       ...(isForced && { isForced }),
-      laterEntries,
+      ...(wasApplied && { wasApplied }),
+      ...(laterMessages > 0 && { laterMessages }),
+      laterEntries: later.count,
     },
     nextFailure: after.failure,
     snapshot: { index, term, neededIndex, configuration: renamed(configuration, rename) },
@@ -140,7 +172,45 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
     entry: found.data,
     droppedMessages: drop?.messages ?? [],
     droppedCopies: drop?.uncopied ?? [],
+    atRisk,
   };
+}
+
+/**
+ * The state after a skipped command. It must not depend on whether the command fails on this
+ * replica, or on the later log, because all replicas need the same.
+ */
+function stateWithout(command: Command | undefined, open: () => ShardMachine): ShardMachine {
+  let machine = open();
+  try {
+    if (command?.kind === "publish") machine.skipPublish(command);
+  } catch {
+    // The bug is in the checks that precede storing. The command then used no offsets.
+    machine = open();
+  }
+  // A replica that continued may have sent transfers. With the same ids, other messages would count
+  // as already transferred.
+  machine.skipTransferIds(TRANSFERS_AHEAD);
+  return machine;
+}
+
+/** Compares the log with and without an entry that applies. No other message may be affected. */
+function checkLaterMessages(
+  { shard, index, dropPartition }: SkipRequest,
+  whole: ShardMachine,
+  repaired: ShardMachine,
+): void {
+  const isExpected = (partitionId: number, entryIndex: number) =>
+    entryIndex === index || partitionId === dropPartition && entryIndex < index;
+  const ids = displacedMessages(whole, repaired, isExpected);
+  const { value: first } = ids.next();
+  if (first === undefined) return;
+  const count = formatMany(ids.reduce((sum) => sum + 1, 1), "other message");
+  throw new RecoveryError(
+    `Cannot skip entry ${index} of shard ${shard}: later entries depend on it, and ${count} would ` +
+      `be lost or get another id, starting with ${first}. This node can apply the entry, so if ` +
+      "the shard is halted on a majority, run flowmq cluster recover here instead",
+  );
 }
 
 export function noReplicaError(files: FileSystem, directory: string, shard: number): RecoveryError {
@@ -156,7 +226,8 @@ export function noReplicaError(files: FileSystem, directory: string, shard: numb
 }
 
 interface FoundEntry {
-  readonly command: Command;
+  /** `undefined` if it cannot be decoded. */
+  readonly command: Command | undefined;
   readonly data: Uint8Array;
 }
 
@@ -174,8 +245,11 @@ function readUpTo(
   }
   let found: FoundEntry | undefined;
   for (const { entry, command } of replay.entries()) {
-    if (entry.index === index && entry.term === term && command !== undefined) {
-      found = { command: structuredClone(command), data: entry.data.slice() };
+    const hasCommand = entry.kind === EntryKind.command && entry.data.length > 0;
+    if (entry.index === index && entry.term === term && hasCommand) {
+      // A command refers to its bytes, which the next entry overwrites.
+      const data = entry.data.slice();
+      found = { command: command && decodeCommand(data), data };
     }
     if (entry.kind !== EntryKind.configChange || entry.index <= known) continue;
     if (entry.index > index && found !== undefined) {
@@ -205,6 +279,7 @@ function fails(
   { index, term }: SkipRequest,
   { command, data }: FoundEntry,
 ): boolean {
+  if (command === undefined) return true;
   try {
     applyCommand(machine, { index, term, timestampMs: commandTimestampMs(data) }, command);
     return false;
@@ -215,30 +290,17 @@ function fails(
 }
 
 function describe(
-  command: Command,
+  command: Command | undefined,
   data: Uint8Array,
   machine: ShardMachine,
 ): SkipReport["skipped"] {
+  if (command === undefined) return { command: UNDECODABLE, queue: null, messages: 0 };
   const queue = "partitionId" in command && command.partitionId !== undefined
     ? machine.identity(command.partitionId)?.queueName
     : /Queue$/.test(command.kind) && "name" in command
     ? command.name
     : undefined;
   return { command: command.kind, queue: queue ?? null, messages: messageCount(command, data) };
-}
-
-function messageCount(command: Command, data: Uint8Array): number {
-  switch (command.kind) {
-    case "publish":
-    case "transfer":
-    case "createBatch":
-    case "fireSchedule":
-      return publishCount(data);
-    case "settleAndPublish":
-      return command.targets.length;
-    default:
-      return 0;
-  }
 }
 
 function dropFrom(

@@ -9,7 +9,7 @@ import type { incomingRequests } from "../../wire/messages/incoming_messages.ts"
 import type { inspectRequests } from "../../wire/messages/inspect_messages.ts";
 import type { trendRequests } from "../../wire/messages/trend_messages.ts";
 import type { Clock } from "../../runtime/runtime.ts";
-import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
+import { rejectOutcome, rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { listIncoming } from "../inspection/incoming.ts";
 import {
@@ -28,6 +28,8 @@ import { serveTrend } from "./trend.ts";
 
 type Kind = keyof (typeof inspectRequests & typeof incomingRequests & typeof trendRequests);
 
+const PURGED_AT_ONCE_MAX = 2_048;
+
 export const inspectionDeclarations: Declarations<Kind> = {
   peek: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
   findMessage: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
@@ -40,7 +42,10 @@ export const inspectionDeclarations: Declarations<Kind> = {
     permission: ["queue", "manage"],
     isAudited: true,
     belowLevel: "unknown",
-    serve: (call, request) => void purgeIncoming(call, request),
+    serve: (call, { kind, queue, corrupt }) =>
+      corrupt
+        ? call.read(() => purgeCorrupt(call, queue))
+        : void purgeIncoming(call, { kind, queue }),
   },
   trend: { permission: ["login"], isBulky: true, serve: serveTrend },
 };
@@ -76,6 +81,20 @@ async function purgeIncoming(call: ShardCall, request: RequestOf<"purgeIncoming"
     if (reply.kind !== "purged") return call.rejectWithReply(reply);
     call.respond({ ...reply, term, index });
   }, resume);
+}
+
+/** Removing transfers admits waiting copies, which may be in the same entry, so this repeats. */
+function purgeCorrupt(call: ShardCall, queue: string, count = 0): void {
+  const { shard } = call;
+  const ids = shard.reconcilers.transit.corruptTransfers(queue, PURGED_AT_ONCE_MAX);
+  if (ids.length === 0) {
+    const { term, machine: { appliedIndex: index } } = shard;
+    return call.respond({ kind: "purged", count, term, index });
+  }
+  shard.proposeCommand({ kind: "transferDone", ids }, (outcome) => {
+    if (outcome.kind !== "applied") return rejectOutcome(call.link, call.frame, outcome);
+    purgeCorrupt(call, queue, count + ids.length);
+  });
 }
 
 /** Serves a peek or inspect request, limited to the partitions that are visible to the client. */

@@ -98,7 +98,7 @@ function sendReceived(
   const builder = new DeliverBuilder(target, messages.length);
   const copier = new MessageCopier(shard);
   let sent = 0;
-  let isDamaged = false;
+  let damage: unknown;
   try {
     while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
       const { offset, deliveryCount, entryIndex, position } = messages[sent]!;
@@ -106,8 +106,8 @@ function sendReceived(
       sent++;
     }
   } catch (error) {
-    isDamaged = shard.reportDamage(error);
-    if (!isDamaged) throw error;
+    if (!shard.reportDamage(error)) throw error;
+    damage = error;
   }
   const unsent = messages.slice(sent);
   if (unsent.length > 0) {
@@ -121,7 +121,7 @@ function sendReceived(
       deliveryCounts: unsent.map(({ deliveryCount }) => deliveryCount),
     });
   }
-  if (isDamaged && sent === 0) return call.rejectDamaged();
+  if (damage !== undefined && sent === 0) return call.rejectDamaged(damage);
   const deliveries = builder.finish().subarray(frameHeaderBytes);
   const { receiveWaitMs: waitMs = 0 } = shard.machine.identity(partitionId)?.settings ?? {};
   const wait = sent === 0 && waitMs > 0 ? { waitMs } : {};

@@ -234,16 +234,17 @@ export class ShardCall {
   /** Rejects the request if it failed on a segment that awaits repair. Returns whether it did. */
   #rejectIfDamaged(error: unknown): boolean {
     if (!this.shard.reportDamage(error)) return false;
-    this.rejectDamaged();
+    this.rejectDamaged(error);
     return true;
   }
 
-  rejectDamaged(): void {
+  rejectDamaged(error: unknown): void {
     const problem =
       `Cannot read a message: the log of shard ${this.shard.id} has a corrupt segment`;
-    const fix = this.shard.repair.corruptData === undefined
-      ? "Retry once it is repaired"
-      : "No reachable node has an intact copy: see flowmq explain QUEUE";
-    this.reject("overloaded", `${problem}. ${fix}`);
+    if (!this.shard.repair.isBeyondRepair(error)) {
+      return this.reject("overloaded", `${problem}. Retry once it is repaired`);
+    }
+    const fix = "No reachable node has an intact copy: see flowmq cluster status";
+    this.reject("messageCorrupt", `${problem}. ${fix}`);
   }
 }

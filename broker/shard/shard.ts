@@ -92,7 +92,7 @@ import { SnapshotManager } from "../snapshots/snapshot_manager.ts";
 import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
-import { applyCommand, ApplyError } from "../snapshots/apply_failure.ts";
+import { applyCommand, ApplyError, decodeEntry } from "../snapshots/apply_failure.ts";
 import { haltedState } from "../replication/halted_state.ts";
 import { Backpressure } from "../cluster/backpressure.ts";
 import { TransitBackpressure } from "../cluster/transit_backpressure.ts";
@@ -275,8 +275,8 @@ export class Shard implements RunningShard {
   /**
    * Encodes a command and proposes it.
    *
-   * @throws {MalformedFrameError} If the command cannot be decoded. In the log, it would crash
-   *   every node.
+   * @throws {MalformedFrameError} If the command cannot be decoded. In the log, it would halt
+   *   the shard.
    */
   proposeCommand(command: EncodableCommand, done?: OutcomeCallback): void {
     const bytes = encodeCommand(command);
@@ -710,8 +710,8 @@ export class Shard implements RunningShard {
       observer?.applied(this, entry, undefined);
       return 1;
     }
+    const command = decodeEntry(this.#machine, entry);
     const timestampMs = commandTimestampMs(entry.data);
-    const command = decodeCommand(entry.data);
     // Only the leader needs a command's effects, but a test observer also compares what each
     // replica would deliver.
     const isWatched = this.#leading || observer !== undefined;

@@ -2,8 +2,8 @@
  * Replays a shard's log offline, for tools.
  *
  * Only the cluster knows which entries are committed, so all are applied. The last few may be
- * uncommitted, and may be replaced by the next leader. If an entry makes the state machine throw,
- * the replay stops applying before it.
+ * uncommitted, and may be replaced by the next leader. If an entry cannot be decoded, or makes
+ * the state machine throw, the replay stops applying before it.
  *
  * @module
  */
@@ -11,20 +11,19 @@
 import { EntryKind } from "../../raft/mod.ts";
 import type { Command, Reply, ShardMachine } from "../../queue/mod.ts";
 import {
-  CorruptRecordError,
   type LocatedEntry,
   readShardRecords,
   readShardSnapshot,
   type StoredSnapshot,
 } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
-import { commandTimestampMs, decodeCommand, MalformedFrameError } from "../../wire/mod.ts";
-import { applyCommand, ApplyError } from "./apply_failure.ts";
+import { commandTimestampMs } from "../../wire/mod.ts";
+import { applyCommand, ApplyError, decodeEntry } from "./apply_failure.ts";
 import { openMachine } from "./machine_codec.ts";
 
 /** A log entry, and the state machine's reply to it. */
 export interface ReplayedEntry extends LocatedEntry {
-  /** `undefined` for a configuration change, and for the first entry of a term. */
+  /** `undefined` for a configuration change, the first entry of a term, and an undecodable one. */
   readonly command: Command | undefined;
   /** `undefined` if the snapshot already covers the entry, or if it is unapplied. */
   readonly reply: Reply | undefined;
@@ -100,10 +99,21 @@ export class LogReplay {
     const coveredIndex = skipsCovered ? known : 0;
     for (const located of readShardRecords(this.#files, this.#directory, coveredIndex)) {
       const { index, kind, data } = located.entry;
-      const command = kind === EntryKind.command && data.length > 0 ? decode(located) : undefined;
-      const isDue = command !== undefined && index > known && index < this.#stopIndex;
-      const reply = isDue ? this.#apply(located, command) : undefined;
+      const isDue = index > known && index < this.#stopIndex;
+      const hasCommand = kind === EntryKind.command && data.length > 0;
+      const command = hasCommand ? this.#decode(located, isDue) : undefined;
+      const reply = isDue && command !== undefined ? this.#apply(located, command) : undefined;
       yield { ...located, command, reply, isUnapplied: index >= this.#stopIndex };
+    }
+  }
+
+  #decode({ entry }: LocatedEntry, isDue: boolean): Command | undefined {
+    try {
+      return decodeEntry(this.#machine, entry);
+    } catch (error) {
+      if (!(error instanceof ApplyError)) throw error;
+      if (isDue) [this.#failure, this.#stopIndex] = [error, entry.index];
+      return undefined;
     }
   }
 
@@ -126,14 +136,5 @@ export class LogReplay {
   finish(): ShardMachine {
     for (const _ of this.entries()) { /* iterating applies each entry */ }
     return this.machine;
-  }
-}
-
-function decode({ path, offset, entry }: LocatedEntry): Command {
-  try {
-    return decodeCommand(entry.data);
-  } catch (error) {
-    if (!(error instanceof MalformedFrameError)) throw error;
-    throw new CorruptRecordError(path, offset, entry.index, error.message);
   }
 }

@@ -9,7 +9,7 @@
  * @module
  */
 
-import { hasFeature } from "../../queue/mod.ts";
+import { hasFeature, type Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,
   CorruptRecordError,
@@ -42,6 +42,8 @@ interface Damage {
   lost: readonly number[];
   /** What needs them; `undefined` while a prompt repair is still possible. */
   data: readonly CorruptData[] | undefined;
+  /** One of the transfers that need them. */
+  transfer?: Transfer | undefined;
   readonly foundAtMs: number;
   retryAtMs: number;
   retryMs: number;
@@ -88,16 +90,28 @@ export class SegmentRepair {
     );
   }
 
+  /** Whether a read has failed in a segment whose repair has failed too. */
+  isBeyondRepair(error: unknown): boolean {
+    return (error instanceof CorruptRecordError || isUnreadable(error)) &&
+      this.#current.some(({ segment, data }) => data !== undefined && segment.path === error.path);
+  }
+
+  /** The indexes of the entries that no reachable node can read. */
+  get lostIndexes(): ReadonlySet<number> {
+    return new Set(this.#current.flatMap(({ lost, data }) => data === undefined ? [] : lost));
+  }
+
   /** Whether {@linkcode run} has work. */
   get isDue(): boolean {
     return this.#current.some((damage) => this.#isDue(damage));
   }
 
   /** The backoff ends early when the lost messages are removed, and again after the next snapshot. */
-  #isDue({ retryAtMs, lostIndex, data = [] }: Damage): boolean {
+  #isDue({ retryAtMs, lostIndex, data = [], transfer }: Damage): boolean {
     const { machine, store } = this.#shard;
     return retryAtMs <= this.#host.clock.monotonic() ||
       lostIndex !== undefined && !store.isLive(lostIndex) ||
+      transfer !== undefined && !machine.outbox.lane(transfer.target)?.transfers.has(transfer.id) ||
       data.some((one) => isOutdated(machine, one));
   }
 
@@ -213,6 +227,7 @@ export class SegmentRepair {
     const { clock, members } = this.#host;
     const { segment, lostIndex, foundAtMs } = damage;
     const isEarly = members.others.length > 0 && clock.monotonic() - foundAtMs < CONNECT_MS;
+    damage.transfer = undefined;
     if (lostIndex === undefined || isEarly) return void (damage.data = undefined);
     const { store } = this.#shard;
     const slices = new Slices(clock);
@@ -231,6 +246,11 @@ export class SegmentRepair {
     }
     damage.lost = lost;
     damage.data = await findCorruptData(this.#shard.machine, lost, slices);
+    const indexes = new Set(lost);
+    damage.transfer = this.#shard.machine.outbox.lanes.flatMap(({ transfers }) =>
+      transfers.values()
+    )
+      .find(({ entryIndex }) => indexes.has(entryIndex));
     // Consumers may be waiting for the outcome.
     this.#shard.wake();
   }

@@ -2,13 +2,14 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
-import type { Client, NodeStatus } from "../../client/mod.ts";
+import { type Client, FlowMQError, type NodeStatus } from "../../client/mod.ts";
 import { Overviews } from "../../http/common/overview.ts";
 import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
 import { decodeRecords, encodeRecords, readShardRecords } from "../../storage/mod.ts";
 import { plantCommandBug } from "../../tests/cluster/planted_bug.ts";
 import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
+import { ErrorCode } from "../../wire/mod.ts";
 import { skipEntry } from "../recovery/skip_entry.ts";
 import type { Shard } from "../shard/shard.ts";
 
@@ -218,6 +219,41 @@ Deno.test("the status names every corrupt message of a segment, and a queue with
     done: [],
     jobs: [{ first, last: first + 1 }, { first: first + 3, last: first + 3 }],
   });
+  await using client = await cluster.connect();
+  const error = await assertRejects(() => client.job("done/0/0"), FlowMQError);
+  assertEquals(error.code, ErrorCode.messageCorrupt);
+});
+
+Deno.test("corrupt copies in transit hold up no earlier copy, and can be purged alone", async () => {
+  await using rig = await Rig.start(3, async (client) => {
+    await client.createQueue("jobs", { maxMessages: 1 });
+    await client.queue("jobs").publish("first");
+    await client.topics.ensure("events");
+    await client.topic("events").subscribe("jobs");
+    for (const text of texts) await client.topic("events").publish(text);
+  });
+  const { cluster } = rig;
+  await rig.corrupt(() => 20);
+  const run = async (...words: string[]) => {
+    const server = ["--server", cluster.server()];
+    const { code, stdout } = await cluster.advanceDuring(flowmq([...words, ...server]));
+    return { code, text: stdout.replaceAll(/\s+/g, " ") };
+  };
+  await using client = await cluster.connect();
+  const jobs = client.queue("jobs");
+  await cluster.advanceDuring(client.editQueue("jobs", { maxMessages: 0 }));
+  await cluster.advanceUntil("the earlier arrive", async () => (await jobs.info()).ready === 21);
+  await cluster.advance(6_000);
+  for (const { text } of [await run("cluster", "status"), await run("explain", "topic:events")]) {
+    assertStringIncludes(text, "flowmq queue purge jobs --corrupt");
+    assert(!text.includes("accepts messages again"));
+  }
+
+  assertStringIncludes((await run("queue", "purge", "jobs", "--corrupt")).text, "purged 1 corrupt");
+  await cluster.advance(3_000);
+  assertEquals((await run("cluster", "status")).code, 0);
+  const received = await cluster.advanceDuring(drain(client, "jobs"));
+  assertEquals(received, ["first", ...texts.toSpliced(20, 1)]);
 });
 
 Deno.test("a delivery that hits corruption waits for the repair, and keeps its order", async () => {

@@ -41,8 +41,8 @@ export const logSkip = defineCommand({
       minimum: 1,
     }),
     force: switchFlag({
-      help: "Skip the entry even if it does not fail on this node. The node is isolated until a " +
-        "majority has skipped it.",
+      help: "Skip the entry even if it does not fail on this node, or another node applied it. " +
+        "The node is isolated until a majority has skipped it.",
     }),
     dryRun: switchFlag({
       help: "Show what would be lost, but change nothing. The node may be running.",
@@ -123,6 +123,22 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
     );
   }
   lines.push(`Later entries on this node, which are kept: ${formatCount(laterEntries)}.`);
+  const laterMessages = formatMany(result.laterMessages ?? 0, "message");
+  if (result.wasApplied) {
+    lines.push(
+      "Warning: a replica has applied the entry, so it may have been confirmed to a client. Any " +
+        `of the ${laterMessages} in later entries may be lost or get another id. They are saved ` +
+        "in later.jsonl, including those that were processed: import the ones that are missing.",
+    );
+  } else if (result.laterMessages !== undefined) {
+    lines.push(
+      `Warning: later publishes with ${laterMessages} are rejected without the entry, and may ` +
+        "have been confirmed. They are saved in later.jsonl.",
+    );
+  }
+  if (result.wasApplied || result.isForced) {
+    lines.push("Messages that were acked or transferred after the entry may be delivered again.");
+  }
   if (nextFailure !== undefined) {
     const { partitionId } = nextFailure.entry;
     lines.push(

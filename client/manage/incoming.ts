@@ -127,17 +127,20 @@ async function incomingFrom(
 /**
  * Removes the messages in transit to a queue, and returns their number. A shard that does not
  * respond is skipped before it gets a command, which it could otherwise apply after the purge.
+ *
+ * @param corrupt Removes only those that no reachable node can read.
  */
 export async function purgeIncoming(
   core: ClientCore,
   queue: string,
   options: WaitOptions,
+  corrupt = false,
 ): Promise<number> {
   const what = `purge the messages in transit to queue ${JSON.stringify(queue)}`;
   const counts = await Promise.all((await shardIds(core)).map(async (shard) => {
     const { count } = await incomingFrom(core, { queue }, shard, 0, briefly(core, options));
     if (count === 0) return 0;
-    const request = { kind: "purgeIncoming", queue } as const;
+    const request = { kind: "purgeIncoming", queue, ...corrupt && { corrupt } } as const;
     try {
       return (await core.shards.request(what, request, options, shard)).count;
     } catch (error) {

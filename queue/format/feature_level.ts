@@ -190,6 +190,8 @@ export const FEATURES = {
   drainedKeySweeps: 4,
   /** Segments have index files, and are verified and repaired in the background (`scrubber.ts`). */
   segmentIndexes: 4,
+  /** A publish that an offline repair skips keeps its offsets and sequence numbers (`skipPublish`). */
+  skippedPublishes: 4,
   /** Replicas check each other (`replica_notices.ts`), and the state records when terms began. */
   replicaChecks: 4,
 } as const;

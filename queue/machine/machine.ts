@@ -67,6 +67,7 @@ import {
   retirePartition,
   settle,
   shortenWindows,
+  skipPublish,
   updatePartition,
 } from "./partition_commands.ts";
 import type { PartitionView } from "../partition/partition_view.ts";
@@ -627,6 +628,21 @@ export class ShardMachine {
     const partition = this.#tables.partition(id);
     invariant(partition !== undefined, "A dropped partition is active");
     this.#tables.dropPartition(partition);
+  }
+
+  /**
+   * Uses up the offsets of a publish without storing it. Like {@linkcode dropPartition}, this is for
+   * offline repairs.
+   */
+  skipPublish(command: Extract<Command, { kind: "publish" }>): void {
+    skipPublish(this.#tables, command);
+    this.#tables.dispatch();
+  }
+
+  /** Leaves transfer ids unused, because their targets may have seen them. For offline repairs. */
+  skipTransferIds(count: number): void {
+    const { outbox } = this.#tables;
+    outbox.restoreNextId(outbox.nextId + count);
   }
 
   /** Checks all invariants that hold between commands. */

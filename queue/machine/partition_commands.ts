@@ -143,6 +143,30 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
     : { kind: "published", firstOffset, count, index, term, publishedAtMs, duplicate, repeats };
 }
 
+/**
+ * Uses up the offsets and the sequence numbers that a publish would get, but stores nothing. Later
+ * entries of the log may rely on both. A retry of the batch is rejected.
+ */
+export function skipPublish(tables: ShardTables, given: PublishCommand): void {
+  if (!hasFeature(tables.level, "skippedPublishes")) return;
+  const command = withScopedKeys(given, tables.level);
+  const { sessionId, partitionId, baseSequence, count } = command;
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return;
+  tables.touch(partition);
+  if (tables.sessions.get(sessionId) === undefined) return;
+  if (!isIntegerIn(count, 1, COMMAND_BOUNDS.batchCountMax)) return;
+  const known = tables.publishers.window(sessionId, partitionId);
+  if (baseSequence !== (known?.nextSequence ?? 0)) return;
+  if (publishRejection(partition, command) !== undefined) return;
+  const window = known ?? tables.publishers.open(sessionId, partitionId, baseSequence);
+  if (window === undefined) return;
+  const isPartial = command.failsWhenFull && !deadLettersRejected(partition);
+  partition.skipTo(partition.nextOffset + (isPartial ? admittedCount(partition, command) : count));
+  window.recordRejected(count, "invalidArgument");
+  tables.publishers.recharge(partitionId, window);
+}
+
 /** Leases ready messages without a session. */
 export function receive(tables: ShardTables, command: CommandOf<"receive">): Reply {
   const { partitionId, countMax, leaseMs } = command;
@@ -460,6 +484,11 @@ function retryResponse(response: RecordedResponse, count: number, partitionId: n
       switch (response.reason) {
         case "partitionNotFound":
           return partitionNotFound(partitionId);
+        case "invalidArgument":
+          return refused(
+            "invalidArgument",
+            "The batch halted its shard, and was removed by flowmq log skip, which saved a copy",
+          );
         default:
           unreachable(response.reason);
       }

@@ -28,9 +28,12 @@ const RUNS_MAX = 131_072;
 /**
  * The rejections that a window records. The outcome of a batch is its first offset or, if it was
  * rejected, -1 minus the index of the reason in this list. These numbers are in snapshots: append
- * only.
+ * only. `invalidArgument` marks a batch that `flowmq log skip` removed.
  */
-const RECORDED_REJECTIONS = ["partitionNotFound"] as const satisfies readonly RejectionReason[];
+const RECORDED_REJECTIONS = [
+  "partitionNotFound",
+  "invalidArgument",
+] as const satisfies readonly RejectionReason[];
 
 /** A permanent rejection of a batch. */
 export type RecordedRejection = (typeof RECORDED_REJECTIONS)[number];

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { bytes, type Reader, record, text, type TypeOf, uint } from "../format/readers.ts";
+import { boolean, bytes, type Reader, record, text, type TypeOf, uint } from "../format/readers.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
 
 /** A message that has left its queue and is in transit to another. */
@@ -36,6 +36,8 @@ export interface TransitBacklog {
   readonly count: number;
   /** Why the last transfer attempt failed, if it did. */
   readonly obstacle?: string;
+  /** Present if corrupt messages block the others: their number. No reachable node can read them. */
+  readonly corrupt?: number;
   /** Up to 10 of the queues and topics (`topic:NAME`) that the messages come from. */
   readonly sources: readonly string[];
 }
@@ -56,6 +58,7 @@ const transitBacklog: Reader<TransitBacklog> = record({
   queue: text,
   count: uint,
   "obstacle?": text,
+  "corrupt?": uint,
   sources: [text],
 });
 
@@ -94,8 +97,8 @@ export const incomingRequests = {
   ],
   /** Lists the queues that reject this shard's transfers, or for which copies wait. */
   transit: [89, { "source?": text, "target?": text }, "transitReply", "reads"],
-  /** Removes the messages in transit from a shard to a queue. */
-  purgeIncoming: [79, { queue: text }, "purged", { needs: "transitPurges" }],
+  /** Removes the messages in transit from a shard to a queue, or only the `corrupt` ones. */
+  purgeIncoming: [79, { queue: text, "corrupt?": boolean }, "purged", { needs: "transitPurges" }],
 } as const;
 
 export const incomingReplies = {

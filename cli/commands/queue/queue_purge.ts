@@ -4,10 +4,11 @@
  * @module
  */
 
-import { coreOf, purgeAndCount } from "../../../client/internal.ts";
+import { coreOf, purgeAndCount, purgeIncoming } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { switchFlag } from "../../flags/flags.ts";
+import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatMany } from "../../terminal/format.ts";
 
 export const queuePurge = clusterCommand({
@@ -25,13 +26,24 @@ export const queuePurge = clusterCommand({
     leased: switchFlag({
       help: "Also delete leased messages. Acking them later is not an error.",
     }),
+    corrupt: switchFlag({
+      help: "Delete only the corrupt messages that block the others in transit to the queue.",
+    }),
   },
   examples: {
     "flowmq queue purge mail": "Delete ready and delayed messages.",
     "flowmq queue purge mail --leased": "Delete leased messages too.",
   },
 
-  async answer({ flags: { leased }, positionals: [name] }, withCluster) {
+  async answer({ flags: { leased, corrupt }, positionals: [name] }, withCluster) {
+    if (corrupt) {
+      if (leased) throw new UsageError("--corrupt cannot be combined with --leased");
+      const purged = await withCluster((client) => purgeIncoming(coreOf(client), name!, {}, true));
+      return {
+        json: { name, purged, ...purged > 0 && { incoming: purged } },
+        text: `purged ${formatMany(purged, "corrupt message")} in transit to queue ${name}`,
+      };
+    }
     const { stored, incoming } = await withCluster((client) =>
       purgeAndCount(coreOf(client), name!, { leased })
     );

@@ -1,0 +1,133 @@
+/**
+ * Finds out what skipping a log entry does to the entries after it. If a replica has applied the
+ * entry, they were written for a state that includes it.
+ *
+ * @module
+ */
+
+import type { Command, Reply, ShardMachine } from "../../queue/mod.ts";
+import { publishCount } from "../../wire/mod.ts";
+import type { LogReplay } from "../snapshots/log_replay.ts";
+
+/** An entry that carries messages. */
+export interface MessageEntry {
+  readonly index: number;
+  readonly count: number;
+}
+
+export interface LaterEntries {
+  readonly count: number;
+  /** The first that proves that a replica has continued after the skipped entry. */
+  readonly dependentIndex: number | undefined;
+  /** Those that carry messages. */
+  readonly withMessages: readonly MessageEntry[];
+  /** The publishes that may have been confirmed, but are rejected after the skip. */
+  readonly rejected: readonly MessageEntry[];
+}
+
+/** The rejections that the absence of an earlier entry can cause. */
+const CONSEQUENCES: ReadonlySet<string> = new Set([
+  "sequenceGap",
+  "sessionNotFound",
+  "partitionNotFound",
+]);
+
+const PAGE_MESSAGES = 10_000;
+
+/**
+ * Runs the replay of the repaired log.
+ *
+ * @param before The state before the skipped entry.
+ */
+export function replayLater(
+  replay: LogReplay,
+  before: ShardMachine,
+  skipped: number,
+): LaterEntries {
+  const withMessages: MessageEntry[] = [];
+  const rejected: MessageEntry[] = [];
+  let dependentIndex: number | undefined;
+  let count = 0;
+  for (const { entry: { index, data }, command, reply } of replay.entries()) {
+    if (index <= skipped) continue;
+    count++;
+    if (command === undefined) continue;
+    if (dependentIndex === undefined && isDependent(command, before, skipped, index)) {
+      dependentIndex = index;
+    }
+    const carried = { index, count: messageCount(command, data) };
+    if (carried.count > 0) withMessages.push(carried);
+    if (command.kind === "publish" && isConsequence(reply)) rejected.push(carried);
+  }
+  return { count, dependentIndex, withMessages, rejected };
+}
+
+function isConsequence(reply: Reply | undefined): boolean {
+  return reply?.kind === "refused" && CONSEQUENCES.has(reply.reason);
+}
+
+/** Whether a command names a session, a message or a transfer from the skipped entry on. */
+function isDependent(
+  command: Command,
+  before: ShardMachine,
+  skipped: number,
+  index: number,
+): boolean {
+  // The id of a session is the index of the entry that opened it.
+  const sessionId = "sessionId" in command ? command.sessionId ?? 0 : 0;
+  if (skipped <= sessionId && sessionId < index && before.session(sessionId) === undefined) {
+    return true;
+  }
+  const isNew = (partitionId: number, offset: number) =>
+    offset >= (before.stats(partitionId)?.nextOffset ?? Infinity);
+  switch (command.kind) {
+    case "settleGroup":
+      return command.settles.some((one) => isDependent(one, before, skipped, index));
+    case "settle":
+    case "settleAndPublish":
+      return Array.from(command.offsets).some((offset) => isNew(command.partitionId, offset));
+    case "removeMessage":
+    case "cancelJob":
+      return isNew(command.partitionId, command.offset);
+    case "transferDone":
+      return command.ids.some((id) => id > before.outbox.newestId);
+    default:
+      return false;
+  }
+}
+
+/** Yields the ids of the messages that are live in `whole`, but not under that id in `repaired`. */
+export function* displacedMessages(
+  whole: ShardMachine,
+  repaired: ShardMachine,
+  isExpected: (partitionId: number, entryIndex: number) => boolean,
+): Generator<string> {
+  for (const view of whole.partitions()) {
+    const { id, queueName, number } = view.identity;
+    const other = repaired.partition(id);
+    let page = view.needed(0, PAGE_MESSAGES);
+    while (page.length > 0) {
+      for (const { offset, entryIndex, position } of page) {
+        if (view.stateOf(offset) === undefined || isExpected(id, entryIndex)) continue;
+        const found = other?.stateOf(offset) === undefined ? undefined : other.find(offset);
+        if (found?.entryIndex === entryIndex && found.position === position) continue;
+        yield `${queueName}/${number}/${offset}`;
+      }
+      page = view.needed(page.at(-1)!.offset + 1, PAGE_MESSAGES);
+    }
+  }
+}
+
+export function messageCount(command: Command, data: Uint8Array): number {
+  switch (command.kind) {
+    case "publish":
+    case "transfer":
+    case "createBatch":
+    case "fireSchedule":
+      return publishCount(data);
+    case "settleAndPublish":
+      return command.targets.length;
+    default:
+      return 0;
+  }
+}
