@@ -4,7 +4,7 @@
  * @module
  */
 
-export { ReplicaLostError } from "./node/node_failure.ts";
+export { ReplicaLostError, RestartError } from "./node/node_failure.ts";
 export { startNode } from "./node/start_node.ts";
 export type { RunningNode } from "./node/running_node.ts";
 export {

@@ -43,8 +43,9 @@
  *   created again.
  *
  * Any other deviation is corruption. The data may have been acknowledged, so it is never truncated.
- * The error names the file and offset, and the node gets a new replica. Startup does not read the
- * segments that the snapshot covers: the caller verifies and repairs those while it runs.
+ * The error names the file and offset, and the node repairs the replica (`damaged_log.ts`) or gets a
+ * new one. The segments that the snapshot covers never fail a start: the caller verifies and
+ * repairs those while it runs.
  *
  * @module
  */
@@ -56,6 +57,7 @@ export {
   type InitialMembers,
   type Membership,
   readMeta,
+  replicaDirectory,
 } from "./shard/data_dir.ts";
 export {
   CorruptFileError,
@@ -81,6 +83,8 @@ export {
   readShardSnapshot,
   type ShardSummary,
 } from "./check/inspect.ts";
+export type { DamagedLog, SurveyedSegment } from "./log/damaged_log.ts";
+export type { RepairState } from "./shard/repair_state.ts";
 export { IndexSet } from "./segments/index_set.ts";
 export { Journal } from "./log/journal.ts";
 export type { RepairWork, RewriteSummary } from "./log/log_compactor.ts";
@@ -98,10 +102,11 @@ export { estimateLiveBytes } from "./segments/rewrite_choice.ts";
 export type { PinnedSnapshot, SnapshotInProgress } from "./shard/shard_log.ts";
 export { ShardStore } from "./shard/shard_store.ts";
 export type { ShardSnapshotMetadata, StoredSnapshot } from "./shard/snapshot_file.ts";
+export { readShardFile } from "./shard/shard_file.ts";
 export { replaceState } from "./shard/replaced_state.ts";
 export { readCheckedFile, writeCheckedFile } from "./files/checked_file.ts";
 export { makeDirectoryDurable } from "./files/failures.ts";
-export { makeSoleMember } from "./shard/sole_member.ts";
+export { findLogEnd, makeSoleMember } from "./shard/sole_member.ts";
 export { isUnreadable } from "./segments/segment_check.ts";
 export type { ArchivedSegment } from "./segments/sparse_segment.ts";
 export { StagedShard } from "./shard/staged_shard.ts";

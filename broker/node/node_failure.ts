@@ -16,13 +16,19 @@ import { DuplicateNodeError } from "../peers/duplicates.ts";
 import { DivergedLogError, DivergedNodeError } from "../replication/divergence.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
 import { isCorruption } from "../shard/replica_opener.ts";
+import { ReplicaRepairedError } from "../snapshots/replica_repair.ts";
 import { formerEntry } from "./copy_check.ts";
+
+/** The node must be stopped gracefully and started again, to repair or rebuild a replica. */
+export class RestartError extends Error {
+  override readonly name: string = "RestartError";
+}
 
 /**
  * This node's replica of a shard was corrupt or rolled back, and has been discarded. The next start
  * rebuilds it from the other nodes.
  */
-export class ReplicaLostError extends Error {
+export class ReplicaLostError extends RestartError {
   override readonly name = "ReplicaLostError";
 
   constructor(shard: number, cause: Error) {
@@ -62,10 +68,14 @@ export class NodeFailure {
     this.#report(reason);
   }
 
-  /** Stops the node after a fatal error. Discards a corrupt replica if other nodes have copies. */
+  /** Stops the node after a fatal error. Discards a lost replica if other nodes have copies. */
   fail(error: Error, shard?: ReplicaName): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
+    // Matched by name, because the error may come from another thread.
+    if (error.name === ReplicaRepairedError.NAME) {
+      return this.#report(new RestartError(error.message, { cause: error }));
+    }
     this.#host.log.error("Fatal error; the node is stopping", {
       shard: shard?.id,
       error: error.message,
@@ -77,6 +87,11 @@ export class NodeFailure {
     }
     if (shard === undefined || !this.#host.members.hasCopies || !isCorruption(error)) {
       return this.#report(error);
+    }
+    // The next start finds the record again, and can repair it. Setting the replica aside now would
+    // separate it from its writes in the journal.
+    if (error.name === "CorruptRecordError") {
+      return this.#report(new RestartError(error.message, { cause: error }));
     }
     this.#host.discard(shard).then(
       () => this.#report(new ReplicaLostError(shard.id, error)),

@@ -5,6 +5,8 @@
  * its shard. The node discards its other replicas, and rebuilds them from the other survivors. All
  * replicas get new IDs, so a lost node that returns only addresses replicas that no longer exist.
  *
+ * A source with a corrupt entry resumes from the state before it.
+ *
  * Each shard is converted atomically, and an interrupted recovery is rerun from the start. Shard 0
  * comes last because it holds the member list: while that lists lost nodes, the recovery is
  * incomplete.
@@ -12,7 +14,15 @@
  * @module
  */
 
-import { DataDirectory, makeSoleMember, shardsIn, ShardStore } from "../../storage/mod.ts";
+import {
+  DataDirectory,
+  findLogEnd,
+  makeSoleMember,
+  readShardFile,
+  replicaDirectory,
+  shardsIn,
+  ShardStore,
+} from "../../storage/mod.ts";
 import { EMPTY_CONFIGURATION } from "../../raft/mod.ts";
 import type { Clock, NodeRuntime } from "../../runtime/runtime.ts";
 import { newReplica } from "../common/replica_id.ts";
@@ -37,15 +47,14 @@ export interface RecoveryRuntime extends Pick<NodeRuntime, "files" | "random" | 
 export async function recoverNode(
   runtime: RecoveryRuntime,
   path: string,
-  { node: nodeId }: Survivor,
+  { node: nodeId, shards }: Survivor,
   { sources, members, firstShards, pending }: RecoveryPlan,
 ): Promise<void> {
   if (!pending.includes(nodeId)) return;
   const { files, clock, random, processId: pid } = runtime;
   const directory = await DataDirectory.open(files, path, { nodeId, pid, random });
 
-  async function becomeSoleMember(shard: number): Promise<void> {
-    const shardPath = directory.shardDirectory(shard);
+  async function openEnd(shardPath: string, shard: number) {
     // Opening the store truncates a torn tail, and syncs the rest.
     const store = await ShardStore.open(files, shardPath, {
       shard,
@@ -55,11 +64,27 @@ export async function recoverNode(
     });
     const index = store.lastIndex();
     const term = store.term(index)!;
-    const before = Math.max(store.replica, directory.meta.newestReplica ?? 0);
     await store.close();
+    return { index, term };
+  }
+
+  async function becomeSoleMember(shard: number): Promise<void> {
+    const shardPath = directory.shardDirectory(shard);
+    if (replicaDirectory(files, path, shard) !== shardPath) await directory.restoreDiscarded(shard);
+    // A replica of the old cluster must never return.
+    await directory.setRepairState(shard, undefined);
+    const isCorrupt = shards.some((one) => one.shard === shard && one.corruption?.isFatal);
+    const end = isCorrupt ? findLogEnd(files, shardPath) : await openEnd(shardPath, shard);
+    const { term } = end;
+    const index = isCorrupt ? end.index + 1 : end.index;
+    const before = Math.max(
+      readShardFile(files, shardPath)!.replica,
+      directory.meta.newestReplica ?? 0,
+    );
     const replica = newReplica(nodeId, clock.now(), before);
     await directory.setNewestReplica(replica);
-    const found = new LogReplay(files, shardPath, shard).finish();
+    const found = new LogReplay(files, shardPath, shard, Infinity, { skipsCorruption: true })
+      .finish();
     const list = shard === 0 ? members : undefined;
     const machine = machineAfterLoss(found, term, clock.now(), list, sources.length);
     await makeSoleMember(files, shardPath, shard, replica, {
@@ -67,7 +92,7 @@ export async function recoverNode(
       term,
       neededIndex: Math.min(machine.lowestLiveEntryIndex() ?? Infinity, index + 1),
       pieces: encodeMachine(machine.capture().parts()),
-    });
+    }, isCorrupt ? directory : undefined);
   }
 
   try {

@@ -83,7 +83,11 @@ export function planRecovery(
     },
     firstShards,
     leftOut: [...lost.values()].sort((a, b) => a.id - b.id),
-    pending: survivors.filter((one) => !countedBy(one).every(isSurvivor)).map(({ node }) => node),
+    // A single node has lost no peers, but needs a recovery to get past corruption.
+    pending: survivors.filter((one) =>
+      !countedBy(one).every(isSurvivor) ||
+      list.nodes.length === 1 && one.shards.some(({ corruption }) => corruption?.isFatal)
+    ).map(({ node }) => node),
   };
 }
 
@@ -110,7 +114,7 @@ function isAhead({ members }: Survivor, other: Survivor): boolean {
     isRecoveredFrom(members.uid, other.members?.uid ?? other.clusterId);
 }
 
-/** Finds the most up-to-date replica of a shard. The first one wins a tie. */
+/** Finds the most up-to-date replica of a shard. An intact one, or the first, wins a tie. */
 function sourceOf(survivors: readonly Survivor[], shard: number): Source | undefined {
   let best: Source | undefined;
   for (const survivor of survivors) {
@@ -123,7 +127,8 @@ function sourceOf(survivors: readonly Survivor[], shard: number): Source | undef
 }
 
 function isLater(a: SurvivingShard, b: SurvivingShard): boolean {
-  return a.term > b.term || a.term === b.term && a.index > b.index;
+  if (a.term !== b.term) return a.term > b.term;
+  return a.index > b.index || a.index === b.index && !a.corruption && b.corruption !== undefined;
 }
 
 function throwNoSource(shard: number): never {

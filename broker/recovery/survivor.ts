@@ -12,7 +12,15 @@ import { Buffer } from "node:buffer";
 import { deflateSync, inflateSync } from "node:zlib";
 import type { NodeId } from "../../raft/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
-import { inspectShard, readMeta, ReadOnlyView, shardsIn } from "../../storage/mod.ts";
+import {
+  CorruptRecordError,
+  findLogEnd,
+  inspectShard,
+  readMeta,
+  ReadOnlyView,
+  replicaDirectory,
+  shardsIn,
+} from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { FailedEntry } from "../../wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
@@ -29,6 +37,17 @@ export interface SurvivingShard {
   readonly messages: number;
   /** An entry that makes the state machine throw. A recovery discards it and all later ones. */
   readonly failedEntry?: FailedEntry;
+  /** Present if the log is corrupt. `index` is then the last usable entry. */
+  readonly corruption?: Corruption;
+}
+
+export interface Corruption {
+  /** The first corrupt segment. */
+  readonly file: string;
+  /** Whether the replica cannot start. Otherwise the snapshot covers all corrupt segments. */
+  readonly isFatal: boolean;
+  /** The entries that a recovery discards: a corrupt one and all later ones. Absent if none. */
+  readonly discarded?: { readonly first: number; readonly last: number };
 }
 
 export interface Survivor {
@@ -64,7 +83,7 @@ const TEXT_BYTES_MAX = 1 << 20;
  *
  * @param files A read-only view, if a node may be using the directory.
  * @throws {RecoveryError} If it never belonged to a cluster.
- * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
+ * @throws {CorruptFileError} If anything but a record is corrupt.
  */
 export function inspectSurvivor(files: FileSystem, directory: string): Survivor {
   const meta = readMeta(files, directory);
@@ -122,16 +141,24 @@ export function replayShards(
   const shards: SurvivingShard[] = [];
   let workingShards: number | undefined;
   for (const shard of shardsIn(files, directory)) {
-    const path = `${directory}/shard-${shard}`;
-    // `inspectShard()` throws on a corrupt tail, which the replay would mistake for a torn write.
-    if (inspectShard(files, path).configuration === undefined) continue;
-    const replay = new LogReplay(files, path, shard);
+    const path = replicaDirectory(files, directory, shard);
+    let file: string | undefined;
+    try {
+      if (inspectShard(files, path, true).configuration === undefined) continue;
+    } catch (error) {
+      if (!(error instanceof CorruptRecordError)) throw error;
+      file = error.path;
+    }
+    const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
     let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
     for (const { entry } of replay.entries()) {
-      if (entry.index > index) ({ index, term } = entry);
+      if (entry.index > index && replay.lostIndex === undefined) ({ index, term } = entry);
     }
     if (index === 0) continue;
-    const { machine } = replay;
+    const { machine, lostIndex: first } = replay;
+    const isFatal = file !== undefined;
+    file ??= replay.damage[0]?.path;
+    const discarded = first && { first, last: findLogEnd(files, path).index };
     const { ready, leased, delayed, dead } = machine.liveCounts();
     shards.push({
       shard,
@@ -140,9 +167,10 @@ export function replayShards(
       atMs: machine.timestampMs + machine.calendarAheadMs,
       messages: ready + leased + delayed + dead,
       ...(replay.failure && { failedEntry: replay.failure.entry }),
+      ...(file && { corruption: { file, isFatal, ...(discarded && { discarded }) } }),
     });
     if (shard !== 0) continue;
-    members = machine.members;
+    members = isFatal ? machine.members ?? members : machine.members;
     workingShards = machine.shardNumbers!.count || undefined;
   }
   return { shards, members, workingShards };

@@ -30,7 +30,8 @@ export class AllReplicasLostError extends Error {
     super(
       `Every node has lost its replica of shard ${shard}, so the cluster cannot continue. ` +
         `Corrupt data, if any, is kept as lost-shard-${shard} in the data directories. ` +
-        "Stop all nodes, move their data directories aside, start them, and restore a backup",
+        "To keep what is readable, run flowmq cluster recover on each. Otherwise " +
+        "stop all nodes, move their data directories aside, start them, and restore a backup",
     );
   }
 }
@@ -82,6 +83,10 @@ export class Joining {
         this.#joining.delete(shard);
         this.#allLostSince.delete(shard);
         this.#host.joined(shard);
+        continue;
+      }
+      if (shard.replicaRepair?.isPromising) {
+        this.#allLostSince.delete(shard);
         continue;
       }
       for (const to of members.others) {

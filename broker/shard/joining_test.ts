@@ -71,6 +71,7 @@ Deno.test("Joining fails only when every node is requesting to join", () => {
   assertEquals(failures, [
     "Every node has lost its replica of shard 0, so the cluster cannot continue. " +
     "Corrupt data, if any, is kept as lost-shard-0 in the data directories. " +
-    "Stop all nodes, move their data directories aside, start them, and restore a backup",
+    "To keep what is readable, run flowmq cluster recover on each. Otherwise " +
+    "stop all nodes, move their data directories aside, start them, and restore a backup",
   ]);
 });

@@ -1,6 +1,7 @@
 /**
  * Opens the replicas on a node's disk. A missing or corrupt replica is replaced by an empty one
- * with a new ID, which catches up from the other nodes.
+ * with a new ID, which catches up from the other nodes, unless the corrupt one can be repaired
+ * (`replica_repair.ts`).
  *
  * @module
  */
@@ -64,6 +65,7 @@ export class ReplicaOpener {
   async open(id: number, isInitialMember: boolean, sharing: number): Promise<Shard> {
     const directory = this.#directory;
     const isReplaceable = this.#host.members.hasCopies;
+    if (directory.repairState(id) === "done") await directory.restoreDiscarded(id);
     if (!isInitialMember && !directory.hasShard(id)) {
       const missing = new CorruptFileError(directory.shardDirectory(id), "it is missing");
       if (!isReplaceable) throw missing;
@@ -79,10 +81,11 @@ export class ReplicaOpener {
       return await this.#open(id, isInitialMember ? this.#config.nodeId : allocateId, sharing);
     } catch (error) {
       if (!isReplaceable || !isCorruption(error)) throw error;
-      this.#host.log.error("Discarded a corrupt replica; creating a new one", {
+      this.#host.log.error("Set a corrupt replica aside; repairing or rebuilding it", {
+        shard: id,
         reason: error.message,
       });
-      await directory.discardReplica(id);
+      await directory.discardReplica(id, true);
       return await this.#open(id, allocateId, sharing);
     }
   }
@@ -128,6 +131,7 @@ export class ReplicaOpener {
       this.#host.log.warn("Ignoring a corrupt snapshot", { path });
     }
     const timings = { ...DEFAULT_TIMINGS, ...this.#config.raft };
+    const state = directory.repairState(id);
     try {
       return new Shard(
         id,
@@ -135,6 +139,11 @@ export class ReplicaOpener {
         this.#host,
         timings,
         shardLimits(this.#config, sharing, memoryLimitOf(this.#config, this.#runtime)),
+        state && {
+          state,
+          setState: (state) => directory.setRepairState(id, state),
+          openLog: () => directory.discardedLog(id),
+        },
       );
     } catch (error) {
       await store.close();

@@ -86,6 +86,7 @@ import { ShardCounters } from "./shard_counters.ts";
 import { ShardReconcilers } from "./shard_reconcilers.ts";
 import { ShardPeers } from "./shard_peers.ts";
 import { SnapshotInstaller } from "./snapshot_installer.ts";
+import { ReplicaRepair, type SetAsideReplica } from "../snapshots/replica_repair.ts";
 import { Scrubber } from "../snapshots/scrubber.ts";
 import { SegmentRepair } from "../snapshots/segment_repair.ts";
 import { SnapshotManager } from "../snapshots/snapshot_manager.ts";
@@ -137,6 +138,8 @@ export class Shard implements RunningShard {
   readonly clusterFacts: ClusterFacts;
   readonly repair: SegmentRepair;
   readonly scrubber: Scrubber;
+  /** Repairs the corrupt replica that this one replaces, until this one has joined. */
+  replicaRepair: ReplicaRepair | undefined;
   readonly #host: ShardHost;
   #machine: ShardMachine;
   readonly #raft: Raft;
@@ -167,6 +170,7 @@ export class Shard implements RunningShard {
     host: ShardHost,
     timings: RaftTimings,
     limits: ShardLimits,
+    setAside?: SetAsideReplica,
   ) {
     this.id = id;
     this.store = store;
@@ -184,6 +188,10 @@ export class Shard implements RunningShard {
     this.installer = new SnapshotInstaller(this, this.#raft, fail);
     this.repair = new SegmentRepair(this, host);
     this.scrubber = new Scrubber(this, host, this.repair, limits.scrubIntervalMs);
+    if (setAside !== undefined) {
+      this.replicaRepair = new ReplicaRepair(this, host, this.repair.exchange, setAside);
+      this.repair.exchange.readSetAside = (index) => this.replicaRepair?.entry(index);
+    }
     store.onDamage = (error) => this.reportDamage(error);
     this.#snapshots = new SnapshotManager(store, this.#raft, clock, limits.snapshotBytes, {
       taken: (index) => observer?.snapshotTaken?.(this, index),
@@ -457,6 +465,8 @@ export class Shard implements RunningShard {
   /** Starts the loop; call once after everything is wired. */
   start(): void {
     this.leaderSearch.start();
+    for (const error of this.store.damage) this.reportDamage(error);
+    this.replicaRepair?.start();
     // Compact the log now, in case the node crashed between taking a snapshot and compacting.
     this.#reclaim();
     this.wake();
@@ -468,6 +478,7 @@ export class Shard implements RunningShard {
     this.#closed = true;
     this.installer.close();
     this.#endTasks();
+    if (this.replicaRepair !== undefined) await this.replicaRepair.close();
     await this.store.close(this.#raft.commitHint).catch((error) => this.#fail(error));
   }
 

@@ -96,7 +96,7 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
     scrub: {
       bytes: shard.scrubber.bytes,
       endedAtMs: shard.scrubber.endedAtMs,
-      damaged: shard.repair.damagedFiles.length,
+      damaged: shard.repair.damagedFiles.length + (shard.replicaRepair?.damagedFile ? 1 : 0),
       repaired: shard.repair.repaired,
     },
     partitions: partitionIds.flatMap((id) => measurePartition(shard, id) ?? []),

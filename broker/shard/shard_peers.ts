@@ -143,7 +143,8 @@ export class ShardPeers {
    * @throws {MalformedFrameError} If it is not a valid shard frame.
    */
   receive(from: NodeId, { type, payload }: Frame): void {
-    if (this.#shard.failedEntry !== undefined && type !== PeerFrameType.entriesRequest) {
+    const isAny = type === PeerFrameType.anyEntriesRequest;
+    if (this.#shard.failedEntry !== undefined && type !== PeerFrameType.entriesRequest && !isAny) {
       if (type === PeerFrameType.raft) this.#receiveWhileHalted(from, payload);
       return;
     }
@@ -174,7 +175,10 @@ export class ShardPeers {
       case PeerFrameType.snapshotAbort:
         return this.#sender.aborted(from, decodeSnapshotAbort(payload));
       case PeerFrameType.entriesRequest:
-        return this.#shard.repair.exchange.requested(from, decodeEntriesRequest(payload));
+      case PeerFrameType.anyEntriesRequest:
+        return this.#shard.repair.exchange.requested(from, decodeEntriesRequest(payload), isAny);
+      case PeerFrameType.anyEntriesResponse:
+        return this.#shard.repair.exchange.responded(from, decodeEntriesResponse(payload), true);
       case PeerFrameType.entriesResponse:
         return this.#shard.repair.exchange.responded(from, decodeEntriesResponse(payload));
       default:

@@ -79,6 +79,7 @@ export class ShardRunner {
       members: host.members,
       send: (to, parts) => host.send(to, parts),
       joined: (shard) => {
+        shard.replicaRepair = undefined;
         host.directory.deleteDiscarded(shard.id).catch((error) => host.fail(error, shard));
       },
       fail: (error, shard) => host.fail(error, shard),

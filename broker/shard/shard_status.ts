@@ -34,7 +34,7 @@ export function statusOf(
   const { largestQueues } = shard.backpressure;
   const diskUse = shard.leading ? shard.reconcilers.diskShares.report : undefined;
   const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
-  const { damagedFiles, corruptData } = shard.repair;
+  const { damagedFiles, corruptData } = damageOf(shard);
   const { unrepairedPeers } = shard.peers;
   const { missingIndex } = shard;
   const incidents = shard.incidents.list();
@@ -67,6 +67,15 @@ export function statusOf(
     ...(incidents.length > 0 && { incidents }),
     ...(failedEntry && { failedEntry }),
   };
+}
+
+/** The corrupt files of a replica, or of the one that it replaces, whose queues are unknown. */
+function damageOf(
+  { repair, replicaRepair }: Shard,
+): Pick<Shard["repair"], "damagedFiles" | "corruptData"> {
+  const file = replicaRepair?.damagedFile;
+  if (file === undefined) return repair;
+  return { damagedFiles: [file], corruptData: replicaRepair!.isPromising ? undefined : [] };
 }
 
 /**

@@ -11,6 +11,8 @@
 import { EntryKind } from "../../raft/mod.ts";
 import type { Command, Reply, ShardMachine } from "../../queue/mod.ts";
 import {
+  type CorruptFileError,
+  CorruptRecordError,
   type LocatedEntry,
   readShardRecords,
   readShardSnapshot,
@@ -41,18 +43,29 @@ export interface ReplayOptions {
   readonly base?: ReplayBase;
   /** Skips the segments that startup does not read either. A running node repairs those. */
   readonly skipsCovered?: boolean;
+  /**
+   * Reads past corruption. Entries after a lost one are not applied: their messages would get other
+   * offsets, so later acks would remove the wrong ones.
+   */
+  readonly skipsCorruption?: boolean;
 }
+
+/** The size of a mark, which has no entry (`docs/FORMAT.md`). */
+const MARK_BYTES = 40;
 
 /** A single-use replay of one log. */
 export class LogReplay {
   /** The snapshot that the replay starts from. */
   readonly snapshot: StoredSnapshot | undefined;
+  /** With `skipsCorruption`: the corruption that the replay has passed. */
+  readonly damage: (CorruptRecordError | CorruptFileError)[] = [];
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #options: ReplayOptions;
   #machine: ShardMachine;
   #stopIndex: number;
   #failure: ApplyError | undefined;
+  #lostIndex: number | undefined;
 
   /**
    * Reads the snapshot, if there is one.
@@ -87,6 +100,11 @@ export class LogReplay {
     return this.#failure;
   }
 
+  /** With `skipsCorruption`: the first unreadable entry after the snapshot, if any. */
+  get lostIndex(): number | undefined {
+    return this.#lostIndex;
+  }
+
   /**
    * Applies and yields each entry. An entry's data is valid only until the next one.
    *
@@ -94,17 +112,42 @@ export class LogReplay {
    * @throws {CorruptFileError} At a corrupt header.
    */
   *entries(): Generator<ReplayedEntry, void> {
-    const { base, skipsCovered } = this.#options;
+    const { base, skipsCovered, skipsCorruption } = this.#options;
     const known = (base ?? this.snapshot)?.index ?? 0;
     const coveredIndex = skipsCovered ? known : 0;
-    for (const located of readShardRecords(this.#files, this.#directory, coveredIndex)) {
+    let nextIndex = known + 1;
+    /** The corrupt record since the last entry, if it is after the snapshot. */
+    let corrupt: CorruptRecordError | undefined;
+    const onDamage = (error: CorruptRecordError | CorruptFileError): void => {
+      this.damage.push(error);
+      if (error instanceof CorruptRecordError && error.index > known) corrupt ??= error;
+    };
+    const records = readShardRecords(
+      this.#files,
+      this.#directory,
+      coveredIndex,
+      skipsCorruption ? onDamage : undefined,
+    );
+    for (const located of records) {
       const { index, kind, data } = located.entry;
+      // A record that is found elsewhere after corruption may be part of a message body.
+      const isDoubtful = corrupt !== undefined && located.path === corrupt.path &&
+        located.offset !== corrupt.offset + MARK_BYTES;
+      if (skipsCorruption && (index > nextIndex || isDoubtful)) this.#lose(nextIndex);
+      corrupt = undefined;
+      nextIndex = Math.max(nextIndex, index + 1);
       const isDue = index > known && index < this.#stopIndex;
       const hasCommand = kind === EntryKind.command && data.length > 0;
       const command = hasCommand ? this.#decode(located, isDue) : undefined;
       const reply = isDue && command !== undefined ? this.#apply(located, command) : undefined;
       yield { ...located, command, reply, isUnapplied: index >= this.#stopIndex };
     }
+    if (corrupt !== undefined) this.#lose(nextIndex);
+  }
+
+  #lose(index: number): void {
+    this.#lostIndex ??= index;
+    this.#stopIndex = Math.min(this.#stopIndex, index);
   }
 
   #decode({ entry }: LocatedEntry, isDue: boolean): Command | undefined {

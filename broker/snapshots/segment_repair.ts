@@ -62,7 +62,7 @@ export class SegmentRepair {
     this.exchange = new EntryExchange(shard, host);
   }
 
-  /** Whether segments are indexed, scrubbed and repaired. Otherwise startup reads them all. */
+  /** Whether segments are indexed and scrubbed. Otherwise startup reads them all. */
   get isEnabled(): boolean {
     return hasFeature(this.#shard.machine.level, "segmentIndexes");
   }
@@ -125,7 +125,7 @@ export class SegmentRepair {
    */
   report(error: unknown): boolean {
     const isDamage = error instanceof CorruptRecordError || isUnreadable(error);
-    if (!isDamage || !this.isEnabled) return false;
+    if (!isDamage) return false;
     if (this.#current.some(({ segment }) => segment.path === error.path)) return true;
     const segment = this.#shard.store.coveredSegments.find(({ path }) => path === error.path);
     if (segment === undefined) return false;
@@ -229,6 +229,10 @@ export class SegmentRepair {
     const isEarly = members.others.length > 0 && clock.monotonic() - foundAtMs < CONNECT_MS;
     damage.transfer = undefined;
     if (lostIndex === undefined || isEarly) return void (damage.data = undefined);
+    // An older version may have a copy, but cannot send it. Do not advise removing the messages.
+    const isOlder = (node: number): boolean =>
+      !hasFeature(this.#host.levels.of(node) ?? Infinity, "segmentIndexes");
+    if (members.others.some(isOlder)) return void (damage.data = []);
     const { store } = this.#shard;
     const slices = new Slices(clock);
     const endMs = clock.monotonic() + SEARCH_MS_MAX;

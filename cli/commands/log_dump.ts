@@ -86,12 +86,13 @@ async function dump(
 ): Promise<void> {
   const { columns, isTerminal, paint } = terminal.stdout;
   const out = new LineWriter(terminal.stdout);
-  const { LoggedMessages } = await import("../node/lazy_imports.ts");
+  const { LoggedMessages, replicaDirectory } = await import("../node/lazy_imports.ts");
   if (!json) await out.line(paint.dim(titles));
   let isKnown = queue === undefined;
+  const damage: Error[] = [];
   try {
     for (const shard of shards) {
-      const messages = new LoggedMessages(files, `${directory}/shard-${shard}`, shard);
+      const messages = new LoggedMessages(files, replicaDirectory(files, directory, shard), shard);
       for (const message of messages.read(queue)) {
         const width = isTerminal ? columns : Infinity;
         await out.line(json ? jsonLine(message, shard) : textLine(message, width));
@@ -99,10 +100,13 @@ async function dump(
       if (messages.failure !== undefined) {
         terminal.stderr.line(`Warning: ${replayFailureText(messages.failure)}`);
       }
+      damage.push(...messages.damage);
       isKnown ||= messages.queues.has(queue!);
     }
+    for (const { message } of damage.slice(1)) terminal.stderr.line(`Warning: ${message}`);
+    if (damage.length > 0) throw damage[0];
   } catch (error) {
-    await out.flush(); // print the messages read before the damage
+    await out.flush(); // print the readable messages
     throw error;
   }
   if (!isKnown) {
@@ -123,7 +127,7 @@ export const logDump = defineCommand({
     "Reads the files without writing or locking, so the node may be running or stopped. " +
     "Messages are printed in log order, shard by shard.",
     "The state of a message is ready, leased, delayed, acked, duplicate (a retried publish), " +
-    "unapplied (in or after an entry that halted the shard), " +
+    "unapplied (in or after an entry that halted the shard, or after a corrupt one), " +
     "refused (rejected by the queue) or gone (acked, or its queue deleted, so long ago that " +
     "no details remain). Messages that are no longer in the log are not shown. In a cluster, " +
     "the last entries may not be committed yet.",

@@ -38,6 +38,7 @@ Deno.test("every variable that a command does not read stops it, unless it is li
     [
       "batch create --unique",
       "batch seal --count",
+      "cluster recover --discard-corrupt",
       "cluster recover --undo",
       "import --producer",
       "log skip --drop-partition",

@@ -15,7 +15,7 @@ export { liveSetOf } from "../../broker/snapshots/live_set.ts";
 export { decodeMachine } from "../../broker/snapshots/machine_codec.ts";
 export { RaftTrace } from "../../broker/shard/raft_trace.ts";
 export { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-export { verifyDataDirectory } from "../../storage/mod.ts";
+export { replicaDirectory, verifyDataDirectory } from "../../storage/mod.ts";
 export { describeOwner, openDataView } from "./data_view.ts";
 export { LoggedMessages } from "./logged_messages.ts";
 export { joinNode, readNodeMeta, serveNode } from "./serve_node.ts";

@@ -31,7 +31,7 @@ import {
  *   longer lists it;
  * - `duplicate`: a repeat of an earlier publish;
  * - `refused`: rejected by the queue;
- * - `unapplied`: in or after an entry that made the state machine throw.
+ * - `unapplied`: in or after an entry that made the state machine throw, or after a corrupt one.
  */
 export type MessageOutcome = LiveState | "acked" | "gone" | "duplicate" | "refused" | "unapplied";
 
@@ -78,6 +78,8 @@ const gone: Placement = { firstOffset: undefined, fate: "gone" };
 export class LoggedMessages {
   /** The exception that stopped the replay. Set by `read()`. */
   failure: ApplyError | undefined;
+  /** The corruption that was skipped. Set by `read()`. */
+  damage: readonly Error[] = [];
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #shard: number;
@@ -102,6 +104,7 @@ export class LoggedMessages {
     const first = this.#replay();
     const end = first.finish();
     this.failure = first.failure;
+    this.damage = first.damage;
     const replay = this.#replay(first.failure?.entry.index);
     this.#recordNames(replay.machine);
     const before = new SnapshotBatches(replay.machine);
@@ -121,7 +124,9 @@ export class LoggedMessages {
   }
 
   #replay(stopIndex?: number): LogReplay {
-    return new LogReplay(this.#files, this.#directory, this.#shard, stopIndex);
+    return new LogReplay(this.#files, this.#directory, this.#shard, stopIndex, {
+      skipsCorruption: true,
+    });
   }
 
   /** Records the names of the partitions in the snapshot. */

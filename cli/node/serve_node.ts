@@ -10,7 +10,7 @@ import { advertisedAddress, advertisesDialedAddress } from "../../broker/connect
 import {
   ListenError,
   type Logger,
-  ReplicaLostError,
+  RestartError,
   type RunningNode,
   startNode,
 } from "../../broker/mod.ts";
@@ -147,7 +147,7 @@ interface ServeContext {
 
 /**
  * Runs a node until `context.ended` is aborted. After losing a replica, the node restarts and
- * rebuilds it from its peers.
+ * repairs or rebuilds it from its peers.
  */
 export async function serveNode(config: NodeConfig, context: ServeContext): Promise<ExitCode> {
   const { log } = context;
@@ -173,7 +173,7 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
       return ExitCode.ok;
     }
     if (isIdentityConflict(failure)) throw identityFailure(failure);
-    if (!(failure instanceof ReplicaLostError)) {
+    if (!(failure instanceof RestartError)) {
       // Memory and disk may have diverged, so skip the graceful stop, which would write more.
       throw new CommandError(
         `node ${config.nodeId} had to stop: ${describeError(failure).line}`,
@@ -181,7 +181,12 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
         { cause: failure },
       );
     }
-    log.error("restarting to rebuild a lost replica", { reason: failure.message });
+    log.error(
+      `restarting to ${
+        failure.name === "ReplicaLostError" ? "rebuild a lost" : "repair a corrupt"
+      } replica`,
+      { reason: failure.message },
+    );
     await node.stop();
   }
 }

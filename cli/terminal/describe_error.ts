@@ -14,7 +14,6 @@ import {
 } from "../../mod.ts";
 import {
   CorruptFileError,
-  CorruptRecordError,
   DataDirectoryLockedError,
   DataDirectoryMismatchError,
   DiskFullError,
@@ -191,7 +190,12 @@ function describeStorageError(error: Error): string | undefined {
   if (error instanceof ForeignStateError) {
     return `${lowerFirst(error.message)}; nothing was changed: start the version that wrote it`;
   }
-  if (error instanceof CorruptRecordError || error instanceof CorruptFileError) {
+  // Matched by name, because an error from another thread arrives as a plain `Error`.
+  if (error.name === "CorruptRecordError") {
+    return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a ` +
+      "copy, or run flowmq cluster recover on it to keep what is readable";
+  }
+  if (error instanceof CorruptFileError) {
     return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a copy`;
   }
   // Matched by name, because an error from another thread arrives as a plain `Error`.

@@ -7,7 +7,7 @@
  */
 
 import type { Configuration, HardState, NodeId } from "../../raft/state/types.ts";
-import { CorruptRecordError } from "../files/errors.ts";
+import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { readHardState } from "../shard/hard_state.ts";
 import { readLog } from "../log/log_recovery.ts";
@@ -116,6 +116,7 @@ export interface LocatedEntry {
  * Iterates over a shard's records. A record's data is valid until the next iteration.
  *
  * @param coveredIndex Closed segments up to this index are skipped if they have an index file.
+ * @param onDamage Receives corruption instead, and iteration continues with what is readable.
  * @throws {CorruptRecordError} at a corrupt record, except in the newest segment, where iteration
  *   just ends.
  * @throws {CorruptFileError} at a corrupt header of any other segment.
@@ -124,17 +125,22 @@ export function* readShardRecords(
   files: FileSystem,
   directory: string,
   coveredIndex = 0,
+  onDamage?: (error: CorruptRecordError | CorruptFileError) => void,
 ): Generator<LocatedEntry, void> {
   const logDirectory = logDirectoryOf(files, directory);
-  for (const found of walkLog(files, logDirectory, { shard: undefined, salt: 0, coveredIndex })) {
+  const options = { shard: undefined, salt: 0, coveredIndex, skipsCorruption: !!onDamage };
+  for (const found of walkLog(files, logDirectory, options)) {
     if (found.kind === "records") {
       const { path, chunk: { bytes, position, offsets } } = found;
       for (const offset of offsets) {
         yield { path, offset: position + offset, entry: new RecordEntry(bytes, offset) };
       }
     } else if (found.kind === "damage" && !found.isReadable) {
-      if (found.isNewest && found.error instanceof CorruptRecordError) return;
-      throw found.error;
+      const { error } = found;
+      if (onDamage && (error instanceof CorruptRecordError || error instanceof CorruptFileError)) {
+        onDamage(error);
+      } else if (found.isNewest && error instanceof CorruptRecordError) return;
+      else throw error;
     }
   }
 }

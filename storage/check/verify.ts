@@ -24,6 +24,7 @@ import { isJournal, readJournal } from "../log/journal_recovery.ts";
 import type { IndexSet } from "../segments/index_set.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
 import { isIndexName, isIntactIndex } from "../segments/segment_index.ts";
+import { readRepairState } from "../shard/repair_state.ts";
 import { readShardFile, type ShardFile } from "../shard/shard_file.ts";
 import {
   checkSnapshotFile,
@@ -42,6 +43,7 @@ const shardNames = new Set([
   "hard-state-b",
   "incidents",
   "renaming",
+  "repair",
 ]);
 
 /**
@@ -96,8 +98,12 @@ export function verifyDataDirectory(
       continue;
     }
     const isLost = isDirectory && isDiscardedShard(name);
-    const reason = "a discarded replica, kept until its replacement is complete";
-    findings.push(isLost ? { kind: "remark", path, reason } : strayFileFinding(path, name));
+    const reason = "a discarded replica, which has not been repaired or rebuilt yet";
+    findings.push(isLost ? { kind: "damage", path, reason } : strayFileFinding(path, name));
+    if (isLost && readRepairState(files, path) !== undefined) {
+      const shard = Number(name.slice(name.lastIndexOf("-") + 1));
+      findings.push(...new ShardVerifier(files, path, shard, salt, readState).run().findings);
+    }
   }
   let records = 0;
   for (const shard of shards) {

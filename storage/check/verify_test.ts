@@ -187,7 +187,7 @@ Deno.test("verifyDataDirectory() detects a missing entry that a snapshot needs",
   }]);
 });
 
-Deno.test("verifyDataDirectory() reports unused files as remarks", async () => {
+Deno.test("verifyDataDirectory() reports unused files as remarks, and a discarded replica as damage", async () => {
   const disk = await written();
   disk.makeDirectory("data/lost-shard-1");
   // Neither the node's certificate directory nor the file system's `lost+found` is reported.
@@ -200,9 +200,9 @@ Deno.test("verifyDataDirectory() reports unused files as remarks", async () => {
   }
   assertEquals(verify(disk).map(({ kind, path, reason }) => [kind, path, reason]), [
     [
-      "remark",
+      "damage",
       "data/lost-shard-1",
-      "a discarded replica, kept until its replacement is complete",
+      "a discarded replica, which has not been repaired or rebuilt yet",
     ],
     ["remark", "data/meta.new", "an unused leftover file"],
     ["remark", "data/notes.txt", "not created by FlowMQ"],

@@ -6,6 +6,7 @@
 
 import { EntryKind } from "../../raft/state/types.ts";
 import { type FileHandle, type FileSystem, readFull, writeAll } from "../../runtime/file_system.ts";
+import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
 import { storageError } from "../files/failures.ts";
 import { readU32, readU64, recordBytes } from "../files/record.ts";
 import { IndexSet } from "../segments/index_set.ts";
@@ -14,6 +15,7 @@ import { Segment, segmentHeaderBytes } from "../segments/segment.ts";
 import type { SegmentIndex } from "../segments/segment_index.ts";
 import type { SegmentChunk } from "../segments/segment_reader.ts";
 import { type ArchivedSegment, archivedSegment } from "../segments/sparse_segment.ts";
+import { isCovered, segmentFiles, SurveyedSegment } from "./damaged_log.ts";
 import { type Damage, type TornTail, type WalkEvent, walkLog } from "./log_walk.ts";
 import { TermRuns } from "./term_runs.ts";
 
@@ -36,6 +38,8 @@ export class RecoveredLog {
   /** Indexes of membership changes. They are rare, and Raft needs them at startup. */
   readonly changeIndexes: number[] = [];
   readonly tornTails: TornTail[] = [];
+  /** The corruption in archived segments, which the caller must repair. */
+  readonly damage: CorruptRecordError[] = [];
   /** Whether the newest segment has records after its last sync mark, which may not be durable. */
   endsUnmarked = false;
   /**
@@ -70,6 +74,16 @@ export class RecoveredLog {
       case "end":
         this.#endSegment(found.position);
     }
+  }
+
+  /** Archives a corrupt segment, in place of the part of it that has been added. */
+  addDamaged(segment: ArchivedSegment, error: CorruptRecordError): void {
+    if (this.segments.at(-1)?.path === segment.path) this.segments.pop();
+    if (this.archive.at(-1)?.path === segment.path) this.archive.pop();
+    this.#archiveSegments();
+    this.archive.push(segment);
+    this.unscanned.add(segment.places);
+    this.damage.push(error);
   }
 
   /** Moves the segments read so far to the archive, because a sparse segment follows them. */
@@ -133,7 +147,8 @@ export class RecoveredLog {
 
 /**
  * Reads a log's segments without modifying them. Torn tails are reported for {@linkcode repairLog}.
- * Closed segments up to `coveredIndex` are not read if they have an index file.
+ * Closed segments up to `coveredIndex` are not read if they have an index file, and their
+ * corruption is only reported.
  *
  * @throws {CorruptRecordError} when a record is corrupt.
  * @throws {CorruptFileError} when a segment is missing, or its header is corrupt.
@@ -147,8 +162,23 @@ export function readLog(
 ): RecoveredLog {
   const log = new RecoveredLog();
   for (const found of walkLog(files, directory, { shard, salt, coveredIndex })) {
-    if (found.kind === "damage") throw found.error;
-    log.add(found);
+    if (found.kind !== "damage") {
+      log.add(found);
+      continue;
+    }
+    const { error, isReadable } = found;
+    const isCorrupt = error instanceof CorruptRecordError || error instanceof CorruptFileError;
+    if (!isCorrupt || isReadable) throw error;
+    const file = segmentFiles(files, directory).find(({ path }) => path === error.path);
+    const segment = file && isCovered(file, coveredIndex) &&
+      new SurveyedSegment(files, file, salt).archived();
+    if (!segment) throw error;
+    log.addDamaged(
+      segment,
+      error instanceof CorruptRecordError
+        ? error
+        : new CorruptRecordError(error.path, 0, segment.firstIndex, error.reason),
+    );
   }
   // The newest file is about to be deleted, so its predecessor is appended to and must be scanned.
   const newest = log.segments.at(-1);

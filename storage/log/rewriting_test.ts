@@ -276,7 +276,11 @@ Deno.test("any changed or missing byte in a sparse segment is corruption", async
     const isDamage = (error: unknown) => {
       return error instanceof CorruptFileError || error instanceof CorruptRecordError;
     };
-    const error = await rig.open(live).then(() => undefined, (error) => error);
+    // The snapshot covers the segment, so most damage is reported for repair instead of thrown.
+    const error = await rig.open(live).then(async () => {
+      await rig.clock.run(rig.store.close());
+      return rig.store.damage[0];
+    }, (error) => error);
     assert(isDamage(error), `${what}: ${error}`);
     const { findings } = verifyLog(rig.disk, directory, 0, 0);
     assert(findings.some(({ kind, path: found }) => kind === "damage" && found === path), what);

@@ -18,6 +18,7 @@
 import type { Entry } from "../../raft/state/types.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { IndexSet } from "../segments/index_set.ts";
+import type { CorruptRecordError } from "../files/errors.ts";
 import { invariant } from "../files/invariant.ts";
 import { LogContents } from "./log_contents.ts";
 import { resolveLogOptions, type SegmentedLogOptions } from "../segments/log_options.ts";
@@ -38,6 +39,8 @@ export class SegmentedLog {
   readonly #contents: LogContents;
   readonly #writer: SegmentWriter;
   readonly tornTails: readonly TornTail[];
+  /** The corruption in archived segments that was found when the log was opened. */
+  readonly damage: readonly CorruptRecordError[];
   /** Indexes of the membership changes found when the log was opened. */
   readonly changeIndexes: readonly number[];
   /** The archived segments found when the log was opened. */
@@ -63,6 +66,7 @@ export class SegmentedLog {
   ) {
     this.#contents = new LogContents(files, recovered.segments, recovered.terms, options);
     this.tornTails = recovered.tornTails;
+    this.damage = recovered.damage;
     this.changeIndexes = recovered.changeIndexes;
     this.archive = recovered.archive;
     this.archived = recovered.archived;

@@ -25,7 +25,16 @@ import {
 import { asFailure, attempt, makeDirectoryDurable, syncDirectory } from "../files/failures.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import { removeJournals, replayJournals } from "../log/journal_recovery.ts";
-import { removeShardFile } from "./shard_file.ts";
+import { DamagedLog } from "../log/damaged_log.ts";
+import { readHardState } from "./hard_state.ts";
+import {
+  readRepairState,
+  removeRepairState,
+  type RepairState,
+  writeRepairState,
+} from "./repair_state.ts";
+import { logDirectoryOf, removeShardFile } from "./shard_file.ts";
+import { findSnapshots } from "./snapshot_files.ts";
 
 /** The meta file version that is written, and the newest that can be read. */
 const metaVersion = 2;
@@ -249,7 +258,51 @@ export class DataDirectory {
 
   /** Whether a discarded replica of a shard is still on disk. */
   hasDiscarded(shard: number): boolean {
-    return this.#files.exists(joinPath(this.path, `${lostPrefix}shard-${shard}`));
+    return this.#files.exists(discardedPath(this.path, shard));
+  }
+
+  /** The state of a discarded replica's repair; `undefined` if there is none that may return. */
+  repairState(shard: number): RepairState | undefined {
+    return readRepairState(this.#files, discardedPath(this.path, shard));
+  }
+
+  /**
+   * Records the progress of that repair. `undefined` keeps the replica from ever returning.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  setRepairState(shard: number, state: RepairState | undefined): Promise<void> {
+    const path = discardedPath(this.path, shard);
+    return state === undefined
+      ? removeRepairState(this.#files, path)
+      : writeRepairState(this.#files, path, state);
+  }
+
+  /**
+   * The log of a discarded replica.
+   *
+   * @throws {CorruptFileError} when the file that names the log is corrupt.
+   */
+  discardedLog(shard: number): DamagedLog {
+    const directory = logDirectoryOf(this.#files, discardedPath(this.path, shard));
+    const { newest } = findSnapshots(this.#files, directory, shard);
+    return new DamagedLog(this.#files, directory, this.salt, newest?.index ?? 0);
+  }
+
+  /**
+   * Puts a discarded replica back, and deletes its replacement, which must not be open. It can be
+   * repeated after a crash.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async restoreDiscarded(shard: number): Promise<void> {
+    const files = this.#files;
+    const path = this.shardDirectory(shard);
+    if (files.exists(path)) await removeShard(files, path);
+    await syncDirectory(files, this.path);
+    attempt("restore", path, () => files.rename(discardedPath(this.path, shard), path));
+    await syncDirectory(files, this.path);
+    await removeRepairState(files, path);
   }
 
   /**
@@ -365,10 +418,11 @@ export class DataDirectory {
    * {@linkcode deleteDiscarded}, because it may hold the only copy of some data. Only the first
    * discarded replica is kept, since later ones were never complete.
    *
+   * @param mayReturn Whether it is corrupt, but has every write that it acknowledged.
    * @throws {StorageFailedError} when the file system fails.
    */
-  async discardReplica(shard: number): Promise<void> {
-    await setAside(this.#files, this.path, `shard-${shard}`);
+  async discardReplica(shard: number, mayReturn = false): Promise<void> {
+    await setAside(this.#files, this.path, `shard-${shard}`, mayReturn);
   }
 
   /**
@@ -378,7 +432,8 @@ export class DataDirectory {
    */
   async deleteDiscarded(shard: number): Promise<void> {
     if (!this.hasDiscarded(shard)) return;
-    const path = joinPath(this.path, `${lostPrefix}shard-${shard}`);
+    await this.setRepairState(shard, undefined);
+    const path = discardedPath(this.path, shard);
     attempt("remove", path, () => removeTree(this.#files, path));
     await syncDirectory(this.#files, this.path);
   }
@@ -551,6 +606,23 @@ function writeMeta(files: FileSystem, path: string, meta: DataDirectoryMeta): Pr
   return writeCheckedFile(files, joinPath(path, "meta"), "meta", metaVersion, meta);
 }
 
+function discardedPath(path: string, shard: number): string {
+  return joinPath(path, `${lostPrefix}shard-${shard}`);
+}
+
+/**
+ * The directory with a shard's data, for offline tools: that of a replica that awaits repair, unless
+ * a leader has begun to rebuild it.
+ */
+export function replicaDirectory(files: FileSystem, path: string, shard: number): string {
+  const current = joinPath(path, `shard-${shard}`);
+  const discarded = discardedPath(path, shard);
+  if (readRepairState(files, discarded) === undefined) return current;
+  return files.exists(current) && (readHardState(files, current)?.term ?? 0) > 0
+    ? current
+    : discarded;
+}
+
 /** Whether a directory name is that of a discarded replica. */
 export function isDiscardedShard(name: string): boolean {
   return name.startsWith(lostPrefix) && isShardDirectory(name.slice(lostPrefix.length));
@@ -580,10 +652,17 @@ async function setAllAside(files: FileSystem, path: string): Promise<void> {
 }
 
 /** Renames a shard's directory to `lost-shard-N`, or deletes it if that name is already taken. */
-async function setAside(files: FileSystem, path: string, name: string): Promise<void> {
+async function setAside(
+  files: FileSystem,
+  path: string,
+  name: string,
+  mayReturn = false,
+): Promise<void> {
   const from = joinPath(path, name);
   const to = joinPath(path, `${lostPrefix}${name}`);
+  if (!mayReturn) { for (const one of [from, to]) await removeRepairState(files, one); }
   if (!files.exists(from)) return;
+  if (mayReturn) await writeRepairState(files, from, "pending");
   if (files.exists(to)) await removeShard(files, from);
   else attempt("discard", from, () => files.rename(from, to));
   await syncDirectory(files, path);

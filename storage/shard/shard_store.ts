@@ -18,7 +18,7 @@ import type {
   Snapshot,
 } from "../../raft/state/types.ts";
 import { checkLog, checkSnapshot, extentOf } from "./consistency.ts";
-import { CorruptFileError, DiskFullError } from "../files/errors.ts";
+import { CorruptFileError, type CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { afterSends } from "../../runtime/soon.ts";
 import { HardStateFiles, readHardState } from "./hard_state.ts";
@@ -249,6 +249,11 @@ export class ShardStore implements LogStorage {
 
   get tornTails(): readonly TornTail[] {
     return this.#current.log.tornTails;
+  }
+
+  /** The corruption in covered segments that was found when the store was opened. */
+  get damage(): readonly CorruptRecordError[] {
+    return this.#current.log.damage;
   }
 
   /** Entries up to here would survive a power cut. */

@@ -11,13 +11,28 @@
  *    waits.
  * 2. The snapshot is published, which completes the operation.
  *
+ * A corrupt log gets a new segment with one empty entry in between. The snapshot then covers all
+ * corrupt segments, so the log opens, and the running node removes the corrupt records.
+ *
  * @module
  */
 
-import type { Configuration, NodeId, SnapshotMetadata } from "../../raft/state/types.ts";
-import { CorruptFileError } from "../files/errors.ts";
+import {
+  type Configuration,
+  EntryKind,
+  type NodeId,
+  type SnapshotMetadata,
+} from "../../raft/state/types.ts";
+import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
+import { syncDirectory } from "../files/failures.ts";
+import { encodeRecords, RecordEntry } from "../files/record.ts";
+import { UnfinishedFile } from "../files/unfinished_file.ts";
+import { walkLog } from "../log/log_walk.ts";
+import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from "../segments/segment.ts";
+import { readHardState } from "./hard_state.ts";
+import { findSnapshots } from "./snapshot_files.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import { readShardFile, writeShardFile } from "./shard_file.ts";
+import { logDirectoryOf, readShardFile, writeShardFile } from "./shard_file.ts";
 import { type ShardSnapshotMetadata, SnapshotFileWriter } from "./snapshot_file.ts";
 
 /** The state of a shard after the last entry of its log. */
@@ -31,6 +46,7 @@ export interface LastState
  * Makes a replica the only member of its shard.
  *
  * @param replica The new id, which no replica of this node has used before.
+ * @param corrupt Given for a corrupt log, whose state has the index after {@linkcode findLogEnd}.
  * @throws {CorruptFileError} when there is no shard in the directory.
  * @throws {StorageFailedError} when the file system fails.
  */
@@ -40,6 +56,7 @@ export async function makeSoleMember(
   shard: number,
   replica: NodeId,
   { pieces, ...state }: LastState,
+  corrupt?: { readonly salt: number },
 ): Promise<void> {
   const shardFile = readShardFile(files, directory);
   if (shardFile === undefined) {
@@ -47,8 +64,57 @@ export async function makeSoleMember(
   }
   await writeShardFile(files, directory, { ...shardFile, replica });
   const logDirectory = joinPath(directory, shardFile.log ?? "");
+  if (corrupt !== undefined) await addSegment(files, logDirectory, shard, corrupt.salt, state);
   const metadata = { ...state, configuration: soleVoter(replica) };
   await writeSnapshot(files, logDirectory, shard, metadata, pieces);
+}
+
+/** The highest index and term of which a corrupt replica has any trace. */
+export function findLogEnd(
+  files: FileSystem,
+  directory: string,
+): Pick<LastState, "index" | "term"> {
+  const logDirectory = logDirectoryOf(files, directory);
+  const { newest } = findSnapshots(files, logDirectory, undefined);
+  const end = { index: readHardState(files, directory)?.commit ?? 0, term: 0 };
+  const note = (index: number, term = 0): void => {
+    end.index = Math.max(end.index, index);
+    end.term = Math.max(end.term, term);
+  };
+  note(newest?.index ?? 0, newest?.term);
+  const coveredIndex = newest?.index ?? 0;
+  const options = { shard: undefined, salt: 0, skipsCorruption: true, coveredIndex };
+  for (const found of walkLog(files, logDirectory, options)) {
+    if (found.kind === "segment") {
+      note(found.header.firstIndex - 1, found.header.previousTerm);
+    } else if (found.kind === "records") {
+      const { index, term } = new RecordEntry(found.chunk.bytes, found.chunk.offsets.at(-1)!);
+      note(index, term);
+    } else if (found.kind === "damage" && found.error instanceof CorruptRecordError) {
+      note(found.error.index);
+    }
+  }
+  return end;
+}
+
+async function addSegment(
+  files: FileSystem,
+  logDirectory: string,
+  shard: number,
+  salt: number,
+  { index, term }: Pick<LastState, "index" | "term">,
+): Promise<void> {
+  const path = joinPath(logDirectory, segmentName(index));
+  const file = new UnfinishedFile(files, path, segmentHeaderBytes);
+  try {
+    file.append(encodeRecords([{ index, term, kind: EntryKind.command, data: new Uint8Array() }]));
+    const header = encodeSegmentHeader({ shard, firstIndex: index, previousTerm: term, salt });
+    await file.finish(header, file.bodyBytes, () => Promise.resolve());
+    file.publish();
+  } finally {
+    file.close();
+  }
+  await syncDirectory(files, logDirectory);
 }
 
 /** Writes and publishes a snapshot of a shard that is not open. */

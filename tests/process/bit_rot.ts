@@ -102,7 +102,7 @@ export class BitRot {
       node: node.id,
       ...place,
       said: reported,
-      replaced: reported.includes("Discarded"),
+      replaced: /Discarded|Set a corrupt replica aside/.test(reported),
       repairMs,
     };
   }

@@ -24,7 +24,7 @@ processTest(
     // The hard state (term and vote) is stored twice, so its corruption needs no new replica.
     assertEquals(flips.map(({ replaced }) => replaced).slice(0, 3), [true, true, false]);
     // A segment is repaired in place if startup does not read it.
-    assertMatch(flips[3]!.said, /Discarded a corrupt replica|Found a corrupt segment/);
+    assertMatch(flips[3]!.said, /Set a corrupt replica aside|Found a corrupt segment/);
     assertGreater(history.totals.confirmed, 200);
   },
 );

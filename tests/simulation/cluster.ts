@@ -5,7 +5,7 @@
  * @module
  */
 
-import { RaftTrace, ReplicaLostError, startNode } from "../../broker/mod.ts";
+import { RaftTrace, RestartError, startNode } from "../../broker/mod.ts";
 import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../broker/mod.ts";
 import { joinCluster } from "../../broker/node/join.ts";
 import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
@@ -456,7 +456,7 @@ export class SimulatedNode {
       this.isGone = true;
       return this.kill();
     }
-    if (error instanceof ReplicaLostError && this.isForgetful) {
+    if (error instanceof RestartError && this.isForgetful) {
       world.note(`node ${this.id} starts again: ${error.message}`);
       world.counters.add("replica: found lost while running");
       this.kill();

@@ -87,6 +87,9 @@ export const PeerFrameType = {
   /** Requests log entries to repair a corrupt segment (`repair_messages.ts`). */
   entriesRequest: 24,
   entriesResponse: 25,
+  /** The same for entries that need not be committed. */
+  anyEntriesRequest: 26,
+  anyEntriesResponse: 27,
   /** Evidence about a shard's replicas (`replica_notices.ts`). Unknown below feature level 4. */
   notice: 22,
 } as const;

@@ -7,6 +7,7 @@
  * ```
  *
  * The response has the committed entries of a prefix of the indexes, which may be empty.
+ * `anyEntriesRequest` and `anyEntriesResponse` have the same layout, and include uncommitted entries.
  *
  * @module
  */
@@ -27,10 +28,19 @@ export interface EntriesResponse {
 }
 
 /** Encodes a request for entries. */
-export function encodeEntriesRequest(shard: number, indexes: readonly number[]): Uint8Array {
+export function encodeEntriesRequest(
+  shard: number,
+  indexes: readonly number[],
+  isAny = false,
+): Uint8Array {
   const payload = new Uint8Array(8 * indexes.length);
   indexes.forEach((index, i) => writeU64(payload, 8 * i, index));
-  return encodeFrame(PeerFrameType.entriesRequest, shard, 0, payload);
+  return encodeFrame(
+    PeerFrameType[isAny ? "anyEntriesRequest" : "entriesRequest"],
+    shard,
+    0,
+    payload,
+  );
 }
 
 /**
@@ -47,11 +57,15 @@ export function decodeEntriesRequest(payload: Uint8Array): number[] {
 }
 
 /** Encodes a response. */
-export function encodeEntriesResponse(shard: number, response: EntriesResponse): Uint8Array {
+export function encodeEntriesResponse(
+  shard: number,
+  response: EntriesResponse,
+  isAny = false,
+): Uint8Array {
   const head = new Uint8Array(8);
   writeU64(head, 0, response.firstIndex);
   return encodeFrame(
-    PeerFrameType.entriesResponse,
+    PeerFrameType[isAny ? "anyEntriesResponse" : "entriesResponse"],
     shard,
     0,
     concatBytes([head, response.records]),

@@ -37,6 +37,10 @@ const flags = {
     help:
       "As for flowmq serve. Needed only for a fork, or a cluster that never ran FlowMQ 0.3.0 on all nodes.",
   }),
+  discardCorrupt: switchFlag({
+    help:
+      "Discard a corrupt log entry that no node can repair, and all later entries of its shard.",
+  }),
   undo: switchFlag({
     help: "Return a node that a mistaken recovery excluded to its original cluster.",
   }),
@@ -56,6 +60,7 @@ export const clusterRecover = defineCommand({
     "nothing. With --lost, it recovers the nodes on this machine, which must be stopped. " +
     "Each shard continues from the survivor with the most recent log, including all its " +
     "entries. Data that only the lost nodes had is lost, and cannot be identified.",
+    "It also recovers a single node that does not start because a log record is corrupt.",
     "If the command is interrupted, run it again. It fails if a node listed in --lost is " +
     "reachable.",
   ],
@@ -71,7 +76,10 @@ export const clusterRecover = defineCommand({
     "flowmq cluster recover /var/lib/flowmq --undo": "On node 2 or 3, undo a mistaken recovery.",
   },
 
-  async run({ flags: { undo, dryRun, survivor, lost, cluster }, positionals }, terminal) {
+  async run(
+    { flags: { undo, dryRun, survivor, lost, cluster, discardCorrupt }, positionals },
+    terminal,
+  ) {
     terminal.exitOnInterrupt();
     const parts = await import("../../node/lazy_imports.ts");
     const runtime = parts.denoNodeRuntime();
@@ -101,8 +109,16 @@ export const clusterRecover = defineCommand({
       const answering = (await parts.findReachable(probeTargets, runtime.dialer)).map(idOf);
       const texts = new Map(survivors.map((one) => [one, parts.encodeSurvivor(one)]));
       const recovery = { here, elsewhere, texts, plan, cluster, answering };
-      if (lost === undefined) return proposal(recovery);
-      checkLost(lost, plan, survivors);
+      const isOnlyCorrupt = plan.leftOut.length === 0 && plan.pending.length > 0;
+      if (lost === undefined && !(isOnlyCorrupt && discardCorrupt)) return proposal(recovery);
+      if (lost !== undefined) checkLost(lost, plan, survivors);
+      if (!discardCorrupt && plan.pending.length > 0 && corruptSources(here, plan).length > 0) {
+        throw new CommandError(
+          "a chosen log is corrupt, so nothing was changed. Run without --lost to see what a " +
+            "recovery discards, and add --discard-corrupt to accept that",
+          ExitCode.refused,
+        );
+      }
       if (answering.length > 0) throw new LostNodeReachableError(answering, isFork);
       for (const { directory } of here) checkOwner(directory);
       // Check all directories before changing any.
@@ -127,7 +143,10 @@ export const clusterRecover = defineCommand({
       if (dryRun) return dryRunResult(recovery);
       for (const one of here.filter((one) => isPending(one, plan))) {
         const recover = () => parts.recoverNode(runtime, one.directory, one, plan);
-        await audited("clusterRecover", one, { lost }, recover);
+        await audited("clusterRecover", one, {
+          lost: lost ?? [],
+          ...(discardCorrupt && { discardCorrupt }),
+        }, recover);
       }
       return result(recovery);
     } catch (error) {
@@ -305,7 +324,45 @@ function table({ texts, plan }: Recovery): string[] {
     })
   );
   const titles = ["shard", "node", "last entry", ...right("term", "index", "messages"), ""];
-  return [...formatTable(titles, rows), ...failedEntryLines({ texts, plan }, false)];
+  return [
+    ...formatTable(titles, rows),
+    ...failedEntryLines({ texts, plan }, false),
+    ...corruptionLines({ texts, plan }, false),
+  ];
+}
+
+function corruptSources(survivors: Iterable<Survivor>, { sources }: RecoveryPlan) {
+  return [...survivors].flatMap(({ node, directory, shards }) =>
+    shards.flatMap(({ shard, atMs, corruption }) =>
+      corruption && sources[shard] === node ? [{ node, directory, shard, atMs, ...corruption }] : []
+    )
+  );
+}
+
+/** States what corruption in the chosen logs costs. */
+function corruptionLines(
+  { texts, plan }: Pick<Recovery, "texts" | "plan">,
+  isDone: boolean,
+): string[] {
+  return corruptSources(texts.keys(), plan).flatMap(
+    ({ node, directory, shard, atMs, file, discarded }) => {
+      const problem = `Warning: shard ${shard} is corrupt on node ${node}, in ${file}.`;
+      if (discarded === undefined) {
+        return `${problem} Only messages in corrupt records are lost: flowmq cluster status lists them after the start.`;
+      }
+      const loss =
+        `entries ${discarded.first} to ${discarded.last}: every publish, ack and other ` +
+        `change in this shard after ${formatTimestamp(atMs)}.`;
+      return isDone ? `${problem} The recovery discarded ${loss}` : [
+        `${problem} A recovery discards ${loss}`,
+        ...texts.size + plan.leftOut.length > 1
+          ? ["If another node has an intact copy, start all nodes instead: they repair each other."]
+          : [],
+        "First save the readable messages of those entries, whose state is unapplied:",
+        `     flowmq log dump ${shellWord(directory)} --json > dump.jsonl`,
+      ];
+    },
+  );
 }
 
 /** Warns of the entries that a recovery discards, because one of them makes the replay fail. */
@@ -337,7 +394,8 @@ function commandFor(own: readonly Survivor[], { texts, plan, cluster }: Recovery
     ...own.map(({ directory }) => shellWord(directory)),
     ...(survivors.length === 0 ? [] : [`--survivor ${survivors}`]),
     ...(members === undefined ? [] : [`--cluster ${members}`]),
-    `--lost ${plan.leftOut.map(idOf)}`,
+    ...(plan.leftOut.length === 0 ? [] : [`--lost ${plan.leftOut.map(idOf)}`]),
+    ...(corruptSources(own, plan).length === 0 ? [] : ["--discard-corrupt"]),
   ].join(" ");
 }
 
@@ -347,7 +405,13 @@ function proposal(recovery: Recovery): CommandOutput {
   const json = jsonOf(recovery, false);
   const text = [...table(recovery), ""];
   if (plan.leftOut.length === 0) {
-    text.push("No node of this cluster is missing: there is nothing to recover.");
+    if (plan.pending.length > 0) {
+      text.push("Nothing has been changed. To recover:", ...steps(recovery, here));
+    } else if (corruptSources(texts.keys(), plan).some(({ isFatal }) => isFatal)) {
+      text.push(
+        "If the nodes cannot repair each other, run this command for the chosen node alone.",
+      );
+    } else text.push("No node of this cluster is missing: there is nothing to recover.");
     return { json, text };
   }
   const lost = formatNodeIds(plan.leftOut.map(idOf));
@@ -406,6 +470,8 @@ function dryRunResult(recovery: Recovery): CommandOutput {
   const pending = here.filter((one) => isPending(one, plan)).map(nodeOf);
   const effect = pending.length === 0
     ? "This machine is already recovered."
+    : plan.leftOut.length === 0
+    ? `This would recover ${formatNodeIds(pending)}.`
     : `This would recover ${formatNodeIds(pending)} without ${
       formatNodeIds(plan.leftOut.map(idOf))
     }.`;
@@ -430,7 +496,7 @@ function result(recovery: Recovery): CommandOutput {
         own.join(", ")
       }, and gets the others from other survivors.`;
   });
-  text.push(...failedEntryLines(recovery, true));
+  text.push(...failedEntryLines(recovery, true), ...corruptionLines(recovery, true));
   if (recovery.elsewhere.length > 0) {
     const planId = plan.members.uid.slice(-8);
     text.push(

@@ -201,3 +201,34 @@ Deno.test("--undo revives a majority that 0.3.0 marked as removed, and status re
   await using majority = await cluster.connect(2);
   assertEquals(await take(majority), each("first", "second"));
 });
+
+Deno.test("a single node with a corrupt record dumps the later messages, and recovers only with consent", async () => {
+  await using machines = await Machines.start(1);
+  {
+    await using client = await machines.cluster.connect();
+    for (const text of ["before", "corrupt", "after"]) await client.queue("jobs").publish(text);
+  }
+  await machines.stop(1);
+  const path = machines.path(1);
+  const { stdout: intact } = await flowmq(["log", "dump", path, "--json"]);
+  const { file, index } = JSON.parse(intact.split("\n")[1]!);
+  const bytes = Deno.readFileSync(file);
+  bytes[new TextDecoder("latin1").decode(bytes).indexOf("corrupt")]! ^= 1;
+  Deno.writeFileSync(file, bytes);
+
+  const dump = await flowmq(["log", "dump", path, "--json"]);
+  const lines = dump.stdout.trim().split("\n").map((line) => JSON.parse(line));
+  assertEquals(lines.map(({ body, state }) => `${body} ${state}`), [
+    "before ready",
+    "after unapplied",
+  ]);
+  assertEquals(dump.code, ExitCode.dataDirectory);
+  assertMatch(dump.stderr.join(), /run flowmq cluster recover/);
+
+  const { stdout } = await flowmq(["cluster", "recover", path]);
+  assertMatch(stdout, new RegExp(`discards entries ${index} to [^]* --discard-corrupt`));
+  assertEquals(Deno.readFileSync(file), bytes);
+  const done = await flowmq(["cluster", "recover", path, "--discard-corrupt"]);
+  assertMatch(done.stdout, new RegExp(`discarded entries ${index} to`));
+  assertMatch((await flowmq(["cluster", "recover", path])).stdout, /nothing to recover/);
+});

@@ -88,6 +88,8 @@ export class ShardHistory {
   readonly applied: Applied[] = [{ term: 0, digest: 0, committedInTerm: 0 }];
   /** The durable logs of discarded replicas. */
   readonly #lost = new Map<number, readonly number[]>();
+  /** By replica id: the logs of discarded replicas, which may return after a repair. */
+  readonly #setAside = new Map<number, NodeLog>();
   /** The membership configuration of the newest applied entry, and the configuration before it. */
   #configuration: Configuration | undefined;
   #previous: Configuration | undefined;
@@ -113,8 +115,12 @@ export class ShardHistory {
       if (log.replica !== 0) {
         this.#replaced(node, log, shard.replica, isForgetful || !log.hasRun);
         this.#lost.set(log.replica, log.durable);
+        this.#setAside.set(log.replica, log);
       }
-      log = new NodeLog();
+      // A repaired replica must return with everything that it had made durable.
+      const repaired = isRolledBack || isNamesake ? undefined : this.#setAside.get(shard.replica);
+      if (repaired !== undefined) this.#world.counters.add("replica: repaired");
+      log = repaired ?? new NodeLog();
       log.replica = shard.replica;
       this.nodes.set(node, log);
     }

@@ -115,12 +115,12 @@ Deno.test("a node whose disk was replaced does not vote until it is promoted", a
   await stage.end();
 });
 
-Deno.test("a corrupt log is discarded, kept temporarily and replaced", async () => {
+Deno.test("a log with a corrupt header is discarded, kept temporarily and replaced", async () => {
   const { stage, client } = await startStage(3);
   const [damaged] = stage.followers;
   damaged!.stop();
   await stage.until(() => !damaged!.alive);
-  damaged!.disk.flipBit("data/shard-0/00000000000000000001.seg", 200, 3);
+  damaged!.disk.flipBit("data/shard-0/00000000000000000001.seg", 20, 3);
   damaged!.isForgetful = true;
   for (const node of stage.followers) if (node !== damaged) node.kill();
   damaged!.start();
