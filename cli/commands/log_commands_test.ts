@@ -148,7 +148,7 @@ Deno.test("flowmq log dump prints a queue's messages with their states", async (
 Deno.test("flowmq log dump prints each reply once, before and after a snapshot", async () => {
   const queue = replyQueueOf("0".repeat(32));
   const sent: [body: string, index: number][] = [];
-  const work = async (cluster: TestCluster) => {
+  const work = async (cluster: TestCluster, directory: string) => {
     await using client = await cluster.connect();
     await client.createQueue(queue);
     const jobs = client.queue("jobs");
@@ -167,6 +167,8 @@ Deno.test("flowmq log dump prints each reply once, before and after a snapshot",
     }
     const count = async () => (await Array.fromAsync(client.queue(queue).peek())).length;
     await until("it is stored", async () => await count() === 41);
+    const files = () => [...Deno.readDirSync(`${directory}/shard-0`)];
+    await until("a snapshot is stored", () => files().some(({ name }) => name.endsWith(".snap")));
   };
   await withData(work, async (directory) => {
     const { objects: [{ snapshot }] } = await jsonOf("log", "inspect", directory);
