@@ -6,6 +6,7 @@
 
 import { NO_COPY, shellWord } from "../text/corruption_advice.ts";
 import { formatMany } from "../text/counts.ts";
+import { formatNodeIds } from "../text/node_names.ts";
 import type { CorruptData, NodeStatus } from "../wire/mod.ts";
 
 /** More findings would hide the cluster's other problems. */
@@ -15,6 +16,16 @@ const MANUAL = '"Corrupt log files" in docs/RECOVERY.md';
 
 export function hasCorruptFiles({ shards }: NodeStatus): boolean {
   return shards.some(({ damagedFiles }) => damagedFiles !== undefined);
+}
+
+/** Explains a lost quorum to which corrupt replicas contribute. Their logs may be the longest. */
+export function describeSetAside(nodes: readonly number[]): string {
+  return `No quorum: the replicas on ${
+    formatNodeIds(nodes)
+  } are set aside as corrupt, and cannot ` +
+    "vote. Their files are still there (lost-shard-N), and may hold messages that no other node " +
+    "has: keep them. Start any node that is down. Otherwise compare the logs of all nodes before " +
+    `you recover from one: see ${MANUAL}.`;
 }
 
 /** One message for each replica with corrupt files, and one for each affected queue. */

@@ -8,7 +8,7 @@ import { formatNodeIds } from "../text/node_names.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
-import { corruptionProblems } from "./corruption.ts";
+import { corruptionProblems, describeSetAside } from "./corruption.ts";
 import { dataLossFindings, type LossFinding } from "./data_loss.ts";
 import { haltProblems, partialRepairProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
@@ -139,6 +139,12 @@ function leaderFindings(leaderless: readonly number[]): Finding[] {
 function quorumFindings({ nodes, leaderless, electorate }: ClusterHealth): Finding[] {
   if (leaderless.length === 0) return [];
   const { voters, available, needed } = electorate;
+  const setAside = nodes.filter(({ status }) =>
+    status?.shards.some(({ id, hasSetAside }) => hasSetAside && leaderless.includes(id))
+  ).map(({ id }) => id);
+  if (setAside.length > 0 && marginOf(electorate) < 0) {
+    return [critical("noQuorum", describeSetAside(setAside))];
+  }
   const empty = nodes.filter(({ id, status }) =>
     voters.includes(id) &&
     status?.shards.some(({ role, lastIndex }) => role === "learner" && lastIndex === 0)

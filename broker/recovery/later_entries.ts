@@ -9,20 +9,24 @@ import type { Command, Reply, ShardMachine } from "../../queue/mod.ts";
 import { publishCount } from "../../wire/mod.ts";
 import type { LogReplay } from "../snapshots/log_replay.ts";
 
-/** An entry that carries messages. */
-export interface MessageEntry {
+/** Consecutive messages of one entry, for one queue. */
+export interface MessageRun {
   readonly index: number;
+  /** The position of the first in the entry. */
+  readonly position: number;
   readonly count: number;
+  /** The queue's name, or the partition's ID if the name is unknown. */
+  readonly target: string | number;
 }
 
 export interface LaterEntries {
   readonly count: number;
   /** The first that proves that a replica has continued after the skipped entry. */
   readonly dependentIndex: number | undefined;
-  /** Those that carry messages. */
-  readonly withMessages: readonly MessageEntry[];
+  /** Their messages. */
+  readonly withMessages: readonly MessageRun[];
   /** The publishes that may have been confirmed, but are rejected after the skip. */
-  readonly rejected: readonly MessageEntry[];
+  readonly rejected: readonly MessageRun[];
 }
 
 /** The rejections that the absence of an earlier entry can cause. */
@@ -44,20 +48,25 @@ export function replayLater(
   before: ShardMachine,
   skipped: number,
 ): LaterEntries {
-  const withMessages: MessageEntry[] = [];
-  const rejected: MessageEntry[] = [];
+  const withMessages: MessageRun[] = [];
+  const rejected: MessageRun[] = [];
+  /** Also has the partitions whose creation is skipped or unapplied. */
+  const created = new Map<number, string>();
+  const nameOf = (id: number) =>
+    (replay.machine.identity(id) ?? before.identity(id))?.queueName ?? created.get(id);
   let dependentIndex: number | undefined;
   let count = 0;
   for (const { entry: { index, data }, command, reply } of replay.entries()) {
+    if (command?.kind === "createPartition") created.set(command.partitionId, command.queueName);
     if (index <= skipped) continue;
     count++;
     if (command === undefined) continue;
     if (dependentIndex === undefined && isDependent(command, before, skipped, index)) {
       dependentIndex = index;
     }
-    const carried = { index, count: messageCount(command, data) };
-    if (carried.count > 0) withMessages.push(carried);
-    if (command.kind === "publish" && isConsequence(reply)) rejected.push(carried);
+    const runs = messageRuns(index, command, data, nameOf);
+    withMessages.push(...runs);
+    if (command.kind === "publish" && isConsequence(reply)) rejected.push(...runs);
   }
   return { count, dependentIndex, withMessages, rejected };
 }
@@ -118,16 +127,27 @@ export function* displacedMessages(
   }
 }
 
-export function messageCount(command: Command, data: Uint8Array): number {
+/** Lists the messages that an entry carries. */
+export function messageRuns(
+  index: number,
+  command: Command,
+  data: Uint8Array,
+  nameOf: (partitionId: number) => string | undefined,
+): MessageRun[] {
   switch (command.kind) {
     case "publish":
     case "transfer":
     case "createBatch":
-    case "fireSchedule":
-      return publishCount(data);
+    case "fireSchedule": {
+      const target = nameOf(command.partitionId) ?? command.partitionId;
+      const count = publishCount(data);
+      return count === 0 ? [] : [{ index, position: 0, count, target }];
+    }
     case "settleAndPublish":
-      return command.targets.length;
+      return command.targets.map(({ queue }, position) => {
+        return { index, position, count: 1, target: queue };
+      });
     default:
-      return 0;
+      return [];
   }
 }

@@ -25,6 +25,7 @@ import {
   messageBoundsIn,
 } from "../../wire/mod.ts";
 import type { ApplyError } from "../snapshots/apply_failure.ts";
+import type { MessageRun } from "./later_entries.ts";
 import {
   noReplicaError,
   planSkip,
@@ -145,7 +146,8 @@ function earlierResult(
 async function saveCopy(
   files: FileSystem,
   copy: string,
-  { report, entry, droppedMessages, droppedCopies, atRisk }: SkipPlan,
+  { report, snapshot: { index: skippedIndex }, entry, droppedMessages, droppedCopies, runsByFile }:
+    SkipPlan,
   store: ShardStore,
   format: MessageFormat,
 ): Promise<void> {
@@ -155,13 +157,16 @@ async function saveCopy(
     const message = decodeMessage(data, bounds.start, bounds.end);
     return `${format({ ...message, publishedAtMs: commandTimestampMs(data), dueAtMs })}\n`;
   };
-  function* skippedLines(): Generator<string> {
-    for (let at = 0; at < report.skipped.messages; at++) {
-      try {
-        yield lineOf(entry, at);
-      } catch (error) {
-        // A malformed message may be what halted the shard. The file `entry` has its bytes.
-        if (!(error instanceof MalformedFrameError)) throw error;
+  function* linesOfRuns(runs: readonly MessageRun[]): Generator<string> {
+    for (const { index, position, count } of runs) {
+      const { data } = store.entry(index);
+      for (let at = position; at < position + count; at++) {
+        try {
+          yield lineOf(data, at);
+        } catch (error) {
+          // A malformed message may be what halted the shard. The file `entry` has its bytes.
+          if (!(error instanceof MalformedFrameError) || index !== skippedIndex) throw error;
+        }
       }
     }
   }
@@ -172,18 +177,13 @@ async function saveCopy(
       yield lineOf(last.data, position, dueAtMs);
     }
   }
-  function* laterLines(): Generator<string> {
-    for (const { index, count } of atRisk) {
-      const { data } = store.entry(index);
-      for (let at = 0; at < count; at++) yield lineOf(data, at);
-    }
-  }
   await makeDirectoryDurable(files, copy);
   await writeFile(files, joinPath(copy, "entry"), [entry]);
-  await writeFile(files, joinPath(copy, "entry.jsonl"), chunksOf(skippedLines()));
   await writeFile(files, joinPath(copy, "partition.jsonl"), chunksOf(linesOf(droppedMessages)));
   await writeFile(files, joinPath(copy, "copies.jsonl"), chunksOf(linesOf(droppedCopies)));
-  await writeFile(files, joinPath(copy, "later.jsonl"), chunksOf(laterLines()));
+  for (const [name, runs] of runsByFile) {
+    await writeFile(files, joinPath(copy, name), chunksOf(linesOfRuns(runs)));
+  }
   // Written last, because it also syncs the directory.
   await writeCheckedFile(files, joinPath(copy, "report"), "skip", REPORT_VERSION, report);
 }

@@ -510,3 +510,11 @@ Deno.test("an entry of a newer feature level asks for an upgrade, and cannot be 
   await cluster.stopNode(1);
   assertThrows(() => previewSkip(cluster.disk(1), "/data", request), Error, "too old for its");
 });
+
+Deno.test("skipping a publish below feature level 4 reports that ids can be reused", async () => {
+  await using stage = await Stage.start(1, 1, { holdsUpgrade: true, heldLevel: 3 });
+  const { index, term } = await stage.bad.publish("confirmed");
+  await stage.client.close();
+  const { mayReuseIds } = await stage.repair(1, { shard: 1, index, term, force: true });
+  assertEquals([mayReuseIds, (await stage.recovered()).nextOffset], [true, 2]);
+});

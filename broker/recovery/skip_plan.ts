@@ -21,12 +21,7 @@ import { applyCommand, ApplyError, UNDECODABLE } from "../snapshots/apply_failur
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { decodeMachine, encodeMachine } from "../snapshots/machine_codec.ts";
 import { TRANSFERS_AHEAD } from "./after_loss.ts";
-import {
-  displacedMessages,
-  messageCount,
-  type MessageEntry,
-  replayLater,
-} from "./later_entries.ts";
+import { displacedMessages, type MessageRun, messageRuns, replayLater } from "./later_entries.ts";
 import { RecoveryError } from "./survivor.ts";
 
 /** The same on every node. */
@@ -50,8 +45,8 @@ export interface SkipReport {
     readonly command: string;
     /** `null` if the command is not for a single queue. */
     readonly queue: string | null;
-    /** The number of messages that it carries. */
-    readonly messages: number;
+    /** The number of messages that it carries; `null` if it cannot be decoded. */
+    readonly messages: number | null;
   };
   readonly dropped?: {
     readonly partitionId: number;
@@ -70,8 +65,20 @@ export interface SkipReport {
   readonly wasApplied?: true;
   /** The number of messages of later entries that may be lost, and are saved; absent if none. */
   readonly laterMessages?: number;
+  /** Present if the entry may have used offsets that the repair cannot reserve. */
+  readonly mayReuseIds?: true;
+  /** The files with messages to import, each for one queue. */
+  readonly files: readonly SavedFile[];
   /** The number of later entries in this replica's log. They are kept. */
   readonly laterEntries: number;
+}
+
+export interface SavedFile {
+  /** Never contains the queue's name, which could act as a path. */
+  readonly name: string;
+  /** `null` if the log does not name it. */
+  readonly queue: string | null;
+  readonly messages: number;
 }
 
 /** A message of the dropped partition. */
@@ -91,8 +98,8 @@ export interface SkipPlan {
   readonly droppedMessages: readonly DroppedMessage[];
   /** Its messages with pending fan-out copies, by offset. */
   readonly droppedCopies: readonly DroppedMessage[];
-  /** The later entries whose messages may be lost. */
-  readonly atRisk: readonly MessageEntry[];
+  /** By file name: the messages of the skipped entry, and the later ones that may be lost. */
+  readonly runsByFile: ReadonlyMap<string, readonly MessageRun[]>;
 }
 
 const PAGE_MESSAGES = 10_000;
@@ -113,7 +120,11 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   if (summary?.configuration === undefined) throw noReplicaError(files, directory, shard);
   const before = new LogReplay(files, path, shard, index, { skipsCovered: true });
   const { configuration, found } = readUpTo(before, summary.configuration, request);
-  const skipped = describe(found.command, found.data, before.machine);
+  const nameOf = (id: number) => before.machine.identity(id)?.queueName;
+  const own = found.command === undefined
+    ? []
+    : messageRuns(index, found.command, found.data, nameOf);
+  const skipped = describe(found.command, own, before.machine);
   const unchanged = [...encodeMachine(before.machine.capture().parts())];
   const isForced = !fails(decodeMachine(shard, unchanged), request, found);
   if (isForced && request.force !== true) {
@@ -124,6 +135,7 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
     );
   }
   const machine = stateWithout(found.command, () => decodeMachine(shard, unchanged));
+  const mayReuseIds = !keepsOffsets(found.command, own, before.machine, machine);
   const drop = dropPartition === undefined ? undefined : dropFrom(machine, dropPartition);
   const state = [...encodeMachine(machine.capture().parts())];
   const checksum = state.reduce(
@@ -147,13 +159,25 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   const wasApplied = !isForced && later.dependentIndex !== undefined;
   // Without a state that includes the entry, nothing shows which later messages are affected.
   const atRisk = wasApplied ? later.withMessages : later.rejected;
-  const laterMessages = atRisk.reduce((sum, { count }) => sum + count, 0);
+  const laterMessages = countOf(atRisk);
   if (wasApplied && request.force !== true) {
     throw new RecoveryError(
       `Entry ${index} of shard ${shard} (${skipped.command}) fails here, but entry ` +
         `${later.dependentIndex} shows that a replica has applied it. Start the version that did, ` +
         "which loses nothing. To skip it anyway, add --force, first with --dry-run",
     );
+  }
+  const runsByFile = new Map([...splitByQueue("entry", own), ...splitByQueue("later", atRisk)]);
+  const saved = Array.from(runsByFile, ([name, runs]): SavedFile => {
+    const { target } = runs[0]!;
+    return { name, queue: typeof target === "string" ? target : null, messages: countOf(runs) };
+  });
+  if (drop !== undefined && drop.messages.length > 0) {
+    saved.push({
+      name: "partition.jsonl",
+      queue: drop.dropped.queue,
+      messages: drop.messages.length,
+    });
   }
   return {
     report: {
@@ -164,6 +188,8 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
       ...(isForced && { isForced }),
       ...(wasApplied && { wasApplied }),
       ...(laterMessages > 0 && { laterMessages }),
+      ...(mayReuseIds && { mayReuseIds }),
+      files: saved,
       laterEntries: later.count,
     },
     nextFailure: after.failure,
@@ -172,8 +198,33 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
     entry: found.data,
     droppedMessages: drop?.messages ?? [],
     droppedCopies: drop?.uncopied ?? [],
-    atRisk,
+    runsByFile,
   };
+}
+
+function countOf(runs: readonly MessageRun[]): number {
+  return runs.reduce((sum, { count }) => sum + count, 0);
+}
+
+/** Assigns a file to each queue. The files are numbered if there are several. */
+function splitByQueue(prefix: string, runs: readonly MessageRun[]): [string, MessageRun[]][] {
+  const groups = [...Map.groupBy(runs, ({ target }) => target).values()];
+  return groups.map((
+    group,
+    i,
+  ) => [`${prefix}${groups.length > 1 ? `-${i + 1}` : ""}.jsonl`, group]);
+}
+
+/** Whether the repaired state has reserved every offset that the skipped command may have used. */
+function keepsOffsets(
+  command: Command | undefined,
+  runs: readonly MessageRun[],
+  before: ShardMachine,
+  repaired: ShardMachine,
+): boolean {
+  if (command?.kind !== "publish") return command !== undefined && runs.length === 0;
+  const { partitionId } = command;
+  return repaired.stats(partitionId)?.nextOffset !== before.stats(partitionId)?.nextOffset;
 }
 
 /**
@@ -291,16 +342,16 @@ function fails(
 
 function describe(
   command: Command | undefined,
-  data: Uint8Array,
+  runs: readonly MessageRun[],
   machine: ShardMachine,
 ): SkipReport["skipped"] {
-  if (command === undefined) return { command: UNDECODABLE, queue: null, messages: 0 };
+  if (command === undefined) return { command: UNDECODABLE, queue: null, messages: null };
   const queue = "partitionId" in command && command.partitionId !== undefined
     ? machine.identity(command.partitionId)?.queueName
     : /Queue$/.test(command.kind) && "name" in command
     ? command.name
     : undefined;
-  return { command: command.kind, queue: queue ?? null, messages: messageCount(command, data) };
+  return { command: command.kind, queue: queue ?? null, messages: countOf(runs) };
 }
 
 function dropFrom(

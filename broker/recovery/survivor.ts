@@ -24,6 +24,7 @@ import {
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { FailedEntry } from "../../wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
+import { countOrphans, type RolledBackCatalog, rolledBackCatalog } from "./orphans.ts";
 
 /** A survivor's replica of one shard. */
 export interface SurvivingShard {
@@ -65,6 +66,11 @@ export interface Survivor {
   readonly shards: readonly SurvivingShard[];
   /** Its member list; absent if it has none. */
   readonly members?: MemberList;
+  /**
+   * The queues with orphans (`orphans.ts`) if its shard 0 is the source; absent if there are none.
+   * The encoded summary omits them, because it must stay short.
+   */
+  readonly orphans?: readonly { readonly queue: string; readonly messages: number }[];
 }
 
 /** The requested recovery is impossible. The message suggests a fix. */
@@ -101,7 +107,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
   const { nodeId: node, clusterId, firstShards, incarnation } = meta;
   // Prefer the member list in shard 0: during a recovery, the meta file's copy is updated before
   // the replicas are.
-  const { shards, members, workingShards } = replayShards(files, directory, meta.members);
+  const { shards, members, workingShards, orphans } = replayShards(files, directory, meta.members);
   const shardCount = Math.max(
     firstShards ?? 0,
     workingShards ?? meta.shards ?? 0,
@@ -116,6 +122,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
     shardCount,
     shards,
     ...(members === undefined ? {} : { members }),
+    ...(orphans.length === 0 ? {} : { orphans }),
   };
 }
 
@@ -125,6 +132,7 @@ interface ReplayedShards {
   readonly members: MemberList | undefined;
   /** The shard count in shard 0, without shards that are still being added; `undefined` if none was ever added. */
   readonly workingShards: number | undefined;
+  readonly orphans: NonNullable<Survivor["orphans"]>;
 }
 
 /**
@@ -140,6 +148,8 @@ export function replayShards(
 ): ReplayedShards {
   const shards: SurvivingShard[] = [];
   let workingShards: number | undefined;
+  let catalog: RolledBackCatalog | undefined;
+  const counts = new Map<string, number>();
   for (const shard of shardsIn(files, directory)) {
     const path = replicaDirectory(files, directory, shard);
     let file: string | undefined;
@@ -155,6 +165,8 @@ export function replayShards(
       if (entry.index > index && replay.lostIndex === undefined) ({ index, term } = entry);
     }
     if (index === 0) continue;
+    if (shard === 0) catalog = rolledBackCatalog(replay);
+    else if (catalog !== undefined) countOrphans(catalog, replay.machine, counts);
     const { machine, lostIndex: first } = replay;
     const isFatal = file !== undefined;
     file ??= replay.damage[0]?.path;
@@ -173,7 +185,11 @@ export function replayShards(
     members = isFatal ? machine.members ?? members : machine.members;
     workingShards = machine.shardNumbers!.count || undefined;
   }
-  return { shards, members, workingShards };
+  const orphans = [...counts.keys()].sort().map((queue) => ({
+    queue,
+    messages: counts.get(queue)!,
+  }));
+  return { shards, members, workingShards, orphans };
 }
 
 /**
@@ -204,7 +220,7 @@ export function lastEntryAtMs(files: FileSystem, directory: string): number {
  * assertEquals(parseSurvivor(encodeSurvivor(survivor)), survivor);
  * ```
  */
-export function encodeSurvivor(survivor: Survivor): string {
+export function encodeSurvivor({ orphans: _, ...survivor }: Survivor): string {
   return TEXT_PREFIX + Buffer.from(deflateSync(JSON.stringify(survivor))).toString("base64url");
 }
 

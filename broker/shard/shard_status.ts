@@ -62,6 +62,7 @@ export function statusOf(
     ...(diskUse && { diskUse }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
     ...(corruptData && { corruptData }),
+    ...(shard.replicaRepair && { hasSetAside: true }),
     ...(unrepairedPeers.length > 0 && { unrepairedPeers }),
     ...(missingIndex > 0 && { missingIndex }),
     ...(incidents.length > 0 && { incidents }),

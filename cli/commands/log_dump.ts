@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { RolledBackCatalog } from "../../broker/recovery/orphans.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import type { DataView } from "../node/data_view.ts";
@@ -90,9 +91,11 @@ async function dump(
   if (!json) await out.line(paint.dim(titles));
   let isKnown = queue === undefined;
   const damage: Error[] = [];
+  let catalog: RolledBackCatalog | undefined;
   try {
     for (const shard of shards) {
-      const messages = new LoggedMessages(files, replicaDirectory(files, directory, shard), shard);
+      const path = replicaDirectory(files, directory, shard);
+      const messages = new LoggedMessages(files, path, shard, catalog);
       for (const message of messages.read(queue)) {
         const width = isTerminal ? columns : Infinity;
         await out.line(json ? jsonLine(message, shard) : textLine(message, width));
@@ -101,6 +104,7 @@ async function dump(
         terminal.stderr.line(`Warning: ${replayFailureText(messages.failure)}`);
       }
       damage.push(...messages.damage);
+      catalog = messages.catalog;
       isKnown ||= messages.queues.has(queue!);
     }
     for (const { message } of damage.slice(1)) terminal.stderr.line(`Warning: ${message}`);
@@ -127,7 +131,8 @@ export const logDump = defineCommand({
     "Reads the files without writing or locking, so the node may be running or stopped. " +
     "Messages are printed in log order, shard by shard.",
     "The state of a message is ready, leased, delayed, acked, duplicate (a retried publish), " +
-    "unapplied (in or after an entry that halted the shard, or after a corrupt one), " +
+    "unapplied (in or after an entry that halted the shard, after a corrupt one, or in a " +
+    "queue that was created after such an entry of shard 0), " +
     "refused (rejected by the queue) or gone (acked, or its queue deleted, so long ago that " +
     "no details remain). Messages that are no longer in the log are not shown. In a cluster, " +
     "the last entries may not be committed yet.",

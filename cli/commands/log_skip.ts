@@ -8,6 +8,7 @@ import { resolve } from "node:path";
 import type { RemovedMessage, SkipResult } from "../../broker/recovery/skip_entry.ts";
 import type { SkipRequest } from "../../broker/recovery/skip_plan.ts";
 import { undoSkipAdvice } from "../../health/halted_shards.ts";
+import { shellWord } from "../../text/shell.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import { integerFlag, switchFlag } from "../flags/flags.ts";
@@ -28,7 +29,8 @@ export const logSkip = defineCommand({
     "On one node at a time: stop the node, run the same command, and start it. The shard " +
     "resumes once a majority is repaired. Later entries are kept. If the command is " +
     "interrupted, run it again.",
-    "The removed messages are saved in DIR/skipped-SHARD-INDEX, in the format of flowmq export.",
+    "The removed messages are saved in DIR/skipped-SHARD-INDEX, in one file per queue. The " +
+    "command prints how to import each.",
   ],
   positionals: [{ name: "DIR", help: "The data directory of a node." }],
   flags: {
@@ -108,7 +110,11 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
   const lines = [
     `${isPreview ? "Would skip" : "Skipped"} entry ${index} of shard ${shard}: ${skipped.command}` +
     (skipped.queue === null ? "" : ` for queue "${skipped.queue}"`) +
-    `, with ${formatMany(skipped.messages, "message")}.`,
+    `, with ${
+      skipped.messages === null
+        ? "an unknown number of messages"
+        : formatMany(skipped.messages, "message")
+    }.`,
   ];
   if (dropped !== undefined) {
     const { queue, partition, ready, delayed, leased, copies = [] } = dropped;
@@ -127,13 +133,19 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
   if (result.wasApplied) {
     lines.push(
       "Warning: a replica has applied the entry, so it may have been confirmed to a client. Any " +
-        `of the ${laterMessages} in later entries may be lost or get another id. They are saved ` +
-        "in later.jsonl, including those that were processed: import the ones that are missing.",
+        `of the ${laterMessages} in later entries may be lost or get another id. They are saved` +
+        ", including those that were processed: import the ones that are missing.",
     );
   } else if (result.laterMessages !== undefined) {
     lines.push(
       `Warning: later publishes with ${laterMessages} are rejected without the entry, and may ` +
-        "have been confirmed. They are saved in later.jsonl.",
+        "have been confirmed. They are saved.",
+    );
+  }
+  if (result.mayReuseIds) {
+    lines.push(
+      "Warning: the offsets that the entry may have used cannot be reserved. If a replica has " +
+        "applied it, later messages can get other ids, and ids that clients hold can be reused.",
     );
   }
   if (result.wasApplied || result.isForced) {
@@ -166,5 +178,20 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
     }.`,
     "Start it, and repeat on the next node, until flowmq cluster status reports a healthy cluster.",
     "All nodes must print the same repair ID.",
+    ...importLines(result),
+  ];
+}
+
+function importLines({ copy, files }: SkipResult): string[] {
+  if (files.length === 0) return [];
+  return [
+    "Then import the saved messages that are missing, from one node only:",
+    ...files.map(({ name, queue, messages }) => {
+      const count = formatMany(messages, "message");
+      const path = shellWord(`${copy}/${name}`);
+      if (queue === null) return `  # ${path} has ${count} of an unknown queue`;
+      const words = `${queue.startsWith("-") ? "-- " : ""}${shellWord(queue)} ${path}`;
+      return `  flowmq import ${words}  # ${count}`;
+    }),
   ];
 }

@@ -1,9 +1,11 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Machines } from "../../broker/recovery/_testing.ts";
+import type { Shard } from "../../broker/shard/shard.ts";
 import { Overviews } from "../../http/common/overview.ts";
 import { plantCommandBug, plantDeadlineBug, purges } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { until } from "../../tests/waiting.ts";
+import { encodeCommand } from "../../wire/mod.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
@@ -103,4 +105,64 @@ Deno.test("cluster recover discards the entries from a failing one on, and repor
   await machines.cluster.startNode(1);
   await using client = await machines.cluster.connect();
   assertEquals((await client.queue("bad").info()).ready, 1);
+});
+
+Deno.test("log skip saves each queue's later messages in its own file, and prints the imports", async () => {
+  await withDirectory(async (directory) => {
+    let entry: { index: number; term: number };
+    {
+      await using cluster = await TestCluster.start(1, { shards: 1, dataDirectory: directory });
+      await using client = await cluster.connect();
+      entry = await client.queue("a").publish("skipped");
+      await client.queue("a").work(() => {}, { maxJobs: 1 });
+      for (const name of ["a", "../b c", "-d", "a"]) await client.queue(name).publish(`to ${name}`);
+    }
+    const { index, term } = entry;
+    using _ = plantCommandBug((_, { appliedIndex }) => appliedIndex === index);
+    const flags = ["--shard=0", `--index=${index}`, `--term=${term}`, "--force"];
+    const { stdout } = await flowmq(["log", "skip", directory, ...flags]);
+    const imports = Array.from(
+      stdout.matchAll(/flowmq import (.+) (\S+) {2}#/g),
+      ([, to, path]) => {
+        const lines = Deno.readTextFileSync(path!).trim().split("\n");
+        return [to, path!.split("/").at(-1), ...lines.map((line) => JSON.parse(line).body)];
+      },
+    );
+    assertEquals(imports, [
+      ["a", "entry.jsonl", "skipped"],
+      ["a", "later-1.jsonl", "to a", "to a"],
+      ["'../b c'", "later-2.jsonl", "to ../b c"],
+      ["-- -d", "later-3.jsonl", "to -d"],
+    ]);
+    assertEquals(stdout.includes("can be reused"), false);
+  });
+});
+
+Deno.test("log skip warns that an undecodable entry has an unknown count, and that ids can be reused", async () => {
+  await withDirectory(async (directory) => {
+    let flags: string[];
+    {
+      let shard!: Shard;
+      const ignore = () => {};
+      const opened = (one: unknown) => void (shard = one as Shard);
+      await using cluster = await TestCluster.start(1, {
+        shards: 1,
+        dataDirectory: directory,
+        observer: { opened, ready: ignore, durable: ignore, applied: ignore },
+      });
+      {
+        await using client = await cluster.connect();
+        await client.queue("jobs").publish("one");
+      }
+      shard.propose(encodeCommand({ kind: "purgePartition", partitionId: 1 }).fill(0xff, 16));
+      await until("it halts", () => shard.failedEntry !== undefined);
+      const { index, term } = cluster.nodes.get(1)!.status().shards[0]!.failedEntry!;
+      flags = ["--shard=0", `--index=${index}`, `--term=${term}`];
+    }
+    for (const more of [["--dry-run"], []]) {
+      const { stdout } = await flowmq(["log", "skip", directory, ...flags, ...more]);
+      assertStringIncludes(stdout, "undecodable, with an unknown number of messages");
+      assertStringIncludes(stdout, "ids that clients hold can be reused");
+    }
+  });
 });

@@ -4,6 +4,11 @@
  * @module
  */
 
+import {
+  isOrphan,
+  type RolledBackCatalog,
+  rolledBackCatalog,
+} from "../../broker/recovery/orphans.ts";
 import type { ApplyError } from "../../broker/snapshots/apply_failure.ts";
 import { LogReplay, type ReplayedEntry } from "../../broker/snapshots/log_replay.ts";
 import {
@@ -32,6 +37,7 @@ import {
  * - `duplicate`: a repeat of an earlier publish;
  * - `refused`: rejected by the queue;
  * - `unapplied`: in or after an entry that made the state machine throw, or after a corrupt one.
+ *   Also a live message whose partition shard 0 created after such an entry: a recovery loses both.
  */
 export type MessageOutcome = LiveState | "acked" | "gone" | "duplicate" | "refused" | "unapplied";
 
@@ -80,12 +86,15 @@ export class LoggedMessages {
   failure: ApplyError | undefined;
   /** The corruption that was skipped. Set by `read()`. */
   damage: readonly Error[] = [];
+  /** The catalog, if the replay of shard 0 stopped early. For shard 0, set by `read()`. */
+  catalog: RolledBackCatalog | undefined;
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #shard: number;
   readonly #names = new Map<number, PartitionName>();
 
-  constructor(files: FileSystem, directory: string, shard: number) {
+  constructor(files: FileSystem, directory: string, shard: number, catalog?: RolledBackCatalog) {
+    this.catalog = catalog;
     this.#files = files;
     this.#directory = directory;
     this.#shard = shard;
@@ -105,6 +114,7 @@ export class LoggedMessages {
     const end = first.finish();
     this.failure = first.failure;
     this.damage = first.damage;
+    if (this.#shard === 0) this.catalog = rolledBackCatalog(first);
     const replay = this.#replay(first.failure?.entry.index);
     this.#recordNames(replay.machine);
     const before = new SnapshotBatches(replay.machine);
@@ -118,7 +128,7 @@ export class LoggedMessages {
       if (added === undefined) continue;
       const name = this.#names.get(added.partitionId);
       if (queue === undefined || name?.queue === queue) {
-        yield* messagesOf(replayed, added, name, end);
+        yield* messagesOf(replayed, added, name, end, this.#shard === 0 ? undefined : this.catalog);
       }
     }
   }
@@ -208,11 +218,16 @@ function* messagesOf(
   { partitionId, count, firstOffset, fate }: Addition,
   name: PartitionName | undefined,
   end: ShardMachine,
+  catalog: RolledBackCatalog | undefined,
 ): Generator<LoggedMessage, void> {
   const { index, term, data } = entry;
   const queue = end.partition(partitionId);
-  const stored = (offset: number) =>
-    queue === undefined ? "gone" : queue.stateOf(offset) ?? "acked";
+  const isLost = queue && catalog && isOrphan(catalog, end.shard, queue.identity);
+  const stored = (offset: number): MessageOutcome => {
+    if (queue === undefined) return "gone";
+    const state = queue.stateOf(offset);
+    return state === undefined ? "acked" : isLost ? "unapplied" : state;
+  };
   const bounds: MessageBounds = { start: 0, end: 0 };
   for (let position = 0; position < count; position++) {
     messageBoundsIn(data, position, bounds);

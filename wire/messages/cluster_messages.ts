@@ -166,6 +166,8 @@ export interface ShardStatus {
   readonly damagedFiles?: readonly string[];
   /** Present once a repair has failed: the affected queues that the user can see. Since 0.5.0. */
   readonly corruptData?: readonly CorruptData[];
+  /** Set while the node keeps a corrupt replica that this empty one replaces. Since 0.5.0. */
+  readonly hasSetAside?: boolean;
   /**
    * While there is no leader: the nodes that this replica cannot communicate with, because they
    * have not made its `flowmq log skip`. Since 0.5.0.
@@ -367,6 +369,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "hidesQueues?": boolean,
   "damagedFiles?": [text],
   "corruptData?": [corruptData],
+  "hasSetAside?": boolean,
   "unrepairedPeers?": [uint],
   "missingIndex?": uint,
   "incidents?": [incident],

@@ -110,7 +110,13 @@ export const clusterRecover = defineCommand({
       const texts = new Map(survivors.map((one) => [one, parts.encodeSurvivor(one)]));
       const recovery = { here, elsewhere, texts, plan, cluster, answering };
       const isOnlyCorrupt = plan.leftOut.length === 0 && plan.pending.length > 0;
-      if (lost === undefined && !(isOnlyCorrupt && discardCorrupt)) return proposal(recovery);
+      if (lost === undefined && !(isOnlyCorrupt && discardCorrupt)) {
+        const preview = proposal(recovery);
+        const isNeeded = plan.leftOut.length > 0 || survivors.some(cannotStart);
+        if (!discardCorrupt || dryRun || !isNeeded) return preview;
+        const notes = ["Nothing was changed: in a cluster, --discard-corrupt needs --lost."];
+        return { ...preview, notes, exitCode: ExitCode.usage };
+      }
       if (lost !== undefined) checkLost(lost, plan, survivors);
       if (!discardCorrupt && plan.pending.length > 0 && corruptSources(here, plan).length > 0) {
         throw new CommandError(
@@ -263,6 +269,10 @@ interface Recovery {
 const idOf = ({ id }: { readonly id: number }): number => id;
 const nodeOf = ({ node }: Survivor): number => node;
 
+function cannotStart({ shards }: Survivor): boolean {
+  return shards.some(({ corruption }) => corruption?.isFatal);
+}
+
 function isPending({ node }: Survivor, { pending }: RecoveryPlan): boolean {
   return pending.includes(node);
 }
@@ -302,8 +312,8 @@ function checkLost(
 
 function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
   return {
-    survivors: Array.from(texts, ([{ node, directory, shards }, text]) => {
-      return { node, directory, text, shards };
+    survivors: Array.from(texts, ([{ node, directory, shards, orphans }, text]) => {
+      return { node, directory, text, shards, ...(orphans && { orphans }) };
     }),
     sources: plan.sources,
     leftOut: plan.leftOut.map(idOf),
@@ -328,6 +338,8 @@ function table({ texts, plan }: Recovery): string[] {
     ...formatTable(titles, rows),
     ...failedEntryLines({ texts, plan }, false),
     ...corruptionLines({ texts, plan }, false),
+    ...rollbackLines({ texts, plan }, false),
+    ...longerLogLines({ texts, plan }),
   ];
 }
 
@@ -363,6 +375,56 @@ function corruptionLines(
       ];
     },
   );
+}
+
+/** States what the other shards lose when the end of shard 0 is discarded. */
+function rollbackLines(
+  { texts, plan }: Pick<Recovery, "texts" | "plan">,
+  isDone: boolean,
+): string[] {
+  const { node, directory, shards, orphans = [] } = [...texts.keys()]
+    .find(({ node }) => node === plan.sources[0])!;
+  const { corruption, failedEntry } = shards.find(({ shard }) => shard === 0)!;
+  if (corruption?.discarded === undefined && failedEntry === undefined) return [];
+  const rollback = `Warning: later changes to users, tokens, policies and queue settings ${
+    isDone ? "were" : "would be"
+  } rolled back, so a revoked token becomes valid again. Repeat them after the start.`;
+  if (orphans.length === 0) return [rollback];
+  return [
+    rollback,
+    `Warning: these queues, or some of their partitions, were created later in other shards. Their messages ${
+      isDone ? "are now" : "would be"
+    } undeliverable:`,
+    ...orphans.map(({ queue, messages }) =>
+      `     ${JSON.stringify(queue)}: ${formatMany(messages, "message")}`
+    ),
+    isDone
+      ? "A dump from before the recovery lists them as unapplied, and a new one as ready, delayed or leased."
+      : `Before the recovery, flowmq log dump ${
+        shellWord(directory)
+      } --json on node ${node} lists them as unapplied.`,
+    'After the start, create the queues again, and import them: see "Corrupt log files" in docs/RECOVERY.md.',
+  ];
+}
+
+/** Points out readable entries, after a corrupt one, that the chosen log does not reach. */
+function longerLogLines({ texts, plan }: Pick<Recovery, "texts" | "plan">): string[] {
+  return plan.sources.flatMap((source, shard) => {
+    const logs = [...texts.keys()].flatMap(({ node, directory, shards }) =>
+      shards.filter((one) => one.shard === shard).map(({ index, corruption }) => {
+        const last = corruption?.discarded?.last;
+        return { node, directory, end: last ?? index, isCorrupt: last !== undefined };
+      })
+    );
+    const chosen = logs.find(({ node }) => node === source)!;
+    const [longest] = logs.filter(({ isCorrupt }) => isCorrupt).sort((a, b) => b.end - a.end);
+    if (longest === undefined || longest.end <= chosen.end) return [];
+    return [
+      `Warning: node ${longest.node} has the longest log of shard ${shard}, up to entry ` +
+      `${longest.end}, but it is corrupt. First save its unapplied messages there:`,
+      `     flowmq log dump ${shellWord(longest.directory)} --json > dump.jsonl`,
+    ];
+  });
 }
 
 /** Warns of the entries that a recovery discards, because one of them makes the replay fail. */
@@ -407,9 +469,13 @@ function proposal(recovery: Recovery): CommandOutput {
   if (plan.leftOut.length === 0) {
     if (plan.pending.length > 0) {
       text.push("Nothing has been changed. To recover:", ...steps(recovery, here));
-    } else if (corruptSources(texts.keys(), plan).some(({ isFatal }) => isFatal)) {
+    } else if ([...texts.keys()].some(cannotStart)) {
+      const chosen = [...new Set(plan.sources)].sort((a, b) => a - b);
       text.push(
-        "If the nodes cannot repair each other, run this command for the chosen node alone.",
+        "Nothing has been changed. If the nodes cannot repair each other, run this command for " +
+          (chosen.length < texts.size
+            ? `${formatNodeIds(chosen)} alone.`
+            : "all but the node that is chosen least often."),
       );
     } else text.push("No node of this cluster is missing: there is nothing to recover.");
     return { json, text };
@@ -429,6 +495,7 @@ function proposal(recovery: Recovery): CommandOutput {
       "",
       "A node that restarted with an empty data directory cannot vote, so it does not count. Stop such",
       "nodes and run this command again. After the recovery, add them with a new directory and --join.",
+      "A node with corrupt files is not empty: compare its log first.",
       "",
       "Without a majority, do this:",
       "",
@@ -440,7 +507,8 @@ function proposal(recovery: Recovery): CommandOutput {
     );
   }
   text.push(
-    "1. Look for other nodes that still have their disk, even if they do not start. If there are any,",
+    "1. Look for other nodes that still have their disk, even if they do not start or have corrupt files.",
+    "   One may have a longer log, and a recovery without it loses those messages. To compare them,",
     "   run this command there too, then rerun it with their log summaries: --survivor TEXT,TEXT",
     ...here.flatMap((
       one,
@@ -496,7 +564,11 @@ function result(recovery: Recovery): CommandOutput {
         own.join(", ")
       }, and gets the others from other survivors.`;
   });
-  text.push(...failedEntryLines(recovery, true), ...corruptionLines(recovery, true));
+  text.push(
+    ...failedEntryLines(recovery, true),
+    ...corruptionLines(recovery, true),
+    ...rollbackLines(recovery, true),
+  );
   if (recovery.elsewhere.length > 0) {
     const planId = plan.members.uid.slice(-8);
     text.push(

@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { each, Machines, publish, take } from "../../../broker/recovery/_testing.ts";
 import { formatAddress } from "../../../runtime/address.ts";
 import { denoNodeRuntime } from "../../../runtime/platforms/deno_node_runtime.ts";
@@ -231,4 +231,100 @@ Deno.test("a single node with a corrupt record dumps the later messages, and rec
   const done = await flowmq(["cluster", "recover", path, "--discard-corrupt"]);
   assertMatch(done.stdout, new RegExp(`discarded entries ${index} to`));
   assertMatch((await flowmq(["cluster", "recover", path])).stdout, /nothing to recover/);
+});
+
+async function dumpOf(
+  path: string,
+): Promise<{ queue: string; body: string; state: string; file: string }[]> {
+  const { stdout } = await flowmq(["log", "dump", path, "--json"]);
+  return stdout.trim().split("\n").map((line) => JSON.parse(line));
+}
+
+/** Flips a bit in the record of the message "corrupt". */
+async function corruptRecord(path: string): Promise<void> {
+  const { file } = (await dumpOf(path)).find(({ body }) => body === "corrupt")!;
+  const bytes = Deno.readFileSync(file);
+  bytes[new TextDecoder("latin1").decode(bytes).indexOf("corrupt")]! ^= 1;
+  Deno.writeFileSync(file, bytes);
+}
+
+Deno.test("discarding the end of shard 0 names the newer queues of other shards, and the dump has their messages", async () => {
+  await using machines = await Machines.start(1);
+  let newer: string;
+  {
+    await using client = await machines.cluster.connect();
+    const create = async (prefix: string, isInShard0: boolean) => {
+      for (let i = 0;; i++) {
+        await client.createQueue(`${prefix}${i}`);
+        const queue = client.queue(`${prefix}${i}`);
+        if (((await queue.info()).partitions[0]!.shard === 0) === isInShard0) return queue;
+      }
+    };
+    const [first, older] = [await create("first", true), await create("older", false)];
+    await first.publish("corrupt");
+    await older.publish("kept");
+    const queue = await create("newer", false);
+    for (const text of ["done", "one", "two"]) await queue.publish(text);
+    await queue.work(() => {}, { maxJobs: 1 });
+    newer = queue.name;
+  }
+  await machines.stop(1);
+  const path = machines.path(1);
+  await corruptRecord(path);
+
+  assertEquals((await dumpOf(path)).map(({ body, state }) => `${body} ${state}`).sort(), [
+    "done acked",
+    "kept ready",
+    "one unapplied",
+    "two unapplied",
+  ]);
+  for (const flags of [[], ["--discard-corrupt"]]) {
+    const { stdout, code } = await flowmq(["cluster", "recover", path, ...flags]);
+    assertEquals(code, ExitCode.ok);
+    assertStringIncludes(stdout, `"${newer}": 2 messages`);
+    assertStringIncludes(stdout, "a revoked token becomes valid again");
+    assert(!stdout.includes('"older'));
+  }
+});
+
+Deno.test("status and recover prefer a corrupt replica's longer log to an intact one that lags", async () => {
+  await using machines = await Machines.start(3);
+  {
+    await using client = await machines.cluster.connect(1);
+    await client.queue("jobs").publish("first");
+    await machines.has(3, 1);
+    await machines.stop(3);
+    for (const text of ["second", "corrupt", "last"]) await client.queue("jobs").publish(text);
+  }
+  await machines.stop(1, 2);
+  for (const id of [1, 2]) await corruptRecord(machines.path(id));
+  await Promise.all([1, 2, 3].map((id) => machines.cluster.startNode(id)));
+  const server = machines.cluster.server(3);
+  const status = await flowmq(["cluster", "status", "-s", server, "--timeout", "1s"]);
+  const findings = status.stdout.replaceAll(/\s+/g, " ");
+  assertMatch(findings, /nodes 1 and 2 are set aside.*files are still there.*"Corrupt log files"/);
+  assert(!/is lost|on a surviving node/.test(findings));
+  await machines.stop(1, 2, 3);
+
+  const recover = (...words: string[]) => flowmq(["cluster", "recover", ...words]);
+  assertMatch((await recover(machines.path(3))).stdout, /corrupt files[^]*may have a longer log/);
+  const { stdout } = await recover(machines.path(3), machines.path(1), machines.path(2));
+  assertMatch(stdout, /run this command for node 1 alone/);
+});
+
+Deno.test("--discard-corrupt without --lost fails in a cluster, because it only prints the preview", async () => {
+  await using machines = await Machines.start(3);
+  {
+    await using client = await machines.cluster.connect(1);
+    for (const text of ["corrupt", "last"]) await client.queue("jobs").publish(text);
+    await machines.has(1, 2);
+  }
+  await machines.stop(1, 2, 3);
+  await corruptRecord(machines.path(1));
+  const words = ["cluster", "recover", machines.path(1), "--discard-corrupt"];
+  const { code, stdout, stderr } = await flowmq(words);
+  assertEquals(code, ExitCode.usage);
+  assertStringIncludes(stdout, "--lost 2,3 --discard-corrupt");
+  assertStringIncludes(stderr.join(), "needs --lost");
+  assertEquals((await flowmq([...words, "--dry-run"])).code, ExitCode.ok);
 });
