@@ -13,16 +13,25 @@ import { gauge, labeled, type Metric } from "./exposition.ts";
 
 const MEMBER_STATES = ["active", "joining", "leaving", "drained"] as const;
 
-/** Builds the metrics about membership, fault tolerance, upgrades and backups. */
-export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasures[]): Metric[] {
+/**
+ * Builds the metrics about membership, fault tolerance, upgrades, policies and backups.
+ *
+ * @param isRestricted Whether the reader may see only some queues. Policies are then omitted.
+ */
+export function clusterMetrics(
+  status: NodeStatus,
+  shards: readonly ShardMeasures[],
+  isRestricted: boolean,
+): Metric[] {
   const cluster = shards.find(({ id }) => id === 0)?.cluster;
   // Below feature level 2 there is no member list, and membership cannot change.
   const states = cluster?.members?.nodes.map(stateOf) ??
     Array.from({ length: 1 + (status.peers?.length ?? 0) }, () => "active");
   const { fullAtMs, partialAtMs } = cluster?.lastBackups ?? {};
   const levels = status.shards.flatMap(({ featureLevel }) => featureLevel ?? []);
+  const policies = isRestricted ? [] : cluster?.policies ?? [];
   const perPolicy = (field: "queues" | "maxQueues" | "exceeding") =>
-    (cluster?.policies ?? []).map((one) => ({ value: one[field], labels: { policy: one.name } }));
+    policies.map((one) => ({ value: one[field], labels: { policy: one.name } }));
   return [
     gauge(
       "fault_tolerance",

@@ -232,6 +232,21 @@ Deno.test("on a cluster with users, health details and metrics require the monit
   }
 });
 
+Deno.test("metrics name no policy to a user who may monitor only some queues", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using first = await cluster.connect();
+  const ann = await first.users.add("ann", ["admin"]);
+  await using admin = await connect(cluster.server(), { token: ann.token });
+  const { token } = await admin.users.add("shop", ["monitor=shop*"]);
+  await admin.policies.set("secret", { pattern: "secret.*", maxQueues: 7 });
+  await admin.createQueue("secret.jobs");
+  await using port = new Port(cluster);
+  const { status, text } = await port.get("/metrics", token);
+  assertEquals([status, text.includes("secret")], [200, false]);
+  const all = await port.get("/metrics", ann.token);
+  assertStringIncludes(all.text, 'flowmq_policy_queues_max{policy="secret"} 7');
+});
+
 Deno.test("an invalid request gets an error with the reason", async () => {
   await using cluster = await TestCluster.start(1);
   await using port = new Port(cluster);
@@ -386,7 +401,9 @@ Deno.test("the time of the last backup is reported by scope", async () => {
       ...shard,
       cluster: { ...shard.cluster!, lastBackups },
     }));
-    return clusterMetrics(node.status(), shards).find(({ name }) => name.includes("last_backup"))!
+    return clusterMetrics(node.status(), shards, false).find(({ name }) =>
+      name.includes("last_backup")
+    )!
       .samples;
   };
   assertEquals(samples({}), []);

@@ -86,7 +86,7 @@ export function nodeMetrics(
     ),
     rejectionMetric(shards),
 
-    ...clusterMetrics(status, shards),
+    ...clusterMetrics(status, shards, isRestricted),
     ...shardMetrics(status, shards),
     ...jobMemoryMetrics(status),
     ...transitMetrics(status, isRestricted),
