@@ -201,10 +201,15 @@ export class PartitionProducer implements SessionMember {
     return this.#window.batches.length === 0 && this.#open === undefined;
   }
 
+  /** The last temporary rejection, while messages wait. */
+  get rejection(): FlowMQError | undefined {
+    return this.isIdle ? undefined : this.#backoff.rejection;
+  }
+
   /** The broker's error, while messages wait for disk space or memory. */
   get diskRejection(): FlowMQError | undefined {
-    const { rejection } = this.#backoff;
-    return rejection?.code === ErrorCode.diskFull && !this.isIdle ? rejection : undefined;
+    const { rejection } = this;
+    return rejection?.code === ErrorCode.diskFull ? rejection : undefined;
   }
 
   /**

@@ -39,12 +39,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { groupsOf, RedistributedBatches, type Unsent } from "./redistribution.ts";
 import { signalOf } from "../common/deadline.ts";
-import {
-  ClientClosedError,
-  FlowMQError,
-  QueueNotFoundError,
-  RequestTimeoutError,
-} from "../common/errors.ts";
+import { ClientClosedError, FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 import { isTimed, withExpiryWarning } from "./expiry_warning.ts";
 import { HeldBack } from "./held_back.ts";
 import {
@@ -57,6 +52,7 @@ import { clientLimits, positiveMs } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
+import { unsentTimeout } from "./send_backoff.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import { asTopicError, isForTopic, strictOptionNames } from "../topics/routing_key.ts";
 
@@ -318,9 +314,8 @@ export class Publisher implements ProducerEvents, ClientPart {
       const late = this.#waiting.filter((one) => one.deadlineMs <= nowMs);
       this.#waiting = this.#waiting.filter((one) => one.deadlineMs > nowMs);
       const what = `publish to queue ${JSON.stringify(this.#queue)}`;
-      for (const { call } of late) {
-        call.failed(new RequestTimeoutError(what, call.timeoutMs, { maybeApplied: false }));
-      }
+      const rejections = this.#senders.map(({ rejection }) => rejection);
+      for (const { call } of late) call.failed(unsentTimeout(what, call.timeoutMs, rejections));
     }
     this.#sweepHeldBack(nowMs);
     for (const producer of [...this.#producers]) {

@@ -246,6 +246,22 @@ for (const code of [ErrorCode.diskFull, ErrorCode.queueFull]) {
   });
 }
 
+Deno.test("a publish that times out behind rejected ones reports their rejection", async () => {
+  const { network, server, client, queue } = await startClient({ windowBytes: 1_000 });
+  await queue.publish("zero");
+  server.behavior.publish = () => errorReply(ErrorCode.queueFull, "It is full");
+  const first = outcomeOf(queue.publish(new Uint8Array(2_000), { timeoutMs: 2_000 }));
+  const behind = outcomeOf(queue.publish("behind", { timeoutMs: 1_000 }));
+  await network.clock.advance(3_000);
+  assert(server.publishes.every(({ bodies }) => !bodies.includes("behind")));
+  assertEquals([first.error?.code, behind.error?.code], [ErrorCode.queueFull, ErrorCode.queueFull]);
+  assertEquals([behind.error?.message, behind.error?.maybeApplied], [
+    'Cannot publish to queue "orders" within 1000 ms. It is full',
+    false,
+  ]);
+  await client.close();
+});
+
 Deno.test("onBlocked reports that publishes wait for disk space, and that they resume", async () => {
   const reports: (string | undefined)[] = [];
   const onBlocked = (reason: Error | undefined) => reports.push(reason?.message);

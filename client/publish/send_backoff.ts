@@ -73,13 +73,34 @@ export class SendBackoff {
     if (rejection === undefined || !isCapacityError(rejection)) {
       return new RequestTimeoutError(what, timeoutMs, { maybeApplied, cause: rejection ?? cause });
     }
-    const { message, code } = rejection;
-    return new FlowMQError(`Cannot ${what} within ${timeoutMs} ms. ${message}`, {
-      code,
-      maybeApplied,
-      cause: rejection,
-    });
+    return capacityTimeout(what, timeoutMs, rejection, maybeApplied);
   }
+}
+
+/** The error for a message that has timed out before it got to a producer, behind rejected ones if any. */
+export function unsentTimeout(
+  what: string,
+  timeoutMs: number,
+  rejections: readonly (FlowMQError | undefined)[],
+): FlowMQError {
+  const rejection = rejections.find((one) => one !== undefined && isCapacityError(one));
+  return rejection === undefined
+    ? new RequestTimeoutError(what, timeoutMs, { maybeApplied: false })
+    : capacityTimeout(what, timeoutMs, rejection, false);
+}
+
+function capacityTimeout(
+  what: string,
+  timeoutMs: number,
+  rejection: FlowMQError,
+  maybeApplied: boolean,
+): FlowMQError {
+  const { message, code } = rejection;
+  return new FlowMQError(`Cannot ${what} within ${timeoutMs} ms. ${message}`, {
+    code,
+    maybeApplied,
+    cause: rejection,
+  });
 }
 
 /** Whether a rejection is temporary. */
