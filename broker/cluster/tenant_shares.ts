@@ -7,7 +7,7 @@
 
 import type { MemoryLedger, Owner, TableUse } from "../../queue/mod.ts";
 import { formatBytes } from "../../text/sizes.ts";
-import { fairShare, ownerCapacity } from "../common/memory_budgets.ts";
+import { fairShare, guaranteedBytes, ownerCapacity } from "../common/memory_budgets.ts";
 import type { ShardHost } from "./shard_host.ts";
 
 type Ledger = Pick<MemoryLedger, "byTenant" | "crowdedCustomIds">;
@@ -42,7 +42,14 @@ export function tenantExcess(
   if (tenants === undefined || tenant === undefined) return undefined;
   const tenantBytes = memory.measureTenant(tenant);
   // Pending proposals count as those of others, which lowers the capacity by almost as much.
-  const capacity = ownerCapacity(Math.max(0, usedBytes - tenantBytes), stateBytesMax);
+  const othersBytes = Math.max(0, usedBytes - tenantBytes);
+  const reservedBytes = memory.reservedForOthers(tenant, stateBytesMax);
+  const guarantee = guaranteedBytes(stateBytesMax, memory.tenants.owners.length);
+  const capacity = Math.max(
+    ownerCapacity(othersBytes + reservedBytes, stateBytesMax),
+    // Queues without a policy, or data that is older than a policy, may have taken the guarantee.
+    Math.min(guarantee, ownerCapacity(othersBytes, stateBytesMax)),
+  );
   const fits = bytes <= (capacity - tenantBytes) / 2;
   if (fits && countedBytes + bytes <= fairShare(tenantBytes, capacity)) return undefined;
   // The share shrinks when others grow. A pipeline within the tenant must still be able to drain.

@@ -30,6 +30,11 @@ export function memoryBudgets(limitBytes: number, threads = 1): MemoryBudgets {
   return { portBytes, stateBytes: Math.floor((limitBytes - runtimeBytes - portBytes) / 2) };
 }
 
+/** The part of the budget for state that other tenants cannot take from a tenant. */
+export function guaranteedBytes(stateBytesMax: number, tenantCount: number): number {
+  return stateBytesMax / (2 * tenantCount);
+}
+
 /** With this factor, a single owner can use 91% of the capacity. */
 const SHARE_FACTOR = 128;
 

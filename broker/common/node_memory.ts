@@ -12,7 +12,7 @@ import { Tenants } from "../../queue/mod.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
 import type { Logger } from "./logger.ts";
-import { type MemoryBudgets, memoryBudgets } from "./memory_budgets.ts";
+import { guaranteedBytes, type MemoryBudgets, memoryBudgets } from "./memory_budgets.ts";
 import { sumOverThreads, threadCountOf } from "./thread_counters.ts";
 
 /** From this fraction of the limit on, the node collects garbage. */
@@ -56,6 +56,8 @@ export class NodeMemory {
   readonly #host: NodeMemoryHost;
   #stateBytes = 0;
   #tenants = new Tenants([]);
+  /** The unused guarantees. Kept until the next check, because measuring them visits all tenants. */
+  #unused: { readonly total: number; readonly byTenant: ReadonlyMap<number, number> } | undefined;
   #isLow = false;
   #collectAtMs = -Infinity;
   /** The lowest resident size since the last collection. */
@@ -84,6 +86,7 @@ export class NodeMemory {
   /** Called with the policies of this node's replica of shard 0, whenever they change. */
   setPolicies(policies: readonly Policy[]): void {
     this.#tenants = new Tenants(policies);
+    this.#unused = undefined;
   }
 
   measureState(): number {
@@ -95,6 +98,19 @@ export class NodeMemory {
   measureTenant(tenant: number): number {
     const { counters, thread } = this.#host;
     return sumOverThreads(counters, thread, this.#host.tenantBytes(this.#tenants, tenant), tenant);
+  }
+
+  /** The memory that is guaranteed to the other tenants, and that they do not use. */
+  reservedForOthers(tenant: number, stateBytesMax: number): number {
+    if (this.#unused === undefined) {
+      const { owners } = this.#tenants;
+      const guarantee = guaranteedBytes(stateBytesMax, owners.length);
+      const byTenant = new Map(
+        owners.map((one) => [one, Math.max(0, guarantee - this.measureTenant(one))]),
+      );
+      this.#unused = { total: byTenant.values().reduce((sum, bytes) => sum + bytes, 0), byTenant };
+    }
+    return this.#unused.total - (this.#unused.byTenant.get(tenant) ?? 0);
   }
 
   /** Publishes the memory of all tenants, while leaders on other threads may need it. */
@@ -116,6 +132,7 @@ export class NodeMemory {
   check(stateBytesMax: number): void {
     const { runtime, limitBytes, log } = this.#host;
     const stateBytes = this.measureState();
+    this.#unused = undefined;
     this.#publishTenants(stateBytesMax);
     if (limitBytes === Infinity) return;
     const residentBytes = this.#collect(runtime.memoryBytes());

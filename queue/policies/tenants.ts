@@ -11,6 +11,8 @@ import { Policies, prefixOf } from "./policies.ts";
 export class Tenants {
   /** A pattern without a prefix, such as `*` or `*.dead`, spans tenants and is left out. */
   readonly policies: readonly Policy[];
+  /** The tenants that can have queues. The other policies only refine the settings of one. */
+  readonly owners: readonly number[];
   readonly #index = new Policies(() => []);
   readonly #numbers = new Map<string, number>();
 
@@ -20,6 +22,9 @@ export class Tenants {
       this.#index.restore(policy);
       this.#numbers.set(policy.name, number);
     }
+    this.owners = [...this.policies.keys()].filter((one) =>
+      this.of(this.policies[one]!.pattern) === one
+    );
   }
 
   /**

@@ -73,6 +73,70 @@ Deno.test("a tenant's deduplication keys in many queues and shards leave memory 
   await assertUsable(cluster, client);
 });
 
+Deno.test("tenants that fill memory first leave another its guarantee", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  const tenants = ["lab.", "lab-", "lab/", "shop."];
+  for (const [i, prefix] of tenants.entries()) {
+    await client.policies.set(`p${i}`, { pattern: `${prefix}*` });
+  }
+  await cluster.advance(1_000);
+  for (const prefix of tenants) {
+    const before = await usedFraction(client);
+    for (const name of [`${prefix}1`, `${prefix}2`]) {
+      await cluster.advanceDuring(client.createQueue(name, FORGETFUL));
+      await fill(cluster, deduplicated(client, name, 100));
+    }
+    await cluster.advance(1_000);
+    const gained = await usedFraction(client) - before;
+    // The queues of a tenant leave a tenth of its capacity for its other queues.
+    assert(gained > 0.85 / (2 * tenants.length), `${prefix} got ${gained}`);
+  }
+  assert(await usedFraction(client) < 1);
+});
+
+Deno.test("a new tenant gets the free memory that is also guaranteed to others", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.createQueue("old", FORGETFUL);
+  await fill(cluster, deduplicated(client, "old", 500));
+  for (const name of ["bank", "shop"]) await client.policies.set(name, { pattern: `${name}.*` });
+  await cluster.advance(1_000);
+  await assertUsable(cluster, client);
+});
+
+Deno.test("guarantees are measured once per check, and not for policies that refine a tenant", () => {
+  let [measured, bytes] = [0, 100];
+  const memory = new NodeMemory({
+    runtime: { clock: { monotonic: () => 0 } as Clock, memoryBytes: () => 0 },
+    limitBytes: memoryLimitBytes,
+    thread: 0,
+    counters: threadCounters(1),
+    stateBytes: () => 0,
+    tenantBytes: () => (measured++, bytes),
+    log: { debug() {}, info() {}, warn() {}, error() {} },
+    changed() {},
+  });
+  memory.setPolicies(
+    Object.entries({ "lab.*": 0, "shop.*": 10, "shop.eu.*": 0, "*": 0 }).map(
+      ([pattern, maxQueues], i) => ({
+        name: `p${i}`,
+        pattern,
+        defaults: {},
+        limits: {},
+        maxQueues,
+      }),
+    ),
+  );
+  for (let i = 0; i < 10; i++) assertEquals(memory.reservedForOthers(i % 2, 1_000), 150);
+  assertEquals(measured, 2);
+  bytes = 300;
+  memory.check(1_000);
+  assertEquals(memory.reservedForOthers(0, 1_000), 0);
+});
+
 Deno.test("a tenant's queues and subscriptions leave memory for those of others", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
   cluster.ignoreStalls();
@@ -196,12 +260,14 @@ Deno.test("reports of memory rank a tenant's many queues above another's larger 
     "consume=shop.*",
   ]);
   await using shop = await cluster.connect(1, "test", { token });
-  for (const name of ["lab", "shop"]) await admin.policies.set(name, { pattern: `${name}.*` });
+  await admin.policies.set("lab", { pattern: "lab.*" });
   const names = Array.from({ length: 40 }, (_, i) => `lab.${i}`);
   for (const name of names) await admin.createQueue(name, FORGETFUL);
   await shop.createQueue("shop.orders", { order: "key" });
   await cluster.advance(1_000);
   await fill(cluster, (i) => deduplicated(admin, names[i % names.length]!)(i));
+  // With an earlier policy, its guarantee would make it a major owner too.
+  await admin.policies.set("shop", { pattern: "shop.*" });
   await cluster.advance(1_000);
   const reports = async (client: Client): Promise<string[]> => [
     await fill(cluster, (i) =>
