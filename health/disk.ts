@@ -5,7 +5,7 @@
  */
 
 import type { NodeStatus } from "../wire/mod.ts";
-import { withLargestQueues } from "../text/memory_use.ts";
+import { unchargedCause, withLargestQueues } from "../text/memory_use.ts";
 
 export interface DiskProblem {
   readonly kind: "diskFull" | "diskNearlyFull";
@@ -23,11 +23,16 @@ export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
     ? "The disks are nearly full. Publishes to the largest queues wait."
     : "Queues use over three quarters of their disk space. Publishes to the largest ones will wait when it is nearly full.";
   const largest = uses.flatMap(({ largestQueues }) => largestQueues);
+  if (!isFull && largest.length === 0) return [];
   const totalBytes = Math.min(
     ...leaders.map(({ shards }) => shards.reduce((sum, { logBytes }) => sum + logBytes, 0)),
   );
   const whole = { totalBytes, isComplete: !shards.some(({ hidesQueues }) => hidesQueues) };
   const fix = "Free their space, or enlarge the disks";
-  const message = `${withLargestQueues(`${problem} ${fix}`, largest, whole)}.`;
+  const unchargedBytes = uses.reduce((sum, use) => sum + (use.unchargedBytes ?? 0), 0);
+  const cause = unchargedCause(Math.min(unchargedBytes, totalBytes), totalBytes);
+  const message = cause === undefined
+    ? `${withLargestQueues(`${problem} ${fix}`, largest, whole)}.`
+    : `The disks are nearly full${isFull ? ", and some publishes wait" : ""}. ${cause}.`;
   return [{ kind: isFull ? "diskFull" : "diskNearlyFull", message }];
 }

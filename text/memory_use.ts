@@ -86,6 +86,14 @@ export function retentionAdvice(use: Use): string | undefined {
   }
 }
 
+/** Explains logs that are mostly charged to no queue; `undefined` for others. */
+export function unchargedCause(unchargedBytes: number, logBytes: number): string | undefined {
+  if (unchargedBytes <= logBytes / 2) return undefined;
+  return `No queue keeps ${formatBytes(unchargedBytes)} of ${formatBytes(logBytes)} of log: it ` +
+    "is deleted data that awaits compaction, or messages in transit between queues. If this " +
+    "lasts, check for a running backup, a lagging node or a blocked transfer, or enlarge the disks";
+}
+
 /** What a list of the largest queues is a part of. */
 interface Whole {
   /** The bytes of all queues. */

@@ -12,7 +12,7 @@
 
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { QueueMemory, Tenants } from "../../queue/mod.ts";
-import { isMajorOwner, retentionAdvice } from "../../text/memory_use.ts";
+import { isMajorOwner, retentionAdvice, unchargedCause } from "../../text/memory_use.ts";
 import { formatBytes } from "../../text/sizes.ts";
 import type { Shortage } from "../cluster/backpressure.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
@@ -61,6 +61,8 @@ interface Report {
   readonly largestQueues: readonly QueueMemory[];
   /** Whether any partition had reached its share when it was last measured. */
   readonly isAnyWaiting: boolean;
+  /** The bytes of the shard's log that no partition keeps; 0 until all have been measured. */
+  readonly unchargedBytes: number;
 }
 
 export class DiskShareReconciler extends Reconciler<Round> {
@@ -85,7 +87,12 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return !this.shard.isClosed;
   }
 
-  /** `undefined` while there is plenty of space, or no owner is large. */
+  /** Whether partitions may wait for their share of this node's disk, or of a majority's disks. */
+  get isTight(): boolean {
+    return this.#use !== undefined || this.host.disk.isTight;
+  }
+
+  /** `undefined` while there is plenty of space, or there is nothing to report. */
   get report(): Report | undefined {
     if (!this.#isFilling) return undefined;
     const atMs = this.host.clock.monotonic();
@@ -94,9 +101,14 @@ export class DiskShareReconciler extends Reconciler<Round> {
       const largestQueues = largestOwners(uses, this.host.memory.tenants, SMALL_DISK_BYTES);
       const isAnyWaiting = this.#use !== undefined &&
         uses.some(({ name, bytes }) => bytes > 0 && bytes >= this.#limit(name, 0, 1).shareBytes);
-      this.#report = { value: { largestQueues, isAnyWaiting }, atMs };
+      const restBytes = uses.reduce((rest, { bytes }) => rest - bytes, this.shard.store.logBytes);
+      const unchargedBytes = this.#nextAtMs.all > 0 ? Math.max(0, restBytes) : 0;
+      this.#report = { value: { largestQueues, isAnyWaiting, unchargedBytes }, atMs };
     }
-    return this.#report.value.largestQueues.length > 0 ? this.#report.value : undefined;
+    const { value } = this.#report;
+    const isWorthReporting = value.largestQueues.length > 0 || value.isAnyWaiting ||
+      value.unchargedBytes >= SMALL_DISK_BYTES;
+    return isWorthReporting ? value : undefined;
   }
 
   /** What a tenant keeps in this shard. */
@@ -122,6 +134,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const { disk, memory: { tenants } } = this.host;
     // Other programs have filled the disk.
     if (!this.#isFilling) return shortage;
+    const uncharged = this.#unchargedCause();
+    if (uncharged) return { ...shortage, message: `${shortage.message}. ${uncharged}` };
     const message = withVisibleOwners(shortage.message, {
       largest: this.report?.largestQueues ?? [],
       totalBytes: disk.logBytes,
@@ -291,6 +305,13 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return { reason: "diskFull", message };
   }
 
+  /** Set if no queue is to blame for most of this shard's log, and that log is not a minor one. */
+  #unchargedCause(): string | undefined {
+    const { logBytes } = this.shard.store;
+    if (!isMajorOwner(logBytes, this.host.disk.logBytes)) return undefined;
+    return unchargedCause(this.report?.unchargedBytes ?? 0, logBytes);
+  }
+
   /** Advises deleting a queue's data only if that would help. */
   #problem(id: number, measurement: Measurement, use: string): string {
     const { disk, memory } = this.host;
@@ -301,6 +322,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const tenant = memory.tenants.of(name);
     const ownerBytes = tenant === undefined ? queueBytes : disk.measureTenant(tenant);
     if (!isMajorOwner(ownerBytes, disk.logBytes)) {
+      if (this.#unchargedCause()) return `${subject} waits for disk space: ${use}`;
       return `${subject} waits for disk space that other queues have: ${use}. Wait until they ` +
         "free some, or enlarge the disks";
     }

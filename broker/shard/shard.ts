@@ -645,7 +645,11 @@ export class Shard implements RunningShard {
     if (this.#closed) return;
     try {
       if (this.id === 0) this.#host.members.follow(this.#machine.members);
-      this.#snapshots.check(this.#machine, this.#host.disk.isLow, this.#host.disk.isTight);
+      this.#snapshots.check(
+        this.#machine,
+        this.#host.disk.isLow,
+        this.reconcilers.diskShares.isTight,
+      );
       this.scrubber.check();
       for (const reconciler of this.reconcilers.all) reconciler.check();
     } catch (error) {

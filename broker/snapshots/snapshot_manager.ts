@@ -17,7 +17,8 @@
  * snapshot. Segments at the start of the log are deleted whole. Others with few live (still
  * referenced) entries are rewritten at a limited rate. The live entries are computed while the
  * snapshot is written. Corrupt segments are repaired, and index files written, in the same loop, so
- * only one task changes the files at a time.
+ * only one task changes the files at a time. While the disk is low or tight, the loop also closes a
+ * mostly dead active segment, which might otherwise never fill.
  *
  * @module
  */
@@ -88,6 +89,12 @@ const STATE_BYTES_PER_MS_WHEN_LOW = 1_000;
  */
 const PAUSE_WHEN_LOW_MS = 2_000;
 
+/**
+ * While space is short, the tail that is kept for absent followers is at most this fraction of the
+ * log. A large log keeps its tail, because its snapshot might not fit on their disks.
+ */
+const TAIL_SHARE_WHEN_SHORT = 1 / 64;
+
 /** A follower that lags by more than this many snapshot intervals gets a snapshot instead. */
 const FOLLOWER_INTERVALS_MAX = 4;
 
@@ -110,6 +117,11 @@ export class SnapshotManager {
   #bytesCaptured = 0;
   /** Whether this node or a follower was low on disk space at the last check. */
   #isLowOnSpace = false;
+  /** Whether this node's disk was low or tight at the last check. */
+  #isShort = false;
+  /** Whether `reclaim()` may free more than it last did, and the earliest time to try. */
+  #mayFreeMore = true;
+  #retryAtMs = 0;
   #busy = false;
   /** Whether space is being reclaimed, and whether to run again afterwards. */
   #reclaiming = false;
@@ -161,9 +173,14 @@ export class SnapshotManager {
   check(machine: ShardMachine, isDiskLow: boolean, isDiskTight = false): void {
     const isLowOnSpace = isDiskLow || this.#raft.hasStuckFollower;
     const hasBecomeLow = isLowOnSpace && !this.#isLowOnSpace;
+    // A rewrite may have failed while the disk was low.
+    if (!this.#isShort || isLowOnSpace !== this.#isLowOnSpace) this.#mayFreeMore = true;
     this.#isLowOnSpace = isLowOnSpace;
+    this.#isShort = isDiskLow || isDiskTight;
+    const isRetryDue = this.#isShort && this.#mayFreeMore && !this.#reclaiming &&
+      this.#clock.monotonic() >= this.#retryAtMs;
     // Drop the entries kept for followers now, because there may be no space for another snapshot.
-    if (hasBecomeLow) this.reclaim().catch((error) => this.#events.failed(error));
+    if (hasBecomeLow || isRetryDue) this.reclaim().catch((error) => this.#events.failed(error));
     if (this.#busy) return;
     if (!this.#reclaiming && (this.#repair?.isDue || this.#lacksIndexFiles)) {
       this.reclaim().catch((error) => this.#events.failed(error));
@@ -277,7 +294,12 @@ export class SnapshotManager {
     while (this.#reclaimAgain) {
       this.#reclaimAgain = false;
       const before = this.#store.firstIndex();
-      await this.#store.compact(this.#lastUnneeded());
+      const lastUnneeded = this.#lastUnneeded();
+      if (this.#isShort) {
+        this.#mayFreeMore = lastUnneeded < (this.#store.storedSnapshot?.index ?? 0);
+        this.#retryAtMs = this.#clock.monotonic() + PAUSE_WHEN_LOW_MS;
+      }
+      await this.#store.compact(lastUnneeded);
       if (this.#repair?.isDue) await this.#repairSegments(this.#repair);
       try {
         await this.#rewrite();
@@ -286,10 +308,18 @@ export class SnapshotManager {
         this.#reclaimAgain = true;
       }
       if (this.#lacksIndexFiles) await this.#updateIndexFiles();
+      if (this.#isShort) this.#freeActiveAndSpares();
       const after = this.#store.firstIndex();
       if (after > before) this.#events.compacted(after);
     }
     this.#reclaiming = false;
+  }
+
+  #freeActiveAndSpares(): void {
+    this.#store.removeSpares();
+    // Not awaited: on a full disk, the log's writes may be waiting for this loop.
+    this.#store.rollIfDead(TAIL_SHARE_WHEN_SHORT * this.#store.logBytes)
+      ?.then(() => this.reclaim()).catch((error) => this.#events.failed(error));
   }
 
   /** Not rate limited, because deliveries may be waiting. */
@@ -332,7 +362,11 @@ export class SnapshotManager {
           this.#clock.setTimeout(resolve, bytes / REWRITE_BYTES_PER_MS);
         });
       },
-      keptBytesMax: FOLLOWER_INTERVALS_MAX * this.#interval,
+      keptBytesMax: Math.min(
+        FOLLOWER_INTERVALS_MAX * this.#interval,
+        this.#isShort ? TAIL_SHARE_WHEN_SHORT * this.#store.logBytes : Infinity,
+      ),
+      isShortOfSpace: this.#isShort,
       isOver: () => this.#reclaimAgain || this.#repair?.isDue === true,
       done: (rewritten) => this.#rewritten(rewritten),
       isDamaged: (segment) => this.#repair?.isDamaged(segment) ?? false,

@@ -24,6 +24,8 @@ class Rig {
       bytesFrom: (index: number) => (lastIndex + 1 - index) * 100,
       compact: (last: number) => Promise.resolve(void this.given.push(last)),
       rewriteSegments: () => Promise.resolve(),
+      removeSpares: () => {},
+      rollIfDead: () => undefined,
     } as unknown as ShardStore;
     const progress = [{ id: 2, state: "replicate", recentlyActive: true, ...follower }];
     const status = () => ({ progress });

@@ -380,6 +380,8 @@ export class NodeThread {
   /** How long the thread can stay idle unless a request arrives. */
   get #idleMs(): number {
     if (this.disk.isLow || this.memory.isLow || this.#host.isBusy?.()) return 0;
+    // Shards reclaim their dead bytes on ticks.
+    for (const { reconcilers } of this.runner.list()) if (reconcilers.diskShares.isTight) return 0;
     return Math.min(idleMsMax(this.#host.members.ids.length), this.runner.idleMs);
   }
 

@@ -31,6 +31,12 @@ import { findPartContaining } from "../files/search.ts";
 import type { SegmentedLog } from "./segmented_log.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 
+/** An early roll must free this fraction of the maximum segment size: 256 KiB by default. */
+const rollShareMin = 1 / 256;
+
+const rollFreeBytesMin = 64 * 1024;
+const rollFreeFilesMin = 4;
+
 export interface RewriteSummary {
   /** The number of segments that were replaced by one. */
   readonly segments: number;
@@ -47,6 +53,8 @@ export interface RewriteWork {
    * catch up with a snapshot and those entries.
    */
   readonly keptBytesMax: number;
+  /** Whether that tail is rounded down to whole segments, instead of up. */
+  readonly isShortOfSpace?: boolean;
   /**
    * Whether to stop. Checked only after a group of segments is rewritten, which guarantees some
    * progress.
@@ -184,7 +192,8 @@ export class LogCompactor {
         liveTotal += liveBytes[liveBytes.push(estimateLiveBytes(segment, live)) - 1]!;
         await work.pace(0);
       }
-      const last = this.#lastArchivableIndex(Math.min(liveTotal, work.keptBytesMax));
+      const keptBytes = Math.min(liveTotal, work.keptBytesMax);
+      const last = this.#lastArchivableIndex(keptBytes, work.isShortOfSpace ?? false);
       const chooser = new RewriteChooser(this.#options.segmentBytesMax);
       for (const [i, segment] of segments.entries()) {
         if (segment.lastIndex > last) break;
@@ -218,11 +227,32 @@ export class LogCompactor {
     }
   }
 
+  /**
+   * Rolls the log if at least `bytesMin` and half of its newest segment are dead, because only
+   * closed segments are compacted. `live` has the needed entries up to `coveredIndex`.
+   */
+  rollIfDead(coveredIndex: number, live: IndexSet, bytesMin: number): boolean {
+    const newest = this.#log.segments.at(-1);
+    if (newest === undefined || this.#isStopped) return false;
+    let coveredBytes = 0;
+    for (const { endIndex, endPosition } of newest.places.ranges(newest.lastIndex, newest.bytes)) {
+      if (endIndex <= coveredIndex + 1) coveredBytes = endPosition;
+    }
+    const deadBytes = coveredBytes - estimateLiveBytes(newest, live);
+    const worthBytes = Math.max(bytesMin, rollShareMin * this.#options.segmentBytesMax);
+    if (deadBytes < Math.max(worthBytes, newest.bytes / 2)) return false;
+    // Without space for the new file, all later writes would wait for it.
+    const hasSpace = this.#files.freeBytes(this.#directory) >= rollFreeBytesMin &&
+      this.#files.freeFiles(this.#directory) >= rollFreeFilesMin;
+    if (hasSpace) this.#log.roll();
+    return hasSpace;
+  }
+
   /** The last index that may be archived while `keptBytes` remain in the log. */
-  #lastArchivableIndex(keptBytes: number): number {
+  #lastArchivableIndex(keptBytes: number, roundsDown: boolean): number {
     let bytes = 0;
     for (const segment of this.#log.segments.reverse()) {
-      if (bytes >= keptBytes) return segment.lastIndex;
+      if (bytes + (roundsDown ? segment.bytes : 0) >= keptBytes) return segment.lastIndex;
       bytes += segment.bytes;
     }
     return this.#log.firstIndex - 1;

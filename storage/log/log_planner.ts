@@ -159,6 +159,12 @@ export class LogPlanner {
     return segment;
   }
 
+  /** Closes the newest segment, which must not be empty, by adding an empty one. */
+  roll(): void {
+    this.addSegment(this.#contents.lastIndex + 1, this.#contents.lastTerm);
+    this.#unmarked = false;
+  }
+
   #isFull(segment: Segment, size: number): boolean {
     const isEmpty = segment.lastIndex < segment.firstIndex;
     return !isEmpty && segment.bytes + size > this.#options.segmentBytesMax;

@@ -57,6 +57,8 @@ export class SegmentedLog {
   readonly #planner: LogPlanner;
   #inFlight: Plan | undefined;
   #durableIndex: number;
+  /** The last segment whose file was durably created. */
+  #created: Segment | undefined;
 
   private constructor(
     files: FileSystem,
@@ -76,6 +78,7 @@ export class SegmentedLog {
     this.#writer = new SegmentWriter(files, directory, options, this.spares);
     this.#planner = new LogPlanner(directory, options, this.#contents, recovered.endsUnmarked);
     this.#durableIndex = this.lastIndex;
+    this.#created = this.#contents.newestSegment;
   }
 
   /**
@@ -196,8 +199,14 @@ export class SegmentedLog {
 
   /** The closed segments up to an index. Each is durable and has a successor on disk. */
   closedSegments(lastIndex: number): ArchivedSegment[] {
-    const last = Math.min(lastIndex, this.#durableIndex - 1);
+    const isNewestOnDisk = this.#created === this.#contents.newestSegment;
+    const last = Math.min(lastIndex, this.#durableIndex - (isNewestOnDisk ? 0 : 1));
     return this.segments.slice(0, -1).filter((segment) => segment.lastIndex <= last);
+  }
+
+  /** See {@linkcode LogPlanner.roll}. */
+  roll(): void {
+    this.#planner.roll();
   }
 
   /** Detaches leading segments up to an index, without deleting their files. */
@@ -239,6 +248,7 @@ export class SegmentedLog {
     this.#inFlight = plan;
     await this.#writer.perform(plan, this.#durableIndex);
     this.#inFlight = undefined;
+    for (const step of plan.steps) if (step.kind === "create") this.#created = step.segment;
     this.#durableIndex = Math.min(plan.lastIndex, this.#planner.keptIndex);
     this.#contents.evict(this.#durableIndex);
   }

@@ -212,6 +212,12 @@ export class ShardLog {
     return live && this.compactor.rewrite(Math.min(lastIndex, this.#snapshot!.index), live, work);
   }
 
+  /** See {@linkcode LogCompactor.rollIfDead}. */
+  rollIfDead(bytesMin: number): boolean {
+    const live = this.#neededEntries;
+    return live !== undefined && this.compactor.rollIfDead(this.#snapshot!.index, live, bytesMin);
+  }
+
   /** Like `rewrite()`, for one corrupt segment of {@linkcode coveredSegments}. */
   repair(segment: ArchivedSegment, work: RepairWork): Promise<void> | undefined {
     const live = this.#neededEntries;

@@ -429,6 +429,17 @@ export class ShardStore implements LogStorage {
   }
 
   /**
+   * Closes the newest segment if at least `bytesMin` and half of it are dead. Resolves when it can
+   * be compacted; `undefined` if it stays open.
+   *
+   * @throws {StorageFailedError} when the file system fails: the process must end.
+   */
+  rollIfDead(bytesMin: number): Promise<void> | undefined {
+    if (this.#failure !== undefined || this.#closed || this.#installing > 0) return undefined;
+    return this.#current.rollIfDead(bytesMin) ? this.#joinGroup().promise : undefined;
+  }
+
+  /**
    * The closed segments that the snapshot covers, oldest first. Startup does not read those with an
    * index file.
    */

@@ -229,6 +229,48 @@ for (
   });
 }
 
+Deno.test("deleted results in the active segments of idle shards are reclaimed on every node", async () => {
+  const ids = [1, 2, 3];
+  const settings = { diskReserveBytes: MIB, storage: { reserveBytes: 0 }, shards: 3 };
+  await using cluster = await TestCluster.start(3, settings);
+  await using client = await cluster.connect();
+  await client.policies.set("lab", { pattern: "lab.*" });
+  const names = ids.map((id) => `lab.${id}`);
+  for (const name of names) {
+    await cluster.advanceDuring(
+      client.createQueue(name, { resultTtlMs: 3_600_000, resultBytesMax: MIB }),
+    );
+    await cluster.advanceDuring(client.queue(name).publishBatch(Array(12).fill({ body: "a" })));
+    await cluster.advanceDuring(client.queue(name).work(() => BODY, { maxJobs: 12 }));
+    await cluster.advanceDuring(client.editQueue(name, { maxResults: 2 }));
+  }
+  await cluster.advance(5_000);
+  const before = ids.map((id) => cluster.disk(id).usedBytes);
+  assert(Math.min(...before) > 6 * MIB, "nothing is reclaimed while there is space");
+
+  cluster.ignoreStalls();
+  for (const id of ids) cluster.disk(id).capacityBytes = cluster.disk(id).usedBytes + 2 * MIB;
+  await cluster.advance(12_000);
+  for (const id of ids) assert(cluster.disk(id).usedBytes < before[id - 1]! - 5 * MIB, `${id}`);
+  assertEquals((await client.cluster.nodeStatus()).isDiskLow, false);
+  // Its logs now end in empty segments.
+  await cluster.advanceDuring(cluster.stopNode(3));
+  await cluster.advanceDuring(cluster.startNode(3));
+  await cluster.advanceDuring(cluster.stopNode(2));
+  for (const name of names) await cluster.advanceDuring(publisher(client, name, 30_000)());
+});
+
+Deno.test("a finding blames no queue for logs that cannot be reclaimed yet", async () => {
+  await using cluster = await TestCluster.start(1, SETTINGS);
+  await using client = await cluster.connect();
+  const status = await client.cluster.nodeStatus();
+  const diskUse = { largestQueues: [], isAnyWaiting: true, unchargedBytes: 48 * MIB };
+  const shards = [{ ...status.shards[0]!, logBytes: 50 * MIB, diskUse }];
+  const [problem] = diskProblems([{ ...status, shards }]);
+  assertEquals(problem?.kind, "diskFull");
+  assertMatch(problem!.message, /publishes wait. No queue keeps 48.* of 50.* awaits compaction/);
+});
+
 Deno.test("copies for a queue wait once it has twice its share of the disk", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
   await using client = await cluster.connect();

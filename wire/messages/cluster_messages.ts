@@ -159,6 +159,8 @@ export interface ShardStatus {
     readonly largestQueues: readonly QueueMemory[];
     /** Whether a partition has reached its share, so that its publishers wait. */
     readonly isAnyWaiting: boolean;
+    /** The bytes of the shard's log that no queue keeps, such as those that await compaction. */
+    readonly unchargedBytes?: number;
   };
   /** Set if these two lists omit queues that the user cannot see. Since 0.5.0. */
   readonly hidesQueues?: boolean;
@@ -365,7 +367,11 @@ const shardStatus: Reader<ShardStatus> = record({
   "jobMemory?": jobMemory,
   "transit?": transitStatus,
   "largestQueues?": [queueMemory],
-  "diskUse?": record({ largestQueues: [queueMemory], isAnyWaiting: boolean }),
+  "diskUse?": record({
+    largestQueues: [queueMemory],
+    isAnyWaiting: boolean,
+    "unchargedBytes?": uint,
+  }),
   "hidesQueues?": boolean,
   "damagedFiles?": [text],
   "corruptData?": [corruptData],
