@@ -170,6 +170,8 @@ const readAgain = new Set([
   "import: noCreate",
 ]);
 
+const neverVariables = ["dryRun", "undo", "post", "jobTimeout", "dropPartition", "discardCorrupt"];
+
 Deno.test("a variable keeps the commands that it had in its first release, and gains no others", async () => {
   const knownCommands = new Set<string>();
   const knownKeys = new Set<string>();
@@ -185,7 +187,7 @@ Deno.test("a variable keeps the commands that it had in its first release, and g
       // 0.2.0 extended existing environment variables to more commands, such as FLOWMQ_THREADS to
       // serve, and deployments rely on that.
       const isKept = version === "0.2.0" || nodeSettings.has(pair) || readAgain.has(pair);
-      if (["dryRun", "undo", "post", "jobTimeout"].includes(key)) continue;
+      if (neverVariables.includes(key)) continue;
       if (!knownKeys.has(key) || isShared || isKept) expected.add(pair);
     }
     const wrong = pairs.filter(({ name, key, pair }) => {
