@@ -77,6 +77,7 @@ export class LogCompactor {
   readonly #log: SegmentedLog;
   readonly #archive: Archive;
   #rewriting = false;
+  #deleting = false;
   #isStopped = false;
   #isRetired = false;
 
@@ -154,22 +155,28 @@ export class LogCompactor {
   }
 
   /**
-   * Deletes whole segments up to an index, unless a rewrite is running. Resolves when the deletion
-   * is durable. Never waits for log writes, because on a full disk they may be waiting for this.
+   * Deletes whole segments up to an index, unless a rewrite or another deletion is running. Resolves
+   * when the deletion is durable. Never waits for log writes, because on a full disk they may be
+   * waiting for this.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
   async truncatePrefix(lastIndex: number): Promise<void> {
-    if (this.#rewriting) return;
+    if (this.#rewriting || this.#deleting) return;
     const released = [
       ...this.#archive.truncatePrefix(lastIndex),
       ...this.#log.releasePrefix(lastIndex),
     ];
     const { trash, spares } = this.#log;
     // Each deletion is durable before the next starts, so a crash never leaves a gap.
-    for (const { path } of released) {
-      if (this.#isRetired) return;
-      await trash.discard([path], spares);
+    this.#deleting = true;
+    try {
+      for (const { path } of released) {
+        if (this.#isRetired) return;
+        await trash.discard([path], spares);
+      }
+    } finally {
+      this.#deleting = false;
     }
   }
 

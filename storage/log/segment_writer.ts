@@ -127,7 +127,7 @@ export class SegmentWriter {
           if (this.#trim()) unsynced = true;
           if (unsynced) await this.#sync();
           await this.release();
-          await this.#create(step.segment, step.firstGroup!, step === plan.steps.at(-1));
+          await this.#create(step.segment, step.firstGroup!);
           unsynced = true;
           break;
         case "write": {
@@ -179,10 +179,10 @@ export class SegmentWriter {
     this.#segment = undefined;
   }
 
-  async #create(segment: Segment, firstGroup: RecordGroup, isEmpty: boolean): Promise<void> {
+  async #create(segment: Segment, firstGroup: RecordGroup): Promise<void> {
     this.close();
     // A recycled file needs a first group, to distinguish its records from the stale ones.
-    const spare = isEmpty ? undefined : this.#spares.take();
+    const spare = firstGroup.bytes === 0 ? undefined : this.#spares.take();
     if (spare === undefined) await this.#createFile(segment);
     else await this.#reuse(spare, segment, firstGroup);
     await syncDirectory(this.#files, this.#directory);

@@ -75,6 +75,7 @@ class History {
   failedSyncs = 0;
   snapshots = 0;
   installs = 0;
+  rolls = 0;
   segmentsDropped = 0;
   segmentsRewritten = 0;
   segmentsMerged = 0;
@@ -247,13 +248,23 @@ class History {
     return new Promise((resolve) => void this.clock.setTimeout(() => resolve(), this.random()));
   };
 
-  /** Saves a snapshot at a committed index and compacts the log. */
-  async snapshot(store: ShardStore): Promise<void> {
+  /** Commits the whole log, so that a snapshot can cover the newest segment. */
+  commitAll(store: ShardStore): void {
+    const { log, hardState } = this.latest;
+    if (this.busy) return;
+    const next = { ...hardState, commit: log.length };
+    this.versions.push({ log, hardState: next, kept: log.length });
+    this.expect(store.persist(next, []));
+  }
+
+  /** Saves a snapshot at a committed index, by default a random one, and compacts the log. */
+  async snapshot(store: ShardStore, isLatest = false): Promise<void> {
     const committed = Math.max(this.latest.hardState.commit, this.snapshotIndex);
     const least = store.storedSnapshot?.index ?? 0;
     if (this.busy || committed <= least) return;
     this.busy = true;
-    const index = this.snapshotIndex = least + 1 + this.below(committed - least);
+    const index = isLatest ? committed : least + 1 + this.below(committed - least);
+    this.snapshotIndex = index;
     const live = this.reap(store.reachIndex, index);
     const neededIndex = live[0] ?? index + 1;
     const term = store.term(index)!;
@@ -274,6 +285,17 @@ class History {
     const done = store.compact(index);
     this.segmentsDropped += before - store.segmentCount;
     await done;
+    if (!this.closing) await this.rewrite(store);
+    if (!this.closing) await this.roll(store, index);
+  }
+
+  /** Closes a mostly dead newest segment and compacts it, as a node does that is short of space. */
+  async roll(store: ShardStore, index: number): Promise<void> {
+    const rolled = store.rollIfDead(0);
+    if (rolled === undefined) return;
+    this.rolls++;
+    await rolled;
+    if (!this.closing) await store.compact(index);
     if (!this.closing) await this.rewrite(store);
   }
 
@@ -426,6 +448,10 @@ async function live(seed: number): Promise<History> {
       history.expect(history.snapshot(store));
     } else if (chance < 0.53) {
       history.expect(history.install(store));
+    } else if (chance < 0.57) {
+      history.commitAll(store);
+      history.expect(history.snapshot(store, true));
+      await history.steps(40);
     } else if (chance < 0.85) {
       await history.steps(4);
       assert(store.durableIndex <= store.lastIndex());
@@ -481,6 +507,7 @@ Deno.test("ShardStore loses no acknowledged data in any crash", async () => {
     segmentsRewritten: 0,
     segmentsMerged: 0,
     installs: 0,
+    rolls: 0,
     leftInTrash: 0,
     filesReused: 0,
   };
@@ -493,6 +520,7 @@ Deno.test("ShardStore loses no acknowledged data in any crash", async () => {
       totals.segmentsRewritten += history.segmentsRewritten;
       totals.segmentsMerged += history.segmentsMerged;
       totals.installs += history.installs;
+      totals.rolls += history.rolls;
       totals.leftInTrash += history.leftInTrash;
       totals.crashes += crashes;
       totals.completed += history.completed;
