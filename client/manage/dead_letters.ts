@@ -313,8 +313,13 @@ export async function countDeadLetters(
     diedIn: location.only,
   });
   const counts = { stored: 0, leased: 0 };
-  for await (const { state } of peekDeadLetters(core, location, {})) {
-    counts[state === "leased" ? "leased" : "stored"]++;
+  try {
+    for await (const { state } of peekDeadLetters(core, location, {})) {
+      counts[state === "leased" ? "leased" : "stored"]++;
+    }
+  } catch (error) {
+    // A purge needs no permission to read them.
+    if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
   }
   return { parked, incoming, ...counts };
 }
