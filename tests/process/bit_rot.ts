@@ -84,7 +84,7 @@ export class BitRot {
       await until(`node ${node.id} has found and repaired ${place.path}`, () => {
         const log = readLog();
         return log.includes(place.path) &&
-          log.includes("Found a corrupt segment") === log.includes("Repaired a corrupt segment");
+          (!log.includes("Found a corrupt segment") || log.includes("Repaired a corrupt segment"));
       }, longSeconds);
     }
     const log = readLog();
