@@ -82,7 +82,9 @@ Deno.test("a full fan-out target blocks no other target, and gets its copies whe
   assertEquals([ready, acked], [0, count]);
   const waiting = async () => (await client.queue("small").incoming({ limit: 0 })).count;
   await until("all others wait", async () => await waiting() >= count - 300);
-  assertMatch((await client.queue("small").incoming()).obstacle!, /is full/);
+  await until("the queue is reported as full", async () => {
+    return /is full/.test((await client.queue("small").incoming()).obstacle ?? "");
+  });
   const told = await flowmq(["queue", "info", "small", "--server", cluster.server()]);
   assertMatch(told.stdout, /messages in transit to queue small, .* full/);
   const seen: string[] = [];

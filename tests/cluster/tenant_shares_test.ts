@@ -43,11 +43,11 @@ function deduplicated(client: Client, queue: string, count = 50): (i: number) =>
 /** Keeps only the deduplication keys. */
 const FORGETFUL = { maxMessages: 1, overflow: "dropOldest" } as const;
 
-async function assertUsable(cluster: TestCluster, client: Client): Promise<void> {
+async function assertUsable(cluster: TestCluster, client: Client, length = 300): Promise<void> {
   await cluster.advanceDuring(client.createQueue("bank.pay"));
   await cluster.advanceDuring(client.topics.create("bank.events"));
   await cluster.advanceDuring(client.topic("bank.events").subscribe("bank.pay"));
-  const batch = Array.from({ length: 300 }, (_, i) => ({ body: "a", unique: `${i}` }));
+  const batch = Array.from({ length }, (_, i) => ({ body: "a", unique: `${i}` }));
   await cluster.advanceDuring(client.queue("bank.pay").publishBatch(batch, { timeoutMs: 1_000 }));
 }
 
@@ -104,7 +104,8 @@ Deno.test("a new tenant gets the free memory that is also guaranteed to others",
   await fill(cluster, deduplicated(client, "old", 500));
   for (const name of ["bank", "shop"]) await client.policies.set(name, { pattern: `${name}.*` });
   await cluster.advance(1_000);
-  await assertUsable(cluster, client);
+  // About 180 KiB are free, and one batch may take half of that.
+  await assertUsable(cluster, client, 150);
 });
 
 Deno.test("guarantees are measured once per check, and not for policies that refine a tenant", () => {
