@@ -36,7 +36,7 @@ export interface ResourceUse {
   readonly largest: readonly QueueMemory[];
   readonly totalBytes: number;
   readonly tenants: Tenants;
-  /** What a tenant uses in all shards. */
+  /** A tenant's usage in all shards. */
   tenantBytes(tenant: number): number;
 }
 

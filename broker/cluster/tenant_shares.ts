@@ -30,7 +30,7 @@ export interface Growth {
   readonly stateBytesMax: number;
 }
 
-/** What the owner's tenant uses, as a clause for an error, if that leaves no room for the growth. */
+/** The usage of the owner's tenant, as a clause for an error, if that leaves no room for the growth. */
 export function tenantExcess(
   ledger: Ledger,
   host: Pick<ShardHost, "memory" | "shardCount">,

@@ -111,7 +111,7 @@ export class DiskSpace {
     return this.#logBytes;
   }
 
-  /** What a tenant keeps in the logs of all shards; 0 while there is plenty of space. */
+  /** A tenant's bytes in the logs of all shards; 0 while there is plenty of space. */
   measureTenant(tenant: number): number {
     return this.#host.tenantBytes(tenant);
   }

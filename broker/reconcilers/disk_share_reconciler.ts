@@ -44,7 +44,7 @@ interface Counters {
   readonly resultBytes: number;
 }
 
-/** What a partition kept when it had these counters. */
+/** A partition's disk usage, and its counters at that time. */
 interface Measurement extends Counters {
   readonly bytes: number;
   readonly name: string;
@@ -111,7 +111,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return isWorthReporting ? value : undefined;
   }
 
-  /** What a tenant keeps in this shard. */
+  /** A tenant's bytes in this shard's log. */
   bytesOfTenant(tenant: number): number {
     return this.#sums().get(tenant)?.bytes ?? 0;
   }

@@ -135,7 +135,7 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
 
 const LOG_TIME_LAG_MS = 1_000;
 
-/** Rate limits refill in log time, which stands still while a shard rejects all that it gets. */
+/** Rate limits refill in log time, which does not advance while a shard rejects every request. */
 function advanceLogTime(shard: Shard, partitionId: number): void {
   const { memory, timestampMs } = shard.machine;
   if (memory.isReclaimable(partitionId) && shard.nowMs - timestampMs >= LOG_TIME_LAG_MS) {

@@ -59,7 +59,7 @@ export class TenantLedger {
     return name === undefined ? undefined : this.tenants.of(name);
   }
 
-  /** What a tenant uses, or without one, all of them. */
+  /** The usage of one tenant, or by default of all tenants. */
   useOf(tenant?: number): Readonly<TenantUse> {
     this.chargeChanged();
     return tenant === undefined ? this.#total : this.#uses[tenant]!;
