@@ -45,6 +45,8 @@ export class TestBrowser implements AsyncDisposable {
   async page(url: string, options: BrowserContextOptions = {}): Promise<Page> {
     const context = await this.#browser.newContext({
       viewport: { width: 1280, height: 900 },
+      // The accessibility check would measure the contrast of a color that is still changing.
+      reducedMotion: "reduce",
       ...options,
     });
     context.setDefaultTimeout(waitSeconds * 1_000);

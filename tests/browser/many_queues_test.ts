@@ -120,8 +120,15 @@ Deno.test("Retry all asks first, shows its progress, and ends while the worker s
       void delivery.reject("too old");
     }
   })();
+  // The redrive may end within one poll, so hold the polls until its progress has been seen.
+  const seen = Promise.withResolvers<void>();
+  await page.route("**/redrives", async (route) => {
+    if (route.request().method() === "GET") await seen.promise;
+    await route.continue();
+  });
   await page.getByRole("button", { name: "Retry 600 dead letters" }).click();
   await page.getByText(/^Retried \d+ of 600/).waitFor();
+  seen.resolve();
   await page.getByText("Retried 600 dead letters").waitFor();
   await until("all have failed again", async () => (await jobs.info()).dead === 1_200);
   await consumer.close();

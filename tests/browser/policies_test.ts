@@ -35,8 +35,9 @@ Deno.test("a policy is created, edited and deleted, and names the queues that ex
     limits: { maxMessages: 10 },
   });
 
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
   await click("Delete");
-  await click("Delete");
+  await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
   await page.getByText("No policies.").waitFor();
   assertEquals(browser.problems, []);
 });
