@@ -137,6 +137,12 @@ Deno.test("replicas that are all corrupt in different places repair each other i
   assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts);
 });
 
+function untilHealthy(cluster: TestCluster): Promise<void> {
+  const status = () => flowmq(["cluster", "status", "--server", cluster.server()]);
+  const isHealthy = async () => (await cluster.advanceDuring(status())).code === 0;
+  return cluster.advanceUntil("the cluster is healthy", isHealthy, 1_000);
+}
+
 Deno.test("replicas repair each other although each has another corrupt entry in one block", async () => {
   await using rig = await Rig.start(3);
   const { cluster } = rig;
@@ -189,8 +195,7 @@ for (const nodes of [1, 3]) {
 
     await cluster.advance(10_000);
     assertEquals((await run("msg", "rm", id)).code, 0);
-    await cluster.advance(3_000);
-    assertEquals((await run("cluster", "status")).code, 0);
+    await untilHealthy(cluster);
     assertEquals(await cluster.advanceDuring(drain(client, "jobs")), texts.slice(lost + 1));
   });
 }
@@ -244,14 +249,16 @@ Deno.test("corrupt copies in transit hold up no earlier copy, and can be purged 
   await cluster.advanceDuring(client.editQueue("jobs", { maxMessages: 0 }));
   await cluster.advanceUntil("the earlier arrive", async () => (await jobs.info()).ready === 21);
   await cluster.advance(6_000);
-  for (const { text } of [await run("cluster", "status"), await run("explain", "topic:events")]) {
-    assertStringIncludes(text, "flowmq queue purge jobs --corrupt");
-    assert(!text.includes("accepts messages again"));
+  for (const words of [["cluster", "status"], ["explain", "topic:events"]]) {
+    await cluster.advanceUntil(`${words[0]} advises the purge alone`, async () => {
+      const { text } = await run(...words);
+      return text.includes("flowmq queue purge jobs --corrupt") &&
+        !text.includes("accepts messages again");
+    }, 1_000);
   }
 
   assertStringIncludes((await run("queue", "purge", "jobs", "--corrupt")).text, "purged 1 corrupt");
-  await cluster.advance(3_000);
-  assertEquals((await run("cluster", "status")).code, 0);
+  await untilHealthy(cluster);
   const received = await cluster.advanceDuring(drain(client, "jobs"));
   assertEquals(received, ["first", ...texts.toSpliced(20, 1)]);
 });
