@@ -8,6 +8,7 @@
  */
 
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { LatencyHistogram } from "./latency_histogram.ts";
 
 interface PeriodicTask {
   readonly everyMs: number;
@@ -27,10 +28,13 @@ export function idleMsMax(nodes: number): number {
 }
 
 export class Rounds {
+  /** How late each round started. This samples the event loop delay without another timer. */
+  readonly delays: LatencyHistogram = new LatencyHistogram();
   readonly #clock: Clock;
   readonly #idleMs: () => number;
   readonly #tasks: PeriodicTask[] = [];
   #timer: TimerId | undefined;
+  #timerDueMs = 0;
   #isIdle = false;
 
   /** @param restMs How long the node can stay idle. Called after each round. */
@@ -76,11 +80,15 @@ export class Rounds {
     }
     this.#isIdle = restMs > 0;
     const dueMs = Math.min(...this.#tasks.map((work) => work.dueMs));
-    this.#timer = this.#clock.setTimeout(() => this.#run(), Math.max(dueMs - nowMs, pauseMs));
+    const waitMs = Math.max(dueMs - nowMs, pauseMs);
+    this.#timerDueMs = nowMs + waitMs;
+    this.#timer = this.#clock.setTimeout(() => this.#run(), waitMs);
   }
 
   #run(): void {
-    const nowMs = this.#clock.monotonic() + EARLY_MS;
+    const startedMs = this.#clock.monotonic();
+    this.delays.observe(Math.max(0, startedMs - this.#timerDueMs));
+    const nowMs = startedMs + EARLY_MS;
     for (const work of this.#tasks) {
       if (work.dueMs > nowMs) continue;
       work.dueMs = nextMultiple(this.#isIdle ? work.restMs : work.everyMs, nowMs);

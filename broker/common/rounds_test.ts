@@ -64,3 +64,15 @@ Deno.test("Rounds can be closed by one of its jobs", async () => {
   await rig.clock.advance(1_000);
   assertEquals([...rig.counts, rig.clock.timerCount], [1, 0, 0]);
 });
+
+Deno.test("Rounds records how late its timer runs, and an idle interval is no delay", async () => {
+  const rig = setUp();
+  rig.restMs = 1_000;
+  await rig.clock.advance(3_020);
+  assertEquals(rig.rounds.delays.report.totalMs, 0);
+  const monotonic = rig.clock.monotonic.bind(rig.clock);
+  rig.clock.monotonic = () => monotonic() + 100;
+  await rig.clock.advance(1_000);
+  const { counts, totalMs } = rig.rounds.delays.report;
+  assertEquals([totalMs, counts.reduce((a, b) => a + b)], [100, 5]);
+});

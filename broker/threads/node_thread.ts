@@ -26,6 +26,7 @@ import { DISK_CHECK_MS, DISK_IDLE_CHECK_MS, DiskSpace } from "../common/disk_spa
 import { peerLoginOf } from "../common/peer_login.ts";
 import type { BufferMeasures } from "../listeners/buffer_pool.ts";
 import { Ports } from "../listeners/ports.ts";
+import type { LatencyCounts } from "../common/latency_histogram.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";
 import { idleMsMax, Rounds } from "../common/rounds.ts";
@@ -93,6 +94,8 @@ export interface ThreadHost extends
 
 /** The metrics of one thread. */
 export interface ThreadMeasures {
+  readonly thread: number;
+  readonly eventLoopDelay: LatencyCounts;
   /** The number of client connections. */
   readonly clients: number;
   readonly buffers: BufferMeasures;
@@ -357,7 +360,13 @@ export class NodeThread {
 
   measure(request: MeasureRequest): ThreadMeasures {
     const shards = Array.from(this.runner.list(), (shard) => measure(shard, request));
-    return { clients: this.clients.count, buffers: this.clients.measureBuffers(), shards };
+    return {
+      thread: this.#host.thread,
+      eventLoopDelay: this.rounds.delays.report,
+      clients: this.clients.count,
+      buffers: this.clients.measureBuffers(),
+      shards,
+    };
   }
 
   /** Handles a peer's node state. */

@@ -178,6 +178,16 @@ groups:
           summary: "A write on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           description: "Every publish waits for the disks of a majority."
 
+      - alert: FlowMQEventLoopSlow
+        expr: >-
+          rate(flowmq_event_loop_delay_seconds_sum[5m])
+          / rate(flowmq_event_loop_delay_seconds_count[5m]) > 0.05
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Thread {{ $labels.thread }} of {{ $labels.instance }} runs {{ $value | humanizeDuration }} late"
+          description: "Requests and heartbeats wait as long. Check for CPU throttling, swapping or overload."
+
       - alert: FlowMQJobRecordsFull
         expr: >-
           max by (job, shard) (flowmq_job_record_bytes{pool="completed"} / flowmq_job_record_bytes_limit) >= 1

@@ -38,6 +38,10 @@ tests:
         values: "0+6x240"
       - series: 'flowmq_log_sync_seconds_count{job="flowmq", instance="a"}'
         values: "0+6000x240"
+      - series: 'flowmq_event_loop_delay_seconds_sum{job="flowmq", instance="a", thread="0"}'
+        values: "0+3x240"
+      - series: 'flowmq_event_loop_delay_seconds_count{job="flowmq", instance="a", thread="0"}'
+        values: "0+3000x240"
       - series: 'flowmq_oldest_message_age_seconds{job="flowmq", instance="a"}'
         values: "3x240"
       - series: 'flowmq_messages_dead_lettered_total{job="flowmq", instance="a"}'
@@ -335,6 +339,10 @@ tests:
         values: "0+30x240"
       - series: 'flowmq_log_sync_seconds_count{job="flowmq", instance="a"}'
         values: "0+60x240"
+      - series: 'flowmq_event_loop_delay_seconds_sum{job="flowmq", instance="a", thread="0"}'
+        values: "0+50x240"
+      - series: 'flowmq_event_loop_delay_seconds_count{job="flowmq", instance="a", thread="0"}'
+        values: "0+500x240"
       - series: 'flowmq_oldest_message_age_seconds{job="flowmq", instance="a"}'
         values: "0+60x240"
       - series: 'flowmq_messages_dead_lettered_total{job="flowmq", instance="a"}'
@@ -366,6 +374,7 @@ tests:
           - { labels: '{alertname="FlowMQDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="FlowMQCorruptSegment"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskSlow"}', value: 1 }
+          - { labels: '{alertname="FlowMQEventLoopSlow"}', value: 1 }
           - { labels: '{alertname="FlowMQJobRecordsFull"}', value: 1 }
           - { labels: '{alertname="FlowMQJobRecordsNearlyFull"}', value: 2 }
           - { labels: '{alertname="FlowMQPublishesRejected"}', value: 1 }

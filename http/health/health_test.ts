@@ -109,6 +109,7 @@ Deno.test("the metrics of a node with two threads agree with flowmq queue info",
   assertEquals(valueOf("messages_published_total"), 2 * 21 + 1);
   assert(valueOf("oldest_message_age_seconds")! > 0);
   assert(valueOf("log_sync_seconds_count")! >= 4);
+  assert(valueOf('event_loop_delay_seconds_bucket{thread="0",le="+Inf"}')! > 0);
   assertEquals(valueOf("log_sync_seconds_count"), valueOf('log_sync_seconds_bucket{le="+Inf"}'));
 
   const paths = ["queue=jobs", "queue=mails&queue=jo*"];

@@ -77,6 +77,14 @@ export function nodeMetrics(
     ]),
     gauge("ready", "Whether /readyz reports the node as ready", allChecksPass(readiness(status))),
     gauge("uptime_seconds", "Time since the node started", status.uptimeMs / 1_000),
+    labeled(
+      "event_loop_delay_seconds",
+      "histogram",
+      "How late the periodic timer of a thread ran",
+      threads.flatMap(({ thread, eventLoopDelay }) =>
+        histogramSamples([eventLoopDelay], { thread })
+      ),
+    ),
 
     ...isRestricted ? [] : queueTotals(shards),
     histogram(
@@ -289,19 +297,26 @@ function rejectionMetric(shards: readonly ShardMeasures[]): Metric {
   );
 }
 
-/** Merges the histograms of several shards. */
 function histogram(name: string, help: string, parts: readonly LatencyCounts[]): Metric {
+  return labeled(name, "histogram", help, histogramSamples(parts, {}));
+}
+
+/** Merges histograms into one series. */
+function histogramSamples(
+  parts: readonly LatencyCounts[],
+  labels: NonNullable<Sample["labels"]>,
+): Sample[] {
   let count = 0;
   const buckets = [...parts[0]?.boundsMs ?? [], Infinity].map((boundMs, at): Sample => {
     count += sum(parts, ({ counts }) => counts[at]);
     const le = boundMs === Infinity ? "+Inf" : boundMs / 1_000;
-    return { part: "_bucket", labels: { le }, value: count };
+    return { part: "_bucket", labels: { ...labels, le }, value: count };
   });
-  return labeled(name, "histogram", help, [
+  return [
     ...buckets,
-    { part: "_sum", value: sum(parts, ({ totalMs }) => totalMs) / 1_000 },
-    { part: "_count", value: count },
-  ]);
+    { part: "_sum", labels, value: sum(parts, ({ totalMs }) => totalMs) / 1_000 },
+    { part: "_count", labels, value: count },
+  ];
 }
 
 /**
