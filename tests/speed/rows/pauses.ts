@@ -1,0 +1,117 @@
+/**
+ * The longest block of a node's event loop during one operation on a million messages.
+ *
+ * @module
+ */
+
+import { LocalCluster } from "../../../cli/local_cluster/local_cluster.ts";
+import { sleep } from "../../../cli/terminal/waiting.ts";
+import type { MessageProperties } from "../../../client/publish/message_properties.ts";
+import { type Client, connect, type CreateQueueOptions } from "../../../mod.ts";
+import { runProgram } from "../../../packaging/run_program.ts";
+import { longestBlockMs } from "../longest_block.ts";
+import type { Row } from "../row.ts";
+
+const QUEUE = "backlog";
+const MESSAGES = 1_000_000;
+const BATCH = 1_000;
+const BATCHES_IN_FLIGHT = 4;
+const BODY = new Uint8Array(16);
+const HOUR_MS = 3_600_000;
+const POLL_MS = 20;
+
+interface Operation {
+  readonly name: string;
+  readonly settings: CreateQueueOptions;
+  /** Set if 0.3.0 lacks the operation. */
+  readonly since040?: true;
+  /** The properties of the message with a number. */
+  readonly message?: (number: number) => MessageProperties;
+  /** Resolves when the operation has had its whole effect. */
+  run(client: Client): Promise<unknown>;
+}
+
+const keyed = (number: number): MessageProperties => ({ key: `key-${number % 10_000}` });
+
+/** Edits the queue, and waits until it has this many messages, all of them ready. */
+function edit(change: CreateQueueOptions, left: number): Operation["run"] {
+  return async (client) => {
+    await client.editQueue(QUEUE, change);
+    for (;; await sleep(POLL_MS)) {
+      const { ready, delayed } = await client.queue(QUEUE).info();
+      if (ready === left && delayed === 0) return;
+    }
+  };
+}
+
+const OPERATIONS: readonly Operation[] = [{
+  name: "longer-delay",
+  settings: { delayMs: HOUR_MS, retroactiveDelay: true },
+  since040: true,
+  run: (client) => client.editQueue(QUEUE, { delayMs: 2 * HOUR_MS }),
+}, {
+  name: "removed-delay",
+  settings: { delayMs: HOUR_MS, retroactiveDelay: true, order: "key" },
+  since040: true,
+  message: keyed,
+  run: edit({ delayMs: 0 }, MESSAGES),
+}, {
+  name: "expiry",
+  settings: { ttlMs: HOUR_MS, retroactiveTtl: true, order: "key" },
+  since040: true,
+  message: keyed,
+  run: edit({ ttlMs: 1_000 }, 0),
+}, {
+  name: "delayed-expiry",
+  settings: { delayMs: HOUR_MS, ttlMs: 2 * HOUR_MS, retroactiveTtl: true },
+  since040: true,
+  run: edit({ ttlMs: 1_000 }, 0),
+}, {
+  name: "lower-limit",
+  settings: { overflow: "dropOldest", order: "key" },
+  message: keyed,
+  run: edit({ maxMessages: 10 }, 10),
+}, {
+  name: "purge",
+  settings: { order: "key" },
+  message: keyed,
+  run: (client) => client.queue(QUEUE).purge(),
+}, {
+  name: "purge-jobs",
+  settings: { resultTtlMs: HOUR_MS },
+  since040: true,
+  run: (client) => client.queue(QUEUE).purge(),
+}, {
+  name: "delete",
+  settings: { order: "key" },
+  message: keyed,
+  run: (client) => client.deleteQueue(QUEUE),
+}];
+
+async function fill(client: Client, { message }: Operation): Promise<void> {
+  let next = 0;
+  await Promise.all(Array.from({ length: BATCHES_IN_FLIGHT }, async () => {
+    while (next < MESSAGES) {
+      const batch = Array.from({ length: BATCH }, () => next++);
+      await client.queue(QUEUE).publishBatch(batch.map((at) => ({ body: BODY, ...message?.(at) })));
+    }
+  }));
+}
+
+export const rows: readonly Row[] = OPERATIONS.map((operation) => ({
+  name: `pause-${operation.name}`,
+  async measure(path) {
+    if (operation.since040 && /\b0\.[1-3]\./.test(await runProgram(path, ["version"]))) return {};
+    await using cluster = await LocalCluster.start({ nodes: 1, program: { path, args: [] } });
+    await using client = await connect(cluster.servers);
+    await client.createQueue(QUEUE, { ...operation.settings, partitions: 1 });
+    await fill(client, operation);
+    let durationMs = 0;
+    const blockMs = await longestBlockMs(cluster.servers, async () => {
+      const startMs = performance.now();
+      await operation.run(client);
+      durationMs = performance.now() - startMs;
+    });
+    return { "longest block, ms": blockMs, "whole operation, ms": durationMs };
+  },
+}));
