@@ -11,7 +11,8 @@
  */
 
 import { invariant } from "../structures/invariant.ts";
-import { grownCapacity, type KeyTable, resized, shrunkCapacity } from "./key_table.ts";
+import type { KeyTable } from "./key_table.ts";
+import { resized, SlotPool } from "./slot_pool.ts";
 import { NO_BYTES, NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
@@ -24,8 +25,9 @@ interface LinkOwner {
   setPlace(offset: number, link: number): void;
 }
 
-export class KeyLinks {
+export class KeyLinks extends SlotPool {
   readonly #keys: KeyTable;
+  readonly #table: LinkOwner;
   #offsets = NO_NUMBERS;
   #ranks = NO_BYTES;
   /** 1 for a message in a heap, 0 for one in a list, or `FREE`. */
@@ -36,25 +38,22 @@ export class KeyLinks {
   #previous = NO_WORDS;
   /** In a heap, the first child. */
   #child = NO_WORDS;
-  #free = NO_SLOT;
-  #size = 0;
 
-  /** The key table stores the head, tail and root of each key. */
-  constructor(keys: KeyTable) {
+  /** The key table stores the head, tail and root of each key, and `table` each message's link. */
+  constructor(keys: KeyTable, table: LinkOwner) {
+    super();
+    this.#table = table;
     this.#keys = keys;
   }
 
   /** Includes the next growth of the arrays. */
   get memoryBytes(): number {
-    return Math.max(this.#offsets.length, grownCapacity(this.#size)) * 22;
+    return this.chargedCapacity * 22;
   }
 
   /** Adds a message, and returns its link. */
   add(key: number, offset: number, rank: number): number {
-    if (this.#free === NO_SLOT) this.#grow();
-    const link = this.#free;
-    this.#free = this.#next[link]!;
-    this.#size++;
+    const link = this.allocate();
     this.#offsets[link] = offset;
     this.#ranks[link] = rank;
     this.#next[link] = this.#previous[link] = this.#child[link] = NO_SLOT;
@@ -84,30 +83,8 @@ export class KeyLinks {
   remove(key: number, link: number): void {
     if (this.#inHeap[link] === 1) this.#removeFromHeap(key, link);
     else this.#removeFromList(key, link);
-    this.#size--;
-    this.#release(link);
-  }
-
-  /** Frees unused capacity. This changes the links of messages, in `table` too. */
-  shrink(table: LinkOwner): void {
-    const from = this.#offsets.length;
-    const capacity = shrunkCapacity(from, this.#size);
-    if (capacity === from) return;
-    this.#free = NO_SLOT;
-    for (let link = capacity - 1; link >= 0; link--) {
-      if (this.#inHeap[link] === FREE) this.#release(link);
-    }
-    for (let link = capacity; link < from; link++) {
-      if (this.#inHeap[link] !== FREE) this.#move(link, table);
-    }
-    this.#resize(capacity);
-  }
-
-  /** Removes all messages, without updating the key table. */
-  clear(): void {
-    this.#resize(0);
-    this.#free = NO_SLOT;
-    this.#size = 0;
+    this.#inHeap[link] = FREE;
+    this.release(link);
   }
 
   /** Checks the messages of a key, and returns their offsets, unordered. */
@@ -136,13 +113,6 @@ export class KeyLinks {
       }
     }
     return offsets;
-  }
-
-  /** Checks that every link is used or free. */
-  checkInvariants(): void {
-    let free = 0;
-    for (let link = this.#free; link !== NO_SLOT; link = this.#next[link]!) free++;
-    invariant(free + this.#size === this.#offsets.length, "Every link is used or free");
   }
 
   #removeFromList(key: number, link: number): void {
@@ -215,23 +185,16 @@ export class KeyLinks {
     this.#next[link] = this.#previous[link] = NO_SLOT;
   }
 
-  #grow(): void {
-    const from = this.#offsets.length;
-    const capacity = grownCapacity(from);
-    this.#resize(capacity);
-    for (let link = capacity - 1; link >= from; link--) this.#release(link);
+  protected override get freeLinks(): Uint32Array {
+    return this.#next;
   }
 
-  #release(link: number): void {
-    this.#inHeap[link] = FREE;
-    this.#next[link] = this.#free;
-    this.#free = link;
+  protected override isFree(link: number): boolean {
+    return this.#inHeap[link] === FREE;
   }
 
-  /** Moves a message to the first free link, and updates all references to it. */
-  #move(from: number, table: LinkOwner): void {
-    const to = this.#free;
-    this.#free = this.#next[to]!;
+  /** Also updates all references to the message. */
+  protected override move(from: number, to: number): void {
     const offset = this.#offsets[to] = this.#offsets[from]!;
     const next = this.#next[to] = this.#next[from]!;
     const previous = this.#previous[to] = this.#previous[from]!;
@@ -243,18 +206,20 @@ export class KeyLinks {
     if (previous !== NO_SLOT) {
       (this.#child[previous] === from ? this.#child : this.#next)[previous] = to;
     }
+    this.#inHeap[from] = FREE;
+    this.#table.setPlace(offset, to);
+    if (next !== NO_SLOT && previous !== NO_SLOT) return;
     const { heads, tails, roots } = this.#keys;
-    const key = this.#keys.find(table.hashOf(offset));
+    const key = this.#keys.find(this.#table.hashOf(offset));
     if (heads[key] === from) heads[key] = to;
     if (tails[key] === from) tails[key] = to;
     if (roots[key] === from) roots[key] = to;
-    table.setPlace(offset, to);
   }
 
-  #resize(capacity: number): void {
+  protected override resize(capacity: number): void {
     this.#offsets = resized(this.#offsets, new Float64Array(capacity));
     this.#ranks = resized(this.#ranks, new Uint8Array(capacity));
-    this.#inHeap = resized(this.#inHeap, new Uint8Array(capacity));
+    this.#inHeap = resized(this.#inHeap, new Uint8Array(capacity).fill(FREE));
     this.#next = resized(this.#next, new Uint32Array(capacity));
     this.#previous = resized(this.#previous, new Uint32Array(capacity));
     this.#child = resized(this.#child, new Uint32Array(capacity));

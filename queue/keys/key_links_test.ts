@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { KeyLinks } from "./key_links.ts";
 import { KeyTable } from "./key_table.ts";
+import { MessageTable } from "../messages/message_table.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
 Deno.test("KeyLinks.first() orders by rank, then by offset, after any adds and removals", () => {
@@ -14,7 +15,7 @@ Deno.test("KeyLinks.first() orders by rank, then by offset, after any adds and r
   });
   fc.assert(fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
     const keys = new KeyTable();
-    const links = new KeyLinks(keys);
+    const links = new KeyLinks(keys, new MessageTable());
     let all: { key: number; offset: number; rank: number; link: number }[] = [];
     for (const { hash, offset, rank, removes, pick } of steps) {
       const key = keys.at(hash);

@@ -11,15 +11,10 @@
 import { invariant } from "../structures/invariant.ts";
 import { NO_BYTES, NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { NO_SLOT, SlotIndex } from "../structures/slot_index.ts";
+import { CAPACITY_KEPT, resized, SlotPool } from "./slot_pool.ts";
 
 /** The number of hash indexes over which the keys are split. Must be a power of two. */
 const INDEXES = 64;
-const CAPACITY_MIN = 16;
-/** An empty table keeps up to this capacity. */
-const CAPACITY_KEPT = 4_096;
-
-/** Above that capacity, arrays grow by this factor, so that little of them is unused. */
-const GROWTH = 1.25;
 
 // Shared, because many partitions may have no keys.
 const NO_INDEXES: readonly SlotIndex[] = makeIndexes();
@@ -31,7 +26,7 @@ function makeIndexes(): readonly SlotIndex[] {
 /** Whether a key is in the round-robin line, throttled, or neither. */
 export const Place = { none: 0, turns: 1, rest: 2 } as const;
 
-export class KeyTable {
+export class KeyTable extends SlotPool {
   /** Log time, as of the last command that used this table. */
   nowMs = 0;
   hashes = NO_NUMBERS;
@@ -52,22 +47,15 @@ export class KeyTable {
   roots = NO_WORDS;
 
   #indexes = NO_INDEXES;
-  /** The first free slot. In a free slot, `heads` has the next free one. */
-  #free = NO_SLOT;
-  #size = 0;
   /** The slot that the sweep for unused keys visited last. */
   #sweepSlot = 0;
-
-  get size(): number {
-    return this.#size;
-  }
 
   /** Includes the next growth of the arrays and indexes. */
   get memoryBytes(): number {
     const indexBytes = this.#indexes === NO_INDEXES
       ? 0
-      : INDEXES * 150 + Math.min(this.#size, INDEXES) * 400 + this.#size * 48;
-    return Math.max(this.hashes.length, grownCapacity(this.#size)) * 45 + indexBytes;
+      : INDEXES * 150 + Math.min(this.size, INDEXES) * 400 + this.size * 48;
+    return this.chargedCapacity * 45 + indexBytes;
   }
 
   /** The slot of a key, or `NO_SLOT`. */
@@ -83,10 +71,7 @@ export class KeyTable {
     this.#sweep();
     this.#sweep();
     if (this.#indexes === NO_INDEXES) this.#indexes = makeIndexes();
-    if (this.#free === NO_SLOT) this.#grow();
-    const key = this.#free;
-    this.#free = this.heads[key]!;
-    this.#size++;
+    const key = this.allocate();
     this.#indexes[hash & INDEXES - 1]!.add(hash, key);
     this.hashes[key] = hash;
     this.heads[key] = this.tails[key] = this.roots[key] = NO_SLOT;
@@ -101,10 +86,8 @@ export class KeyTable {
     this.#indexes[hash & INDEXES - 1]!.remove(hash);
     this.hashes[key] = 0;
     this.refilledAtMs[key] = 0;
-    this.#size--;
-    if (this.#size === 0 && this.hashes.length > CAPACITY_KEPT) return this.clear();
-    this.heads[key] = this.#free;
-    this.#free = key;
+    this.release(key);
+    if (this.size === 0 && this.hashes.length > CAPACITY_KEPT) this.clear();
   }
 
   /** Frees the unused keys in the next `count` slots. */
@@ -112,46 +95,10 @@ export class KeyTable {
     for (let left = Math.min(count, this.hashes.length); left > 0; left--) this.#sweep();
   }
 
-  clear(): void {
+  override clear(): void {
+    super.clear();
     this.#indexes = NO_INDEXES;
-    this.#resize(0);
-    this.#free = NO_SLOT;
-    this.#size = 0;
     this.#sweepSlot = 0;
-  }
-
-  /** Frees unused capacity. This changes the slots of keys. */
-  shrink(): void {
-    const capacity = shrunkCapacity(this.hashes.length, this.#size);
-    if (capacity === this.hashes.length) return;
-    const { hashes, ready, leased, delayed, returned, places, refilledAtMs, heads, tails, roots } =
-      this;
-    const columns = [
-      hashes,
-      ready,
-      leased,
-      delayed,
-      returned,
-      places,
-      refilledAtMs,
-      heads,
-      tails,
-      roots,
-    ];
-    for (let from = capacity, to = 0; from < hashes.length; from++) {
-      const hash = hashes[from]!;
-      if (hash === 0) continue;
-      while (hashes[to] !== 0) to++;
-      for (const column of columns) column[to] = column[from]!;
-      this.#indexes[hash & INDEXES - 1]!.set(hash, to);
-    }
-    this.#resize(capacity);
-    this.#free = NO_SLOT;
-    for (let key = capacity - 1; key >= 0; key--) {
-      if (this.hashes[key] !== 0) continue;
-      this.heads[key] = this.#free;
-      this.#free = key;
-    }
   }
 
   /** Yields the slots of all keys, unordered. */
@@ -159,16 +106,14 @@ export class KeyTable {
     for (let key = 0; key < this.hashes.length; key++) if (this.hashes[key] !== 0) yield key;
   }
 
-  checkInvariants(): void {
+  override checkInvariants(): void {
     let used = 0;
     for (const key of this.slots()) {
       used++;
       invariant(this.find(this.hashes[key]!) === key, "A key is indexed by its hash");
     }
-    invariant(used === this.#size, "The key count matches the used slots");
-    let free = 0;
-    for (let key = this.#free; key !== NO_SLOT; key = this.heads[key]!) free++;
-    invariant(free + used === this.hashes.length, "Every slot is used or free");
+    invariant(used === this.size, "The key count matches the used slots");
+    super.checkInvariants();
   }
 
   #sweep(): void {
@@ -177,16 +122,37 @@ export class KeyTable {
     if (this.hashes[this.#sweepSlot] !== 0) this.freeIfUnused(this.#sweepSlot);
   }
 
-  #grow(): void {
-    const from = this.hashes.length;
-    this.#resize(grownCapacity(from));
-    for (let key = this.hashes.length - 1; key >= from; key--) {
-      this.heads[key] = this.#free;
-      this.#free = key;
-    }
+  protected override get freeLinks(): Uint32Array {
+    return this.heads;
   }
 
-  #resize(capacity: number): void {
+  protected override isFree(key: number): boolean {
+    return this.hashes[key] === 0;
+  }
+
+  protected override move(from: number, to: number): void {
+    const hash = this.hashes[to] = this.hashes[from]!;
+    this.ready[to] = this.ready[from]!;
+    this.leased[to] = this.leased[from]!;
+    this.delayed[to] = this.delayed[from]!;
+    this.returned[to] = this.returned[from]!;
+    this.places[to] = this.places[from]!;
+    this.refilledAtMs[to] = this.refilledAtMs[from]!;
+    this.heads[to] = this.heads[from]!;
+    this.tails[to] = this.tails[from]!;
+    this.roots[to] = this.roots[from]!;
+    this.#indexes[hash & INDEXES - 1]!.set(hash, to);
+    // The slot is allocated again if the shrinking is canceled.
+    this.hashes[from] = this.refilledAtMs[from] = 0;
+    this.ready[from] =
+      this.leased[from] =
+      this.delayed[from] =
+      this.returned[from] =
+        0;
+    this.places[from] = Place.none;
+  }
+
+  protected override resize(capacity: number): void {
     this.hashes = resized(this.hashes, new Float64Array(capacity));
     this.ready = resized(this.ready, new Uint32Array(capacity));
     this.leased = resized(this.leased, new Uint32Array(capacity));
@@ -198,22 +164,4 @@ export class KeyTable {
     this.tails = resized(this.tails, new Uint32Array(capacity));
     this.roots = resized(this.roots, new Uint32Array(capacity));
   }
-}
-
-/** The next capacity of a full array. */
-export function grownCapacity(capacity: number): number {
-  return Math.max(CAPACITY_MIN, Math.ceil(capacity * (capacity < CAPACITY_KEPT ? 2 : GROWTH)));
-}
-
-/** The capacity that an array with `size` items should have. It shrinks once it is mostly unused. */
-export function shrunkCapacity(capacity: number, size: number): number {
-  return capacity <= CAPACITY_KEPT || size * 3 > capacity
-    ? capacity
-    : Math.max(CAPACITY_KEPT, grownCapacity(size));
-}
-
-/** Copies as much of an array as fits into another. */
-export function resized<T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T {
-  to.set(from.subarray(0, to.length));
-  return to;
 }

@@ -57,7 +57,7 @@ const UNUSED_KEYS_KEPT = 256;
 export class KeyedMessages {
   readonly #table: MessageTable;
   readonly #keys = new KeyTable();
-  readonly #links = new KeyLinks(this.#keys);
+  readonly #links: KeyLinks;
   readonly #runs = new KeyRuns((offset) => this.#table.stateOf(offset) === MessageState.ready);
   readonly #line = new KeyLine(this.#keys, this.#runs);
   #size = 0;
@@ -68,6 +68,7 @@ export class KeyedMessages {
 
   constructor(table: MessageTable) {
     this.#table = table;
+    this.#links = new KeyLinks(this.#keys, table);
   }
 
   /** The number of ready, delayed and leased messages. */
@@ -286,7 +287,7 @@ export class KeyedMessages {
   /** Frees unused capacity. The caller must hold no slot or link. */
   shrink(): void {
     this.#keys.shrink();
-    this.#links.shrink(this.#table);
+    this.#links.shrink();
   }
 
   /** Whether most keys have no messages, and were kept for their rate limit. */

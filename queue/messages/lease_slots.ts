@@ -6,7 +6,7 @@
  */
 
 import type { Consumer, SlotList } from "./consumer.ts";
-import { resized } from "../keys/key_table.ts";
+import { resized } from "../keys/slot_pool.ts";
 import { NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
