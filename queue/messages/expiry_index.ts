@@ -2,9 +2,13 @@
  * The expiry times of a partition's messages: one small row per range of consecutive messages that
  * expire together (`range_index.ts`).
  *
- * A heap orders the ranges by expiry. An expired range keeps its row while any of its messages is
- * live, so that a message released late still finds its expiry time. The heap only moves forward,
+ * Ranges expire by time, then by offset. An expired range keeps its row while any of its messages
+ * is live, so that a message released late still finds its expiry time. Expiry only moves forward,
  * so the time and offset of the last expired range determine which ranges are pending.
+ *
+ * A pending range is **chained** if it follows a pending one that expires no later. It cannot be
+ * next, so the heap holds only the other ranges, and not the first row either. With one TTL for all
+ * messages, the heap is nearly empty.
  *
  * With `retroactiveTtl`, a change of the queue's TTL shifts the ranges. Ranges of messages with
  * their own TTL are **pinned**: their time is stored negated, which avoids another table.
@@ -68,8 +72,7 @@ export class ExpiryIndex {
       return;
     }
     this.#allocate();
-    this.#ranges.append(firstOffset, value);
-    if (expiresAtMs > 0) this.#heap.push(expiresAtMs, firstOffset);
+    this.#append(firstOffset, value);
   }
 
   /** When a message expires, `Infinity` for never. */
@@ -80,7 +83,7 @@ export class ExpiryIndex {
   /**
    * Applies a change of the queue's TTL to all unpinned ranges; a TTL of 0 is none. Without a
    * previous TTL, the age of a message is unknown, so the new one counts from now. Scans all
-   * ranges.
+   * ranges, of which the queue's TTL makes at most one per millisecond.
    *
    * @param nextLive Finds the first live message from an offset on; `Infinity` if there is none.
    */
@@ -91,18 +94,12 @@ export class ExpiryIndex {
     nextLive: (offset: number) => number,
   ): void {
     this.#allocate();
-    const ranges = this.#ranges;
-    const before = [...ranges];
-    // Leading messages that never expire have no row, so add one for them.
-    const low = nextLive(0);
-    if (low < ranges.firstOffset) before.unshift([low, 0]);
-    const shiftMs = fromMs === 0 ? 0 : toMs - fromMs;
-    ranges.clear();
-    for (const [at, [start, value]] of before.entries()) {
-      if (value === 0 && fromMs === 0) {
-        this.#appendLiveRanges({ start, end: before[at + 1]?.[0] ?? end }, nowMs + toMs, nextLive);
-      } else if (value <= 0) ranges.append(start, value);
-      else ranges.append(start, toMs === 0 ? 0 : Math.max(1, value + shiftMs));
+    if (fromMs === 0) this.#setFirstTtl(nowMs + toMs, end, nextLive);
+    else {
+      const shiftMs = toMs - fromMs;
+      this.#ranges.replaceValues((value) =>
+        value <= 0 ? value : toMs === 0 ? 0 : Math.max(1, value + shiftMs)
+      );
     }
     // A shifted expiry time may now precede that of the last expired range, so all ranges are
     // queued again.
@@ -113,21 +110,30 @@ export class ExpiryIndex {
   /** When the next range expires, `undefined` for never. */
   firstDueMs(): number | undefined {
     const heap = this.#heap;
+    const ranges = this.#ranges;
+    if (ranges.size === 0) return undefined;
+    const { firstOffset, first = 0 } = ranges;
     // Ranges below the lowest live message no longer have a row.
-    while (heap.size > 0 && heap.firstId < this.#ranges.firstOffset) heap.pop();
-    return heap.size === 0 ? undefined : heap.firstRank;
+    while (heap.size > 0 && heap.firstId <= firstOffset) heap.pop();
+    const otherMs = heap.size === 0 ? undefined : heap.firstRank;
+    if (!this.#isPending(firstOffset, first)) return otherMs;
+    return Math.min(Math.abs(first), otherMs ?? Infinity);
   }
 
   /** Pops the next expired range, if any. */
   due(nowMs: number, end: number): NumberRange | undefined {
     const dueMs = this.firstDueMs();
     if (dueMs === undefined || dueMs > nowMs) return undefined;
-    const start = this.#heap.firstId;
-    this.#heap.pop();
+    const { firstOffset, first = 0 } = this.#ranges;
+    const isFirst = Math.abs(first) === dueMs && this.#isPending(firstOffset, first);
+    const start = isFirst ? firstOffset : this.#heap.firstId;
+    if (!isFirst) this.#heap.pop();
     this.#lastExpiredMs = dueMs;
     this.#lastExpiredOffset = start;
     const range = this.#ranges.rangeOf(start, end);
     invariant(range.start === start, "A range in the heap has a row");
+    const nextMs = range.end < end ? Math.abs(this.#ranges.at(range.end)!) : 0;
+    if (nextMs >= dueMs) this.#heap.push(nextMs, range.end);
     return range;
   }
 
@@ -158,20 +164,23 @@ export class ExpiryIndex {
   /** Appends the ranges of a snapshot part. */
   restore(ranges: NumberRanges): void {
     this.#allocate();
-    this.#ranges.restore(ranges);
     for (const [at, offset] of ranges.firstOffset.entries()) {
-      this.#enqueue(offset, ranges.value[at]!);
+      this.#append(offset, ranges.value[at]!);
     }
   }
 
-  /** Checks the ranges, and that the heap has the pending ones. */
+  /** Checks the ranges, and that the heap has the pending ones that are not chained. */
   checkInvariants(): void {
     this.#heap.checkInvariants();
     this.#ranges.checkInvariants();
-    let waiting = 0;
-    for (const [offset, dueMs] of this.#ranges) if (this.#isPending(offset, dueMs)) waiting++;
-    for (const { id } of this.#heap) if (id >= this.#ranges.firstOffset) waiting--;
-    invariant(waiting === 0, "The heap has exactly the unexpired ranges");
+    const { firstOffset } = this.#ranges;
+    const listOf = (heap: RankHeap) =>
+      Float64Array.from([...heap].map(({ id }) => id).filter((id) => id > firstOffset)).sort()
+        .join();
+    invariant(
+      listOf(this.#heap) === listOf(this.#buildHeap()),
+      "The heap has exactly the unexpired ranges that are not chained",
+    );
     invariant(
       this.#heap.size <= this.#heapMax,
       "The number of stale heap entries is bounded",
@@ -190,6 +199,31 @@ export class ExpiryIndex {
     return 2 * this.#ranges.size + STALE_MIN;
   }
 
+  #append(offset: number, value: number): void {
+    const { newest = 0, newestOffset } = this.#ranges;
+    this.#ranges.append(offset, value);
+    if (this.#needsEntry(newestOffset, newest, offset, value)) {
+      this.#heap.push(Math.abs(value), offset);
+    }
+  }
+
+  /** Gives the live messages that never expire an expiry time. */
+  #setFirstTtl(expiresAtMs: number, end: number, nextLive: (offset: number) => number): void {
+    const before = this.#ranges;
+    this.#ranges = new RangeIndex();
+    // Leading messages that never expire have no row.
+    let start = Math.min(nextLive(0), before.firstOffset);
+    let value = 0;
+    const appendUpTo = (next: number, nextValue: number): void => {
+      if (value !== 0) this.#ranges.append(start, value);
+      else this.#appendLiveRanges({ start, end: next }, expiresAtMs, nextLive);
+      start = next;
+      value = nextValue;
+    };
+    before.forEach(appendUpTo);
+    appendUpTo(end, 0);
+  }
+
   /** Gives the live messages in `[start, end)` an expiry time, in ranges of at most `RANGE_MAX`. */
   #appendLiveRanges(
     { start, end }: NumberRange,
@@ -205,13 +239,26 @@ export class ExpiryIndex {
   }
 
   #rebuildHeap(): void {
-    this.#heap.clear();
-    for (const [offset, dueMs] of this.#ranges) this.#enqueue(offset, dueMs);
+    if (this.#ranges !== NO_EXPIRIES) this.#heap = this.#buildHeap();
   }
 
-  /** Puts a range into the heap, unless it has expired. */
-  #enqueue(offset: number, value: number): void {
-    if (this.#isPending(offset, value)) this.#heap.push(Math.abs(value), offset);
+  #buildHeap(): RankHeap {
+    const heap = new RankHeap();
+    const before = { offset: -1, value: 0 };
+    this.#ranges.forEach((offset, value) => {
+      if (this.#needsEntry(before.offset, before.value, offset, value)) {
+        heap.push(Math.abs(value), offset);
+      }
+      before.offset = offset;
+      before.value = value;
+    });
+    return heap;
+  }
+
+  /** Whether a range is pending and not chained to the one before it, which is at -1 if there is none. */
+  #needsEntry(beforeOffset: number, beforeValue: number, offset: number, value: number): boolean {
+    return beforeOffset >= 0 && this.#isPending(offset, value) &&
+      !(Math.abs(beforeValue) <= Math.abs(value) && this.#isPending(beforeOffset, beforeValue));
   }
 
   /** Whether a range has not expired yet. */

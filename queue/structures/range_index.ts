@@ -200,6 +200,10 @@ export class RangeIndex {
   /** Drops the ranges that end at or below an offset. The newest range ends at `end`. */
   dropBelow(low: number, end: number): void {
     if (end <= low) this.#hasLone = false;
+    while (this.#chunks.length > 1 && this.#chunks[1]!.offsets.first <= low) {
+      const { start, length } = this.#shiftChunk();
+      this.#size -= length - start;
+    }
     while (this.#size > 0) {
       const chunk = this.#chunks[0]!;
       if ((nextOffset(this.#chunks, 0, chunk.start) ?? end) > low) return;
@@ -208,11 +212,27 @@ export class RangeIndex {
       // A large last chunk is kept even when empty, so that a busy partition without a backlog
       // rarely allocates.
       if (this.#size === 0 && chunk.capacity === CHUNK_ROWS_MIN) this.#chunks = NO_CHUNKS;
-      else if (chunk.start === chunk.length && this.#chunks.length > 1) {
-        this.#chunks.shift();
-        if (this.#hintChunk > 0) this.#hintChunk--;
-        else this.#hintRow = 0;
-      }
+    }
+  }
+
+  /** Replaces each value. Captures keep the old ones. */
+  replaceValues(replace: (value: number) => number): void {
+    if (this.#hasLone) this.#lastValue = replace(this.#lastValue);
+    if (this.#size === 0) return;
+    this.#chunks = this.#chunks.map((chunk) => {
+      const { start, length, capacity } = chunk;
+      const values = new AnyNumbers(capacity);
+      for (let row = start; row < length; row++) values.set(row, replace(chunk.values.at(row)));
+      return { ...chunk, values };
+    });
+    this.#lastValue = replace(this.#lastValue);
+  }
+
+  /** Visits the ranges in order. Much faster than the iterator. */
+  forEach(visit: (firstOffset: number, value: number) => void): void {
+    if (this.#hasLone) visit(this.#lastOffset, this.#lastValue);
+    for (const { offsets, values, start, length } of this.#chunks) {
+      for (let row = start; row < length; row++) visit(offsets.at(row), values.at(row));
     }
   }
 
@@ -281,6 +301,12 @@ export class RangeIndex {
     for (const { offsets, values, start, length } of this.#chunks) {
       for (let at = start; at < length; at++) yield [offsets.at(at), values.at(at)];
     }
+  }
+
+  #shiftChunk(): Chunk {
+    if (this.#hintChunk > 0) this.#hintChunk--;
+    else this.#hintRow = 0;
+    return this.#chunks.shift()!;
   }
 
   /** Moves the lone row, if there is one, into a chunk. */
