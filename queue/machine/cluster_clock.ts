@@ -15,9 +15,9 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
 /**
- * Sets the wall clock, and reschedules the messages that have a delivery date. This scans all of
- * them, which is acceptable because clocks are rarely set. If the clock goes back, schedules are
- * marked stale: a due time computed with the wrong clock may now be far in the future.
+ * Sets the wall clock, and reschedules the messages that have a delivery date. If the clock goes
+ * back, schedules are marked stale: a due time computed with the wrong clock may now be far in the
+ * future.
  */
 export function setCalendar(tables: ShardTables, aheadMs: number): Reply {
   const { calendarAheadMsMax } = COMMAND_BOUNDS;

@@ -31,6 +31,10 @@ import { Spares } from "../structures/spares.ts";
 export const MessageState = { none: 0, ready: 1, leased: 2, delayed: 3 } as const;
 export type MessageState = (typeof MessageState)[keyof typeof MessageState];
 
+/** Why a message is delayed: it awaits its first delivery, with or without a date, or a retry. */
+export const DelayKind = { first: 0, dated: 1, retry: 2 } as const;
+export type DelayKind = (typeof DelayKind)[keyof typeof DelayKind];
+
 const PAGE_LENGTH = 4_096;
 const ROWS_MIN = 8;
 /** An empty table returns a page of up to this many rows to the pool. */
@@ -48,18 +52,20 @@ const NO_OFFSET = NaN;
 const STEP = 37;
 
 // The bits of a row's word, lowest first: state, priority, whether the message was delivered
-// before, whether it has a key, whether it was requeued, and its 1-based position in the page.
+// before, whether it has a key, whether it was requeued, whether it is delayed until a date, and
+// its 1-based position in the page.
 const STATE = 3;
 const PRIORITY_SHIFT = 2;
 const DELIVERED = 1 << 6;
 const KEYED = 1 << 7;
 const REQUEUED = 1 << 8;
-const PLACE_SHIFT = 9;
+const DATED = 1 << 9;
+const PLACE_SHIFT = 10;
 
 /** The optional columns of a page, besides the words. */
 const Column = {
   deliveryCount: 0,
-  /** Depends on the state: the due time, the lease slot, or the key link. */
+  /** Depends on the state: the due time after its base, the lease slot, or the key link. */
   place: 1,
   hash: 2,
   /**
@@ -134,6 +140,9 @@ export class MessageTable {
   #size = 0;
   /** One bit per column that has been written since the table was cleared. */
   #columnsUsed = 0;
+  /** The bases of due times. They are whole numbers, so that due times are exact with any base. */
+  #firstBaseMs = 0;
+  #datedBaseMs = 0;
 
   get size(): number {
     return this.#size;
@@ -170,7 +179,32 @@ export class MessageTable {
 
   /** The due time; `undefined` if the message is not delayed. */
   dueMsOf(offset: number): number | undefined {
-    return this.#is(offset, STATE, MessageState.delayed) ? this.#read(Column.place) : undefined;
+    if (!this.#is(offset, STATE, MessageState.delayed)) return undefined;
+    return this.#read(Column.place) + this.delayBaseMs(this.#delayKind);
+  }
+
+  /** The kind of delay of a delayed message. */
+  delayKindOf(offset: number): DelayKind {
+    this.#find(offset);
+    return this.#delayKind;
+  }
+
+  /** Whether a message has this kind of delay, and is due this long after its base. */
+  isDelayed(offset: number, kind: DelayKind, afterBaseMs: number): boolean {
+    return this.#is(offset, STATE, MessageState.delayed) && this.#delayKind === kind &&
+      this.#read(Column.place) === afterBaseMs;
+  }
+
+  /** The time that the stored due times of a kind are relative to. */
+  delayBaseMs(kind: DelayKind): number {
+    if (kind === DelayKind.retry) return 0;
+    return kind === DelayKind.first ? this.#firstBaseMs : this.#datedBaseMs;
+  }
+
+  /** Shifts the due times of a kind. The base of retries stays 0. */
+  setDelayBase(kind: DelayKind, baseMs: number): void {
+    if (kind === DelayKind.first) this.#firstBaseMs = baseMs;
+    else if (kind === DelayKind.dated) this.#datedBaseMs = baseMs;
   }
 
   /** When a ready message became ready after a delay or a lease; `undefined` if it has had neither. */
@@ -203,7 +237,7 @@ export class MessageTable {
     if (deliveryCount > 0) this.#write(row, Column.deliveryCount, deliveryCount);
   }
 
-  /** Sets the state-dependent value: the due time, the lease slot, or the key link. */
+  /** Sets the state-dependent value: the due time after its base, the lease slot, or the key link. */
   setPlace(offset: number, place: number): void {
     this.#write(this.#own(offset), Column.place, place);
   }
@@ -219,6 +253,12 @@ export class MessageTable {
     const row = this.#own(offset);
     this.#page.words[row]! |= REQUEUED;
     this.#write(row, Column.requeuedAtMs, nowMs);
+  }
+
+  /** Records that a delayed message has a delivery date. The next {@linkcode set} clears it. */
+  setDated(offset: number): void {
+    const row = this.#own(offset);
+    this.#page.words[row]! |= DATED;
   }
 
   setHash(offset: number, hash: number): void {
@@ -259,6 +299,8 @@ export class MessageTable {
     const copy = new MessageTable();
     copy.#pages = this.#pages.capture();
     copy.#size = this.#size;
+    copy.#firstBaseMs = this.#firstBaseMs;
+    copy.#datedBaseMs = this.#datedBaseMs;
     if (this.#page === LONE_PAGE) copy.#setLone(this.#offset, this.#loneSlot);
     return copy;
   }
@@ -411,6 +453,13 @@ export class MessageTable {
   #is(offset: number, mask: number, bits: number): boolean {
     const row = this.#find(offset);
     return row >= 0 && (this.#page.words[row]! & mask) === bits;
+  }
+
+  /** The kind of delay of the last message looked up. */
+  get #delayKind(): DelayKind {
+    const word = this.#page.words[this.#row]!;
+    if ((word & DATED) !== 0) return DelayKind.dated;
+    return (word & DELIVERED) === 0 ? DelayKind.first : DelayKind.retry;
   }
 
   /** Reads a column of the last message looked up. */

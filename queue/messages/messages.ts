@@ -28,7 +28,7 @@
 
 import type { MessageDetails, PublishDetails } from "../format/commands.ts";
 import type { Consumer } from "./consumer.ts";
-import { DelayedMessages, type DelayedState } from "./delayed_messages.ts";
+import { DelayedMessages } from "./delayed_messages.ts";
 import type { SettingChange } from "./expiry_index.ts";
 import { FreshMessages } from "./fresh_messages.ts";
 import { invariant } from "../structures/invariant.ts";
@@ -50,7 +50,7 @@ import type {
   WaitingSnapshot,
 } from "../format/machine_snapshot.ts";
 import type { MessageRanges } from "./message_ranges.ts";
-import { MessageState, MessageTable } from "./message_table.ts";
+import { DelayKind, MessageState, MessageTable } from "./message_table.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { ReadyLists } from "./ready_lists.ts";
 import type { QueueSettings } from "../format/settings.ts";
@@ -66,7 +66,7 @@ export interface MessagesState {
   readonly passed: OffsetSet;
   /** The ready messages of each priority: see `ready_lists.ts`. */
   readonly lines: readonly OffsetSet[];
-  readonly delayed: DelayedState;
+  readonly delayed: Pick<DelayedMessages, "drain" | "dated">;
   readonly leases: LeasesState;
   readonly loose: SessionlessState;
   /** Absent if the queue ignores keys. */
@@ -109,7 +109,7 @@ export const NO_MESSAGES: MessagesState = {
   table: new MessageTable(),
   passed: new OffsetSet(),
   lines: [],
-  delayed: NO_DELAYED.capture(),
+  delayed: NO_DELAYED,
   leases: new LeaseTable().capture(),
   loose: [],
   keys: undefined,
@@ -409,8 +409,7 @@ export class Messages {
       const hasKey = this.#usesKeys && key !== undefined;
       if (hasKey) this.#table.setHash(offset, hashKey(key));
       if (dueMs > nowMs) {
-        this.delay(offset, dueMs, 0, priority);
-        if (atMs !== undefined && hasFeature(level, "calendar")) this.#ownDelayed.dated.add(offset);
+        this.delay(offset, dueMs, 0, priority, atMs !== undefined && hasFeature(level, "calendar"));
       } else if (hasKey || priority > 0 || (this.#isHolding && key === undefined)) {
         this.makeReady(offset, 0, priority);
       }
@@ -475,16 +474,17 @@ export class Messages {
     this.#table.setRequeued(offset, nowMs);
   }
 
-  /** Delays a message, from any state. */
+  /** Delays a message, from any state. With `isDated`, its due time follows the wall clock. */
   delay(
     offset: number,
     dueMs: number,
     deliveryCount: number,
     priority = this.#table.priorityOf(offset),
+    isDated = false,
   ): void {
     this.#leave(offset);
     this.#table.set(offset, MessageState.delayed, deliveryCount, priority);
-    this.#ownDelayed.add(offset, dueMs);
+    this.#ownDelayed.add(offset, dueMs, isDated);
     this.#ranges.held.countUnready(offset, 1);
     if (this.#table.hashOf(offset) !== NO_KEY) this.#keyed!.enter(offset);
   }
@@ -519,18 +519,19 @@ export class Messages {
 
   /** Reschedules messages with a delivery date after the wall clock was adjusted. */
   shiftDates(laterMs: number): boolean {
-    return this.#delayed.shiftDates(laterMs);
+    return this.#delayed.shift(DelayKind.dated, laterMs);
   }
 
   /** Applies a change of the queue's TTL to existing messages. */
   changeTtl(change: SettingChange, nowMs: number): void {
-    const nextLive = (from: number): number => this.offsets(from).next().value ?? Infinity;
+    const nextLive = (from: number): number =>
+      this.has(from) ? from : this.offsets(from).next().value ?? Infinity;
     this.#ranges.ownExpiries.changeTtl(change, nowMs, this.nextOffset, nextLive);
   }
 
   /** Applies a change of the queue's delay to the messages that wait for their first delivery. */
   changeDelay({ fromMs, toMs }: SettingChange): void {
-    this.#delayed.shiftFirstDeliveries(toMs - fromMs);
+    this.#delayed.shift(DelayKind.first, toMs - fromMs);
   }
 
   /** Resumes the throttled keys that are due. */
@@ -596,11 +597,12 @@ export class Messages {
   capture(nowMs: number): MessagesState {
     if (this.count === 0 && this.#keyed === undefined) return NO_MESSAGES;
     const areKeysUnused = !this.#usesKeys && this.#keyed?.size === 0;
+    const table = this.#table.capture();
     return {
-      table: this.#table.capture(),
+      table,
       passed: this.#fresh.passed.capture(),
       lines: this.#lines.capture(),
-      delayed: this.#delayed.capture(),
+      delayed: this.delayed === 0 ? NO_DELAYED : this.#delayed.capture(table),
       leases: this.leases.capture(),
       loose: this.leases.captureSessionless(),
       keys: areKeysUnused ? undefined : this.#keyed?.capture(nowMs),
@@ -647,7 +649,7 @@ export class Messages {
         }
         return;
       case "dated":
-        return this.#ownDelayed.dated.restore(part);
+        return this.#ownDelayed.restoreDated(part);
       default:
         return this.#keyed!.restore(part);
     }

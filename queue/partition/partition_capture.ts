@@ -9,7 +9,6 @@
  */
 
 import type { PartitionConsumers } from "../messages/consumer.ts";
-import { drainByDueTime } from "../messages/delayed_messages.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { NO_KEY } from "../structures/key_hash.ts";
 import type { KeysCapture } from "../messages/keyed_messages.ts";
@@ -149,7 +148,7 @@ function* partsOfMessages(messages: MessagesState): Generator<SnapshotPart> {
   for (const offsets of groups(lines.values().flatMap((line) => line))) {
     yield { kind: "returned", ...waitingIn(rowsOf(table, offsets)) };
   }
-  for (const offsets of groups(drainByDueTime(delayed.heap, table))) {
+  for (const offsets of groups(delayed.drain())) {
     const rows = rowsOf(table, offsets);
     yield { kind: "delayed", dueMs: rows.dueMs, ...waitingIn(rows) };
   }

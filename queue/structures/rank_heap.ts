@@ -35,6 +35,8 @@ interface Run {
   /** The rank and id of the first remaining item. */
   rank: number;
   id: number;
+  /** The number of sweeps of the heap when the run was created. */
+  readonly sweeps: number;
 }
 
 // Shared, because most of the many heaps stay small.
@@ -54,6 +56,7 @@ export class RankHeap {
   /** A heap of runs, by their first items. */
   #runs = NO_RUNS;
   #size = 0;
+  #sweeps = 0;
 
   get size(): number {
     return this.#size;
@@ -88,6 +91,32 @@ export class RankHeap {
     const run = this.#firstRun;
     if (run === undefined) this.#popOpen();
     else this.#popRun(run);
+  }
+
+  /** Removes the unwanted and duplicate items of the oldest run, and so in turn of all runs. */
+  sweep(isWanted: (rank: number, id: number) => boolean): void {
+    const runs = this.#runs;
+    if (runs.length === 0) return;
+    const oldest = runs.reduce((one, other) => other.sweeps < one.sweeps ? other : one);
+    const ranks = new Float64Array(lengthOf(oldest) - oldest.start);
+    const ids = new Float64Array(ranks.length);
+    let count = 0;
+    for (let at = oldest.start; at < lengthOf(oldest); at++) {
+      const rank = numberAt(oldest.ranks, at);
+      const id = numberAt(oldest.ids, at);
+      const isDuplicate = count > 0 && ids[count - 1] === id && ranks[count - 1] === rank;
+      if (isDuplicate || !isWanted(rank, id)) continue;
+      ranks[count] = rank;
+      ids[count++] = id;
+    }
+    this.#sweeps++;
+    this.#runs = NO_RUNS;
+    for (const run of runs) if (run !== oldest) this.#runUp(run);
+    this.#size -= ranks.length;
+    if (count > RUN_LENGTH / 2) {
+      this.#size += count;
+      this.#addRun(ranks.subarray(0, count), ids.subarray(0, count));
+    } else for (let at = 0; at < count; at++) this.push(ranks[at]!, ids[at]!);
   }
 
   clear(): void {
@@ -193,9 +222,13 @@ export class RankHeap {
       return;
     }
     const [ranks, ids] = this.#isSorted ? [this.#ranks, this.#ids] : this.#takeAll();
-    const [rank, id] = [ranks[0]!, ids[0]!];
-    this.#runUp({ ranks: narrowed(ranks), ids: narrowed(ids), start: 0, rank, id });
+    this.#addRun(ranks, ids);
     this.#open = 0;
+  }
+
+  #addRun(ranks: Float64Array, ids: Float64Array): void {
+    const [rank, id, sweeps] = [ranks[0]!, ids[0]!, this.#sweeps];
+    this.#runUp({ ranks: narrowed(ranks), ids: narrowed(ids), start: 0, rank, id, sweeps });
   }
 
   /** Whether the small heap is already sorted, which is usual when all delays are equal. */
@@ -324,7 +357,8 @@ function numberAt({ lowest, rests }: Narrowed, at: number): number {
 function narrowed(numbers: Float64Array): Narrowed {
   let lowest = Infinity;
   let highest = -Infinity;
-  for (const number of numbers) {
+  for (let at = 0; at < numbers.length; at++) {
+    const number = numbers[at]!;
     if (number < lowest) lowest = number;
     if (number > highest) highest = number;
   }

@@ -431,7 +431,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a snapshot contains the delayed messages",
     edits: [{
       file: "queue/partition/partition_capture.ts",
-      find: "groups(drainByDueTime(delayed.heap, table))",
+      find: "groups(delayed.drain())",
       replace: "groups([])",
     }],
     foundBy: "cluster",
@@ -491,9 +491,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a delayed message that was removed is not delivered",
     edits: [{
       file: "queue/messages/delayed_messages.ts",
-      find:
-        "    while (heap.size > 0 && this.#table.dueMsOf(heap.firstId) !== heap.firstRank) heap.pop();",
-      replace: "",
+      find: "heap.size > 0 && !this.#table.isDelayed(heap.firstId, kind, heap.firstRank)",
+      replace: "false",
     }],
     foundBy: MODEL_TEST,
     why: "its applications remove nothing",
