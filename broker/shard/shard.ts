@@ -490,6 +490,7 @@ export class Shard implements RunningShard {
     this.hashes.close();
     this.backups.close();
     this.#failPending();
+    this.clients.longPolls.leadershipLost();
     this.access.check();
     this.#proposals.notifyUncongested(true);
   }

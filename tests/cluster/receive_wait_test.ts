@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { HttpNode } from "./http_port.ts";
-import { TestCluster } from "./test_cluster.ts";
+import { TestClient, TestCluster } from "./test_cluster.ts";
 
 Deno.test("a receive without a wait time uses the queue's default", async () => {
   await using node = await HttpNode.start();
@@ -78,4 +78,15 @@ Deno.test("a receiver gets the messages of partitions that another client has ad
     left -= messages.length;
   }
   assert(cluster.now() - startMs < 20_000);
+});
+
+Deno.test("a node that stops just after it has woken a long poll leaves no timer", async () => {
+  // The leak check sees only the system's timers.
+  await using cluster = await TestCluster.startOnDisk(1);
+  await using client = await cluster.connect();
+  await client.queue("jobs").publish("job");
+  const partitions = (await client.queue("jobs").info()).partitions.map((one) => one.partitionId);
+  using poller = await TestClient.connect(cluster.address(1));
+  const request = { kind: "awaitMessages", waitId: 1, partitions, waitMs: 1_000 } as const;
+  assertEquals((await poller.ask(request, "messagesAwaited")).partitions, partitions);
 });
