@@ -57,6 +57,11 @@ class Stage implements AsyncDisposable {
       if ((await queue.info()).partitions[0]!.shard === shard) stage.bad ??= queue;
       else stage.good ??= queue;
     }
+    // A replica that lags cannot skip the entry that halts the others.
+    await stage.cluster.advanceUntil("all replicas have caught up", () => {
+      const indexes = stage.cluster.nodes.keys().map((node) => stage.status(node).appliedIndex);
+      return new Set(indexes).size === 1;
+    });
     return stage;
   }
 
@@ -86,10 +91,15 @@ class Stage implements AsyncDisposable {
   }
 
   async repair(node: number, request: SkipRequest): Promise<SkipResult> {
-    await this.cluster.stopNode(node);
-    const result = await this.skip(node, request);
-    await this.cluster.startNode(node);
-    return result;
+    return (await this.repairTogether([node], request))[0]!;
+  }
+
+  /** Stops all the nodes first: once a majority is repaired, the others may discard their replica. */
+  async repairTogether(nodes: number[], request: SkipRequest): Promise<SkipResult[]> {
+    for (const node of nodes) await this.cluster.stopNode(node);
+    const results = await Promise.all(nodes.map((node) => this.skip(node, request)));
+    for (const node of nodes) await this.cluster.startNode(node);
+    return results;
   }
 
   copy(node: number, { copy }: SkipResult, name: string): string {
@@ -197,8 +207,8 @@ Deno.test("a rolling repair skips the entry on all nodes, also below the newest 
   assertEquals(first.skipped, { command: "purgePartition", queue: stage.bad.name, messages: 0 });
   await stage.cluster.advance(1_000);
   assertEquals(stage.status(1).leader, 0, "one repaired node is no majority");
-  for (const node of [2, 3]) {
-    assertEquals((await stage.repair(node, request)).repairId, first.repairId);
+  for (const { repairId } of await stage.repairTogether([2, 3], request)) {
+    assertEquals(repairId, first.repairId);
   }
   assertEquals((await stage.recovered()).ready, 2);
   assertEquals(stage.status(1).featureLevel, 3);
@@ -463,7 +473,8 @@ Deno.test("a retry of a skipped publish is rejected, and its publisher continues
   });
   const published = Promise.allSettled([bad.publish("a"), bad.publish("b")]);
   const request = await stage.halted();
-  for (const node of [1, 2, 3]) await stage.repair(node, request);
+  await stage.repair(1, request);
+  await stage.repairTogether([2, 3], request);
   const outcomes = await cluster.advanceDuring(published);
   assertEquals(outcomes.map(({ status }) => status), ["rejected", "rejected"]);
   assertEquals((await cluster.advanceDuring(bad.publish("c"))).offset, 3);
@@ -492,8 +503,8 @@ Deno.test("an entry that cannot be decoded halts only its shard, and can be skip
   leader.propose(encodeCommand({ kind: "purgePartition", partitionId: 1 }).fill(0xff, 16));
   const request = await stage.halted();
   await stage.cluster.advanceDuring(stage.good.publish("more"));
-  for (const node of [1, 2, 3]) {
-    assertEquals((await stage.repair(node, request)).skipped.command, "undecodable");
+  for (const { skipped } of await stage.repairTogether([1, 2, 3], request)) {
+    assertEquals(skipped.command, "undecodable");
   }
   assertEquals((await stage.recovered()).ready, 2);
 });
