@@ -1,6 +1,6 @@
 /**
- * Measures the overhead of the HTTP API. Publishing is compared with a bare `Deno.serve()` that
- * reads a body and responds; receiving and acking in batches of ten is compared with the native
+ * Measures the overhead of the HTTP API. Publishing is compared with a bare handler on the same
+ * server (`http_bare.ts`); receiving and acking in batches of ten is compared with the native
  * client. The runs of a pair alternate, because machine speed varies.
  *
  * `deno run -A tests/process/http_speed.ts --seconds 5 --rounds 3` (needs `wrk`)
@@ -10,17 +10,15 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
-import { type Client, connect, type Queue } from "../../mod.ts";
+import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
+import { v8Flags } from "../../cli/node/memory.ts";
+import { connect, type Queue } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
-import { program } from "./program.ts";
+import { repositoryRoot } from "../paths.ts";
+import { BODY, fill, httpUrlOf, runWrk, type WrkRun } from "./wrk.ts";
 
-const BODY = "x".repeat(256);
-const CONNECTIONS = 64;
-
-const bareServer = `Deno.serve({ hostname: "127.0.0.1", port: 0 }, async (request) => {
-  const { byteLength } = await request.arrayBuffer();
-  return Response.json({ byteLength }, { status: 201 });
-})`;
+/** Unmeasured load, during which V8 optimizes the server's code. */
+const WARM_UP_SECONDS = 3;
 
 const publishing = `wrk.method = "POST"; wrk.body = "${BODY}"`;
 
@@ -40,16 +38,30 @@ function response(status, headers, body)
   if #acks > 0 then received[#received + 1] = "[" .. table.concat(acks, ",") .. "]" end
 end`;
 
-/** Sends requests for `seconds`. @returns Responses per second. */
-async function load(url: string, script: string, seconds: number): Promise<number> {
-  const path = await Deno.makeTempFile({ suffix: ".lua" });
-  await Deno.writeTextFile(path, script);
-  const args = ["-t1", `-c${CONNECTIONS}`, `-d${seconds}s`, "-s", path, url];
-  const { stdout } = await new Deno.Command("wrk", { args }).output();
-  await Deno.remove(path);
-  const text = new TextDecoder().decode(stdout);
-  if (text.includes("Non-2xx")) throw new Error(text);
-  return Number(/Requests\/sec: +([\d.]+)/.exec(text)![1]);
+async function publish(url: string, pid: number, seconds: number): Promise<WrkRun> {
+  await runWrk(url, publishing, WARM_UP_SECONDS);
+  return await runWrk(url, publishing, seconds, [pid]);
+}
+
+function startNode(program: SelfCommand): Promise<LocalCluster> {
+  return LocalCluster.start({ nodes: 1, ...allocateAddresses(1), program });
+}
+
+/** Publishes one message per request to a new node. */
+export async function publishToNode(program: SelfCommand, seconds: number): Promise<WrkRun> {
+  await using cluster = await startNode(program);
+  const { clientAddress, pid } = cluster.node(1);
+  return await publish(`${httpUrlOf(clientAddress)}/v1/queues/published/messages`, pid!, seconds);
+}
+
+/** Sends the same requests to a bare handler. */
+export async function publishToBareHandler(seconds: number): Promise<WrkRun> {
+  await using server = new Deno.Command(Deno.execPath(), {
+    args: ["run", "-A", v8Flags, `${repositoryRoot}tests/process/http_bare.ts`],
+    stdout: "piped",
+  }).spawn();
+  const { value } = await server.stdout.getReader().read();
+  return await publish(new TextDecoder().decode(value).trim(), server.pid, seconds);
 }
 
 /** A queue's acks per second while `run` runs. */
@@ -68,39 +80,26 @@ async function consume(queue: Queue, seconds: number): Promise<void> {
   for await (const delivery of consumer) void delivery.ack();
 }
 
-async function fill(client: Client, queue: string, count: number): Promise<void> {
-  const batch = Array.from({ length: 1_000 }, () => ({ body: BODY }));
-  for (let i = 0; i < count; i += batch.length) await client.queue(queue).publishBatch(batch);
-}
-
 function tell(what: string, rate: number, other: string, otherRate: number): void {
   const [one, two] = [rate, otherRate].map((value) => Math.round(value).toLocaleString("en"));
   const percent = Math.round(100 * rate / otherRate);
   console.log(`${what}: ${one} a second; ${other}: ${two}; that is ${percent}%`);
 }
 
-const { seconds, rounds } = parseArgs(Deno.args, { default: { seconds: 5, rounds: 3 } });
-const bare = new Deno.Command(Deno.execPath(), { args: ["eval", bareServer], stderr: "piped" })
-  .spawn();
-const { value } = await bare.stderr.pipeThrough(new TextDecoderStream()).getReader().read();
-const bareUrl = /http:\S+/.exec(value!)![0];
-{
-  await using cluster = await LocalCluster.start({ nodes: 1, ...allocateAddresses(1), program });
-  const [server] = cluster.servers as [string];
-  const url = `http://${server.replace(/\d+$/, "7401")}/v1/queues`;
-  await using client = await connect(server);
+if (import.meta.main) {
+  const { program } = await import("./program.ts");
+  const { seconds, rounds } = parseArgs(Deno.args, { default: { seconds: 5, rounds: 3 } });
   for (let i = 0; i < rounds; i++) {
-    const published = await load(`${url}/published/messages`, publishing, seconds);
-    tell("publishing", published, "a bare server", await load(bareUrl, publishing, seconds));
-    await fill(client, "consumed", 100_000 * seconds);
+    const node = await publishToNode(program, seconds);
+    const bare = await publishToBareHandler(seconds);
+    tell("publishing", node.requestsPerSecond, "a bare handler", bare.requestsPerSecond);
+    await using cluster = await startNode(program);
+    await using client = await connect(cluster.servers);
     const queue = client.queue("consumed");
-    const overHttp = await acksDuring(
-      queue,
-      () => load(`${url}/consumed/messages`, consuming, seconds),
-    );
+    await fill(queue, 100_000 * seconds);
+    const url = `${httpUrlOf(cluster.servers[0]!)}/v1/queues/consumed/messages`;
+    const overHttp = await acksDuring(queue, () => runWrk(url, consuming, seconds));
     const native = await acksDuring(queue, () => consume(queue, seconds));
     tell("receiving and acking in tens", overHttp, "the client", native);
-    await queue.purge();
   }
 }
-bare.kill();

@@ -9,13 +9,17 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
+import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { type Client, connect } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
-import { program } from "../process/program.ts";
+import { BODY, CONNECTIONS, fill, httpUrlOf, runWrk } from "../process/wrk.ts";
 import { until } from "../waiting.ts";
 
-const BODY = "x".repeat(256);
-const CONNECTIONS = 64;
+/** Unmeasured load, during which V8 optimizes the nodes' code. */
+const WARM_UP_SECONDS = 3;
+
+/** A backlog of this many messages per second of load does not run empty. */
+const RECEIVED_PER_SECOND_MAX = 20_000;
 
 /** The headers that SDKs send. moto identifies an SQS request by its credential. */
 const headersOf = (action: string) => ({
@@ -75,16 +79,39 @@ function setup(one) thread = one end
 function done() print("Deleted: " .. thread:get("deleted")) end`;
 }
 
-/** Sends requests for `seconds`. @returns The results from `wrk`. */
-async function load(url: string, script: string, seconds: number): Promise<string> {
-  const path = await Deno.makeTempFile({ suffix: ".lua" });
-  await Deno.writeTextFile(path, script);
-  const args = ["-t1", `-c${CONNECTIONS}`, `-d${seconds}s`, "-s", path, url];
-  const { stdout } = await new Deno.Command("wrk", { args }).output();
-  await Deno.remove(path);
-  const text = new TextDecoder().decode(stdout);
-  if (text.includes("Non-2xx")) throw new Error(text);
-  return text;
+/** The result of receiving and deleting. */
+export interface Drained {
+  readonly messagesPerSecond: number;
+  readonly cpuSecondsPerMessage: number;
+}
+
+async function drain(
+  server: string,
+  script: string,
+  seconds: number,
+  pids: readonly number[] = [],
+): Promise<Drained> {
+  const { output, cpuSeconds } = await runWrk(server, script, seconds, pids);
+  const deleted = Number(/Deleted: (\d+)/.exec(output)![1]);
+  return { messagesPerSecond: deleted / seconds, cpuSecondsPerMessage: cpuSeconds / deleted };
+}
+
+/** Receives and deletes a backlog one by one, on three new nodes. */
+export async function receiveOneByOne(program: SelfCommand, seconds: number): Promise<Drained> {
+  await using cluster = await startCluster(program);
+  const server = httpUrlOf(cluster.servers[0]!);
+  const { QueueUrl } = await ask(server, "CreateQueue", { QueueName: "speed" });
+  {
+    await using client = await connect(cluster.servers);
+    await fill(client.queue("speed"), RECEIVED_PER_SECOND_MAX * (WARM_UP_SECONDS + seconds));
+  }
+  const script = receiving(QueueUrl!, 1);
+  await drain(server, script, WARM_UP_SECONDS);
+  return await drain(server, script, seconds, cluster.nodes.map(({ pid }) => pid!));
+}
+
+function startCluster(program: SelfCommand): Promise<LocalCluster> {
+  return LocalCluster.start({ nodes: 3, ...allocateAddresses(3), program });
 }
 
 async function ask(url: string, action: string, input: object): Promise<Record<string, string>> {
@@ -103,14 +130,11 @@ async function measure(server: string, count: number, seconds: number): Promise<
   const QueueName = `speed-${crypto.randomUUID()}`;
   const { QueueUrl } = await ask(server, "CreateQueue", { QueueName });
   const url = QueueUrl!;
-  const sends = await load(server, sending(url, count), seconds);
-  const sent = Number(/Requests\/sec: +([\d.]+)/.exec(sends)![1]) * count;
+  const sent = (await runWrk(server, sending(url, count), seconds)).requestsPerSecond * count;
   // Receive for half the time, so that the queue does not run empty.
-  const shorter = Math.ceil(seconds / 2);
-  const receives = await load(server, receiving(url, count), shorter);
-  const received = Number(/Deleted: (\d+)/.exec(receives)![1]) / shorter;
+  const received = await drain(server, receiving(url, count), Math.ceil(seconds / 2));
   await ask(server, "DeleteQueue", { QueueUrl });
-  return [sent, received];
+  return [sent, received.messagesPerSecond];
 }
 
 /** The same measurement with the native client and the same number of in-flight messages. */
@@ -146,38 +170,41 @@ function overAfter(seconds: number): () => boolean {
   return () => performance.now() >= endMs;
 }
 
-const { seconds, rounds, moto } = parseArgs(Deno.args, {
-  string: ["moto"],
-  default: { seconds: 5, rounds: 3 },
-});
-const MOTO = "http://127.0.0.1:18490/";
-const other = moto === undefined
-  ? undefined
-  : new Deno.Command(moto, { args: ["-H", "127.0.0.1", "-p", "18490"], stderr: "null" }).spawn();
-try {
-  if (other !== undefined) {
-    await until("moto answers", async () => {
-      const response = await fetch(MOTO).catch(() => undefined);
-      await response?.body?.cancel();
-      return response !== undefined;
-    });
-  }
-  await using cluster = await LocalCluster.start({ nodes: 3, ...allocateAddresses(3), program });
-  const url = `http://${cluster.servers[0]!.replace(/\d+$/, "7401")}/`;
-  await using client = await connect(cluster.servers);
-  for (let round = 0; round < rounds; round++) {
-    for (const count of [10, 1]) {
-      const rates = {
-        "SQS API": await measure(url, count, seconds),
-        "client": await measureClient(client, count, seconds),
-        ...(other === undefined ? {} : { moto: await measure(MOTO, count, seconds) }),
-      };
-      for (const [name, [sent, received]] of Object.entries(rates)) {
-        const [a, b] = [sent, received].map((rate) => Math.round(rate).toLocaleString("en"));
-        console.log(`${count} at a time, ${name}: ${a} sent, ${b} received and deleted a second`);
+if (import.meta.main) {
+  const { program } = await import("../process/program.ts");
+  const { seconds, rounds, moto } = parseArgs(Deno.args, {
+    string: ["moto"],
+    default: { seconds: 5, rounds: 3 },
+  });
+  const MOTO = "http://127.0.0.1:18490/";
+  const other = moto === undefined
+    ? undefined
+    : new Deno.Command(moto, { args: ["-H", "127.0.0.1", "-p", "18490"], stderr: "null" }).spawn();
+  try {
+    if (other !== undefined) {
+      await until("moto answers", async () => {
+        const response = await fetch(MOTO).catch(() => undefined);
+        await response?.body?.cancel();
+        return response !== undefined;
+      });
+    }
+    await using cluster = await startCluster(program);
+    const url = httpUrlOf(cluster.servers[0]!);
+    await using client = await connect(cluster.servers);
+    for (let round = 0; round < rounds; round++) {
+      for (const count of [10, 1]) {
+        const rates = {
+          "SQS API": await measure(url, count, seconds),
+          "client": await measureClient(client, count, seconds),
+          ...(other === undefined ? {} : { moto: await measure(MOTO, count, seconds) }),
+        };
+        for (const [name, [sent, received]] of Object.entries(rates)) {
+          const [a, b] = [sent, received].map((rate) => Math.round(rate).toLocaleString("en"));
+          console.log(`${count} at a time, ${name}: ${a} sent, ${b} received and deleted a second`);
+        }
       }
     }
+  } finally {
+    other?.kill();
   }
-} finally {
-  other?.kill();
 }

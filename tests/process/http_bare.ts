@@ -1,0 +1,39 @@
+/**
+ * The reference of `http_speed.ts`: a node's HTTP server, with a handler that only reads the body
+ * and responds. Prints its URL.
+ *
+ * @module
+ */
+
+import { silentLogger } from "../../broker/common/logger.ts";
+import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
+import { Port } from "../../broker/listeners/port.ts";
+import { json } from "../../http/api/operation.ts";
+import { readBytes } from "../../http/common/body.ts";
+import { defaultTimeouts, httpLimits } from "../../http/common/limits.ts";
+import type { Transport } from "../../http/transport/exchange.ts";
+import { Http1Connection } from "../../http/transport/http1.ts";
+import { MemoryLimit } from "../../http/transport/memory.ts";
+import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
+import { Scheduler } from "../../runtime/scheduler.ts";
+
+const { clock, listen } = denoNodeRuntime();
+const transport: Transport = {
+  scheme: "http",
+  clock,
+  timeouts: defaultTimeouts,
+  memory: new MemoryLimit(new BufferPool(httpLimits.bufferBytesDefault), clock),
+  scheduler: new Scheduler(clock),
+  async serve(exchange) {
+    exchange.logIn(undefined);
+    const body = await readBytes(exchange, httpLimits.jsonBytesMax).catch(() => undefined);
+    await exchange.respond(json<unknown>({ byteLength: body?.length }, 201));
+  },
+  rejected() {},
+};
+const { address } = new Port(
+  listen({ hostname: "127.0.0.1", port: 0 }),
+  { name: "http", nodeId: 1, capacity: () => 1_000, clock, log: silentLogger },
+  (connection) => new Http1Connection(connection, transport).run(),
+);
+console.log(`http://127.0.0.1:${address.port}/`);
