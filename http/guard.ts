@@ -19,6 +19,7 @@
 
 import type { HttpRequest, RequestHeaders } from "./common/host.ts";
 import { rejectionResponse } from "./common/problem.ts";
+import type { HttpResponse } from "./common/response.ts";
 
 /** The node settings that the guard needs. */
 export interface GuardHost {
@@ -50,11 +51,22 @@ export class OriginGuard {
   }
 
   /** Calls `next` unless the request comes from a disallowed web page. */
-  async handle(request: HttpRequest, next: () => Promise<Response>): Promise<Response> {
+  handle<Result extends HttpResponse>(
+    request: HttpRequest,
+    next: () => Promise<Result>,
+  ): Promise<Result | Response> {
     const { headers } = request;
-    const origin = headers.get("origin");
-    const site = headers.get("sec-fetch-site");
-    if (origin === null && site === null && !isPlainHttpBrowser(headers)) return await next();
+    const isBrowser = headers.has("origin") || headers.has("sec-fetch-site") ||
+      isPlainHttpBrowser(headers);
+    return isBrowser ? this.#handleBrowser(request, next) : next();
+  }
+
+  async #handleBrowser<Result extends HttpResponse>(
+    request: HttpRequest,
+    next: () => Promise<Result>,
+  ): Promise<Result | Response> {
+    const origin = request.headers.get("origin");
+    const site = request.headers.get("sec-fetch-site");
     const rejection = this.#rejection(request, origin, site);
     if (rejection !== undefined) return rejection;
     const isAllowedOrigin = origin !== null && this.#origins.has(origin);

@@ -94,7 +94,7 @@ Deno.test("Guard's error explains how to allow an origin", async () => {
   const request = new Request("http://10.0.0.5:7401/", {
     headers: { origin: "https://a.example" },
   });
-  const response = await guard.handle(request, () => Promise.reject(new Error("asked")));
+  const response = await guard.handle<Response>(request, () => Promise.reject(new Error("asked")));
   const { detail } = await response.json();
   assertStringIncludes(detail, "start the node with --http-origin https://a.example");
 });

@@ -13,9 +13,12 @@ import {
 } from "./common/host.ts";
 import { describeProblem, notFound, problemResponse } from "./common/problem.ts";
 import type { OriginGuard } from "./guard.ts";
+import type { HttpResponse } from "./common/response.ts";
+
+type Loader = (host: HttpHost) => Promise<Handler<HttpResponse>>;
 
 /** Handlers by path pattern. The first match wins. */
-const HANDLERS: readonly [RegExp, (host: HttpHost) => Promise<Handler>][] = [
+const HANDLERS: readonly [RegExp, Loader][] = [
   [
     /^\/(v1\/(?!socket$)|openapi\.json$)/,
     async (host) => (await import("./api/mod.ts")).apiHandler(host),
@@ -32,7 +35,7 @@ const HANDLERS: readonly [RegExp, (host: HttpHost) => Promise<Handler>][] = [
   [/^\/v1\/socket$/, async (host) => (await import("./socket/mod.ts")).socketHandler(host)],
 ];
 
-const loadSqs = async (host: HttpHost) => (await import("./sqs/mod.ts")).sqsHandler(host);
+const loadSqs: Loader = async (host) => (await import("./sqs/mod.ts")).sqsHandler(host);
 
 /**
  * Whether a request is for the SQS API, which is served at `/`, at queue URLs, and for AWS SDKs at
@@ -51,23 +54,26 @@ function isSqsRequest({ method, url, headers }: HttpRequest, path: string): bool
 }
 
 /** Creates the port's top-level handler, which converts expected errors to error responses. */
-export function createHandler(host: HttpHost, guard: OriginGuard): Handler {
-  const loaded = new Map<RegExp, Promise<Handler>>();
-  let sqs: Promise<Handler> | undefined;
-  async function route(request: HttpRequest, from: Sender): Promise<Response> {
+export function createHandler(host: HttpHost, guard: OriginGuard): Handler<HttpResponse> {
+  const loaded = new Map<Loader, Handler<HttpResponse>>();
+  async function load(loader: Loader): Promise<Handler<HttpResponse>> {
+    const handler = await loader(host);
+    // Concurrent first requests must share one handler, which may have state.
+    if (!loaded.has(loader)) loaded.set(loader, handler);
+    return loaded.get(loader)!;
+  }
+  async function route(request: HttpRequest, from: Sender): Promise<HttpResponse> {
     const path = pathOf(request);
     try {
-      if (isSqsRequest(request, path)) return await (await (sqs ??= loadSqs(host)))(request, from);
-      for (const [paths, load] of HANDLERS) {
-        if (!paths.test(path)) continue;
-        let handler = loaded.get(paths);
-        if (handler === undefined) loaded.set(paths, handler = load(host));
-        return await (await handler)(request, from);
-      }
+      const loader = isSqsRequest(request, path)
+        ? loadSqs
+        : HANDLERS.find(([paths]) => paths.test(path))?.[1];
+      if (loader === undefined) return notFound(path);
+      const handler = loaded.get(loader) ?? await load(loader);
+      return await handler(request, from);
     } catch (error) {
       return problemResponse(describeProblem(error, request, host.log));
     }
-    return notFound(path);
   }
   return (request, from) => guard.handle(request, () => route(request, from));
 }

@@ -28,6 +28,7 @@ import {
 import { Http1Connection } from "./transport/http1.ts";
 import { hasHttp2, Http2Connection } from "./transport/http2.ts";
 import { MemoryLimit } from "./transport/memory.ts";
+import type { HttpResponse } from "./common/response.ts";
 
 /** Settings of the port. */
 export interface HttpOptions {
@@ -100,7 +101,7 @@ class Server implements HttpServer, Transport {
   readonly #options: HttpOptions;
   readonly #stats: HttpStats;
   readonly #clients: Clients;
-  readonly #handler: Handler;
+  readonly #handler: Handler<HttpResponse>;
   readonly #closing = new AbortController();
   readonly #closePort: () => Promise<void>;
   /** Open connections, each with a promise that resolves when it closes. */
@@ -173,7 +174,7 @@ class Server implements HttpServer, Transport {
     const { log, hasAccessLog } = this.#options;
     const startMs = hasAccessLog ? this.clock.monotonic() : 0;
     this.#stats.inFlight++;
-    let response: Response;
+    let response: HttpResponse;
     try {
       const { rejection } = exchange.connection;
       if (

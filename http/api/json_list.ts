@@ -23,7 +23,7 @@ export async function jsonList<Name extends string, T, Json extends object>(
   max: number,
   jsonOf: (item: T) => Json,
   hold?: (bytes: number) => void,
-): Promise<JsonResponse<Record<Name, readonly Json[]>>> {
+): Promise<Response & JsonResponse<Record<Name, readonly Json[]>>> {
   let unsent = `{${JSON.stringify(name)}:[`;
   let held = 0;
   let count = 0;

@@ -35,8 +35,8 @@ export function headersFrom(
   others: MessageHeaders | undefined,
 ): MessageHeaders | undefined {
   let headers: Record<string, string> | undefined;
-  for (const [name, value] of request) {
-    if (SHARED.test(name)) (headers ??= {})[name] = decodeHeader(value);
+  for (const name of request.keys()) {
+    if (SHARED.test(name)) (headers ??= {})[name] = decodeHeader(request.get(name)!);
   }
   return others === undefined ? headers : { ...headers, ...others };
 }

@@ -26,6 +26,7 @@ import { readLines } from "../common/body.ts";
 import { LineResults } from "../common/line_results.ts";
 import { streamedResponse } from "./operation.ts";
 import type { Warn } from "./warnings.ts";
+import type { HttpResponse } from "../common/response.ts";
 
 /** Selects the queue or topic to publish to. */
 export type Destination = (client: Client) => {
@@ -61,12 +62,12 @@ export function publishLines(
   destination: Destination,
   options: PublishMessageOptions,
   warn: Warn,
-): Promise<Response> {
+): Promise<HttpResponse> {
   return new MessageStream(request, host, destination, options, warn).start();
 }
 
 class MessageStream {
-  readonly #response = Promise.withResolvers<Response>();
+  readonly #response = Promise.withResolvers<HttpResponse>();
   #hasResponded = false;
   readonly #results = new LineResults();
   /** Lines whose results are not in `#results` yet, in order. */
@@ -95,7 +96,7 @@ class MessageStream {
     readonly warn: Warn,
   ) {}
 
-  start(): Promise<Response> {
+  start(): Promise<HttpResponse> {
     this.#run().catch(this.#response.reject);
     return this.#response.promise;
   }
@@ -300,7 +301,7 @@ class MessageStream {
     this.#response.resolve(this.#failure());
   }
 
-  #failure(): Response {
+  #failure(): HttpResponse {
     if (this.#requestError !== undefined) {
       const uncertainty = this.#maybeApplied ? { maybeApplied: true as const } : {};
       return problemResponse({ ...this.#requestError, ...uncertainty });

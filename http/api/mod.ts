@@ -24,6 +24,7 @@ import { topicOperations } from "./topics.ts";
 import { userOperations } from "./users.ts";
 import { watch } from "./watch.ts";
 import { jobOperations } from "./jobs.ts";
+import type { HttpResponse } from "../common/response.ts";
 
 /** The first matching operation handles a request, so the most frequent ones come first. */
 const OPERATIONS = [
@@ -58,14 +59,14 @@ const ROUTES = OPERATIONS.map((operation) => {
 });
 
 /** Creates the request handler. */
-export function apiHandler(host: HttpHost): Handler {
-  return async (request) => {
+export function apiHandler(host: HttpHost): Handler<HttpResponse> {
+  return (request) => {
     const path = pathOf(request);
     const method = request.method === "HEAD" ? "GET" : request.method;
     for (const { operation, pattern } of ROUTES) {
       const match = operation.method === method ? pattern.exec(path) : null;
       if (match === null) continue;
-      return await operation.run(request, host, match.slice(1));
+      return operation.run(request, host, match.slice(1));
     }
     if (path === "/openapi.json" && method === "GET") {
       return json(describeApi(OPERATIONS, host.node.version, publicUrlOf(request)));

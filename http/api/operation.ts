@@ -33,6 +33,7 @@ import { decodePathSegment } from "../../text/path_segment.ts";
 import { decodeText } from "../common/text_decoding.ts";
 import { describeBodyErrors, useQueryNames } from "../common/validation_messages.ts";
 import { type Warn, Warnings } from "./warnings.ts";
+import { type HttpResponse, TextResponse } from "../common/response.ts";
 
 /** A parsed request. */
 export interface Call<Path extends string, Query, Body> {
@@ -75,7 +76,7 @@ type ResultOf<A> = {
 }[keyof A];
 
 /** A response whose body is a `T` in JSON. */
-export type JsonResponse<T> = Response & { readonly result?: T };
+export type JsonResponse<T> = HttpResponse & { readonly result?: T };
 
 /** An entry in the table of operations. */
 export interface Operation {
@@ -96,7 +97,7 @@ export interface Operation {
   /** The request body, by content type. */
   readonly requestBody?: Content;
   readonly answers: ResponseSpecs;
-  run(request: HttpRequest, host: HttpHost, path: readonly string[]): Promise<Response>;
+  run(request: HttpRequest, host: HttpHost, path: readonly string[]): Promise<HttpResponse>;
 }
 
 /** An operation with its route and result types, which the dashboard's requests use. */
@@ -205,7 +206,7 @@ export function operation<
         text,
         warn,
       );
-      let response: Response;
+      let response: HttpResponse;
       try {
         response = await answer(call as Call<Path, ValuesOf<Q>, B>);
       } catch (error) {
@@ -301,11 +302,9 @@ function parseBody(text: string, shape: Shape): unknown {
   throw new RequestError(`Invalid request body: ${reasons.slice(0, 3).join("; ")}`);
 }
 
-const JSON_TYPE = { "content-type": "application/json" };
-
 /** Responds with JSON. The compiler checks the value against the response that the operation declares. */
 export function json<T>(value: NoInfer<T>, status = 200): JsonResponse<T> {
-  return new Response(`${JSON.stringify(value)}\n`, { status, headers: JSON_TYPE });
+  return new TextResponse(`${JSON.stringify(value)}\n`, "application/json", status);
 }
 
 /** Responds with a stream whose next chunk is produced only when the previous one has been taken. */

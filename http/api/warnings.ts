@@ -19,6 +19,7 @@ import { ROUTING_KEY_HEADER, topicNameOf } from "../../queue/format/topic.ts";
 import { coreOf, ignoredTags } from "../../client/internal.ts";
 import type { GivenSettings } from "../../queue/format/settings.ts";
 import type { Tags } from "../../queue/format/tags.ts";
+import type { HttpResponse } from "../common/response.ts";
 
 /** Stable codes, listed in docs/HTTP.md. */
 export type WarningCode =
@@ -70,7 +71,7 @@ export class Warnings {
     this.#log.warn("An HTTP request was accepted with a warning", { request, code, detail });
   };
 
-  addTo({ headers }: Response): void {
+  addTo({ headers }: HttpResponse): void {
     for (const [code, detail] of this.#details ?? []) {
       // For printable ASCII, JSON and RFC 8941 have the same string syntax.
       headers.append("flowmq-warning", `${code};detail=${JSON.stringify(detail)}`);

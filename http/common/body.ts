@@ -20,6 +20,17 @@ const NO_BYTES = new Uint8Array();
 export async function readBytes(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
   const announced = Number(request.headers.get("content-length") ?? Infinity);
   if (announced > bytesMax && announced !== Infinity) throw tooLarge(bytesMax);
+  const whole = announced < LARGE_BYTES ? request.takeBody?.() : undefined;
+  if (whole === undefined) return await readChunks(request, announced, bytesMax);
+  request.hold?.(whole.length);
+  return whole;
+}
+
+async function readChunks(
+  request: HttpRequest,
+  announced: number,
+  bytesMax: number,
+): Promise<Uint8Array> {
   request.limitRead?.("body");
   const body = new Collector(request, Math.min(announced, bytesMax));
   for await (const chunk of request.body ?? []) {
@@ -44,7 +55,7 @@ export async function* readLines(
   const partial = new Collector(request, bytesMax);
   for await (const chunk of request.body ?? []) {
     let start = 0;
-    for (let end = chunk.indexOf(10); end !== -1; end = chunk.indexOf(10, start)) {
+    for (let end = lineEnd(chunk, 0); end !== -1; end = lineEnd(chunk, start)) {
       const part = chunk.subarray(start, end);
       start = end + 1;
       if (partial.bytes.length === 0) yield part;
@@ -59,6 +70,11 @@ export async function* readLines(
     partial.add(chunk.subarray(start));
   }
   if (partial.bytes.length > 0) yield partial.take();
+}
+
+/** A chunk may be a `Buffer`, whose own `indexOf()` is a slow loop in JavaScript. */
+function lineEnd(chunk: Uint8Array, from: number): number {
+  return Uint8Array.prototype.indexOf.call(chunk, 10, from);
 }
 
 /** Joins chunks in linear time, and counts the memory that it allocates. */

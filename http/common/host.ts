@@ -9,6 +9,7 @@ import type { Client } from "../../client/mod.ts";
 import { type Feature, hasFeature } from "../../queue/format/feature_level.ts";
 import type { AcceptedStream, Clock } from "../../runtime/runtime.ts";
 import type { HttpStats } from "./stats.ts";
+import type { HttpResponse } from "./response.ts";
 
 /** The node that the port belongs to. */
 export interface HttpHost {
@@ -58,8 +59,8 @@ export function hasClusterFeature(host: HttpHost, feature: Feature): boolean {
   return hasFeature(level, feature);
 }
 
-/** The headers of a request. */
-export interface RequestHeaders extends Iterable<[string, string]> {
+/** The headers of a request, by their names in lower case. */
+export interface RequestHeaders {
   get(name: string): string | null;
   has(name: string): boolean;
   keys(): Iterable<string>;
@@ -104,7 +105,9 @@ export interface HttpRequest {
    * Set by a handler whose protocol has its own error format (SQS). Formats the error that replaces
    * a response that does not fit into memory.
    */
-  errorResponse?: ((error: Error) => Response) | undefined;
+  errorResponse?: ((error: Error) => HttpResponse) | undefined;
+  /** Takes the whole body, if all of it has arrived and none has been read. */
+  takeBody?(): Uint8Array | undefined;
   limitRead?(limits: ReadLimits): void;
   /** For loops that wait for no I/O: returns a promise to await when they have to yield to the event loop. */
   step?(): Promise<void> | undefined;
@@ -137,7 +140,10 @@ export interface Sender {
 }
 
 /** A request handler. */
-export type Handler = (request: HttpRequest, from: Sender) => Response | Promise<Response>;
+export type Handler<Result extends HttpResponse = Response> = (
+  request: HttpRequest,
+  from: Sender,
+) => Result | Promise<Result>;
 
 /** The path of a request, as it was sent. */
 export function pathOf({ url }: HttpRequest): string {

@@ -106,7 +106,12 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
 /** The `Retry-After` value for 429 and 503, in seconds. */
 export const RETRY_AFTER_S = 1;
 
-/** An invalid request. The error message is returned to the caller. */
+/**
+ * An invalid request. The error message is returned to the caller.
+ *
+ * It has no stack trace: none is ever logged, and a client could make the node capture thousands
+ * per second.
+ */
 export class RequestError extends Error {
   override readonly name = "RequestError";
 
@@ -115,7 +120,10 @@ export class RequestError extends Error {
     readonly errorName: ErrorName = "invalidArgument",
     readonly status = 400,
   ) {
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(message);
+    Error.stackTraceLimit = stackTraceLimit;
   }
 }
 

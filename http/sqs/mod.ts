@@ -18,12 +18,13 @@ import { jsonActionOf, jsonError, jsonResponse, readJsonInput } from "./protocol
 import { isAdministrative, OPERATIONS } from "./operations.ts";
 import { readForm, readQueryInput, xmlError, xmlResponse } from "./protocol/query_protocol.ts";
 import { type ActionName, ACTIONS, shapeOf } from "./protocol/shapes.ts";
+import type { TextResponse } from "../common/response.ts";
 
 /** Escaping can expand a character sixfold in JSON and ninefold in a form. */
 const ESCAPED_MAX = 9;
 
 /** Creates the request handler. */
-export function sqsHandler(host: HttpHost): Handler {
+export function sqsHandler(host: HttpHost): Handler<TextResponse> {
   return (request, from) => handleRequest(request, host, from);
 }
 
@@ -31,8 +32,8 @@ async function handleRequest(
   request: HttpRequest,
   host: HttpHost,
   from: Sender,
-): Promise<Response> {
-  const errorResponse = request.errorResponse = (error: unknown): Response =>
+): Promise<TextResponse> {
+  const errorResponse = request.errorResponse = (error: unknown): TextResponse =>
     sqsErrorResponse(sqsErrorOf(error, request, host.log), request);
   try {
     const jsonAction = jsonActionOf(request);
@@ -60,7 +61,7 @@ async function handleRequest(
   }
 }
 
-function sqsErrorResponse(error: SqsError, request: HttpRequest): Response {
+function sqsErrorResponse(error: SqsError, request: HttpRequest): TextResponse {
   const write = jsonActionOf(request) === undefined ? xmlError : jsonError;
   const response = write(error, crypto.randomUUID());
   if (error.status === 503) response.headers.set("retry-after", `${RETRY_AFTER_S}`);

@@ -20,8 +20,8 @@ Deno.test("an overloaded node returns errors in the SQS format", async () => {
   };
   const xml = await ask({});
   assertEquals(xml.status, 503);
-  assertStringIncludes(await xml.text(), "<Type>Receiver</Type><Code>ServiceUnavailable</Code>");
+  assertStringIncludes(xml.text, "<Type>Receiver</Type><Code>ServiceUnavailable</Code>");
   const json = await ask({ "x-amz-target": "AmazonSQS.SendMessage" });
   assertEquals(json.status, 503);
-  assertEquals(json.headers.get("x-amzn-query-error"), "ServiceUnavailable;Receiver");
+  assertEquals(new Map(json.headers).get("x-amzn-query-error"), "ServiceUnavailable;Receiver");
 });

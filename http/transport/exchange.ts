@@ -13,6 +13,8 @@ import type { Timeouts } from "../common/limits.ts";
 import { problemResponse, requestProblem } from "../common/problem.ts";
 import type { Claim, MemoryAccount, MemoryLimit } from "./memory.ts";
 import type { Scheduler } from "../../runtime/scheduler.ts";
+import { type HttpResponse, TextResponse } from "../common/response.ts";
+import { isAscii } from "./head.ts";
 
 /** State shared by all connections of a port. */
 export interface Transport {
@@ -39,6 +41,9 @@ export interface HttpConnection {
   destroy(): void;
 }
 
+/** Bytes of a response body. A string has only ASCII, and is encoded together with the head. */
+export type Payload = Uint8Array | string;
+
 /**
  * The HTTP/1.1 or HTTP/2 I/O of one request. Reads and writes reject once the client has
  * disconnected.
@@ -46,13 +51,15 @@ export interface HttpConnection {
 export interface Channel {
   /** The next part of the request body; `null` at its end. */
   read(): Promise<Uint8Array | null>;
+  /** See `HttpRequest.takeBody()`. */
+  takeBody?(): Uint8Array | undefined;
   /**
    * Begins the response, which is sent with the first `write()`.
    *
    * @param length The length of the response body; `undefined` for a stream.
    */
-  start(response: Response, length: number | undefined): void;
-  write(bytes: Uint8Array, isLast: boolean): Promise<void>;
+  start(response: HttpResponse, length: number | undefined): void;
+  write(bytes: Payload, isLast: boolean): Promise<void>;
   /** Aborts the response, so that the client cannot mistake it for a complete one. */
   destroy(): void;
 }
@@ -61,7 +68,7 @@ export interface Channel {
 export interface RequestHead {
   readonly method: string;
   readonly url: string;
-  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  readonly headers: ReadonlyMap<string, string>;
   readonly hasBody: boolean;
   /** The memory to charge for the head, in bytes. */
   readonly bytes: number;
@@ -103,7 +110,7 @@ export class Exchange implements HttpRequest, Sender {
   failure: Error | undefined;
   upgrade: Upgrade | undefined;
   onRejected: (() => void) | undefined;
-  errorResponse: ((error: Error) => Response) | undefined;
+  errorResponse: ((error: Error) => HttpResponse) | undefined;
   readonly #transport: Transport;
   readonly #channel: Channel;
   readonly #hasBody: boolean;
@@ -149,6 +156,10 @@ export class Exchange implements HttpRequest, Sender {
   get body(): AsyncIterable<Uint8Array> | null {
     if (!this.#hasBody) return null;
     return { [Symbol.asyncIterator]: () => ({ next: () => this.#read() }) };
+  }
+
+  takeBody(): Uint8Array | undefined {
+    return this.#readError === undefined ? this.#channel.takeBody?.() : undefined;
   }
 
   step(): Promise<void> | undefined {
@@ -240,10 +251,12 @@ export class Exchange implements HttpRequest, Sender {
   }
 
   /** Sends the response, and releases all that the request holds. Never rejects. */
-  async respond(response: Response): Promise<void> {
+  async respond(response: HttpResponse): Promise<void> {
     try {
-      if (response.headers.get("transfer-encoding") === "chunked") await this.#stream(response);
-      else await this.#send(response);
+      if (response instanceof TextResponse) await this.#send(response, payloadOf(response));
+      else if (response.status === 101) await this.#send(response, NO_BYTES);
+      else if (isStreamed(response)) await this.#stream(response);
+      else await this.#send(response, await response.bytes());
     } catch (error) {
       this.status ??= response.status;
       this.fail(error instanceof LimitError ? error : DISCONNECTED);
@@ -258,8 +271,7 @@ export class Exchange implements HttpRequest, Sender {
     if (this.#onEnd !== undefined) { for (const callback of this.#onEnd) callback(); }
   }
 
-  async #send(response: Response): Promise<void> {
-    const bytes = response.status === 101 ? NO_BYTES : await response.bytes();
+  #send(response: HttpResponse, bytes: Payload): Promise<void> {
     try {
       // The handler has returned, so replace the charge for the request body with that for the
       // response.
@@ -267,14 +279,17 @@ export class Exchange implements HttpRequest, Sender {
     } catch (error) {
       // Replacing the response with an error hides no confirmed write, because only reads and
       // receives have large responses.
-      this.#notifyRejected();
-      const limit = error as LimitError;
-      return await this.#send(
-        this.errorResponse?.(limit) ?? problemResponse(requestProblem(limit)),
-      );
+      return this.#sendRejection(error as LimitError);
     }
     this.#start(response, bytes.length);
-    await this.#write(this.method === "HEAD" ? NO_BYTES : bytes, true);
+    return this.#write(this.method === "HEAD" ? NO_BYTES : bytes, true);
+  }
+
+  async #sendRejection(limit: LimitError): Promise<void> {
+    this.#notifyRejected();
+    const response = this.errorResponse?.(limit) ?? problemResponse(requestProblem(limit));
+    const bytes = response instanceof TextResponse ? payloadOf(response) : await response.bytes();
+    await this.#send(response, bytes);
   }
 
   async #stream(response: Response): Promise<void> {
@@ -304,17 +319,19 @@ export class Exchange implements HttpRequest, Sender {
     this.onRejected = undefined;
   }
 
-  #start(response: Response, length: number | undefined): void {
+  #start(response: HttpResponse, length: number | undefined): void {
     this.status = response.status;
     this.account.isResponding = true;
     this.#channel.start(response, length);
   }
 
-  async #write(bytes: Uint8Array, isLast: boolean): Promise<void> {
+  async #write(bytes: Payload, isLast: boolean): Promise<void> {
     this.#isWriting = true;
     for (let at = 0;; at += PIECE_BYTES) {
       const isEnd = at + PIECE_BYTES >= bytes.length;
-      const piece = at === 0 && isEnd ? bytes : bytes.subarray(at, at + PIECE_BYTES);
+      const piece = typeof bytes === "string"
+        ? bytes.slice(at, at + PIECE_BYTES)
+        : bytes.subarray(at, at + PIECE_BYTES);
       this.#noteProgress();
       await this.#channel.write(piece, isLast && isEnd);
       this.sentBytes += piece.length;
@@ -358,6 +375,28 @@ export class Exchange implements HttpRequest, Sender {
   }
 }
 
+const encoder = new TextEncoder();
+
+function isStreamed({ headers }: Response): boolean {
+  return headers.get("transfer-encoding") === "chunked";
+}
+
+function payloadOf({ text }: TextResponse): Payload {
+  return isAscii(text) ? text : encoder.encode(text);
+}
+
+/** Converts headers from the form in which `node:http2` and the parser library report them. */
+export function headerMap(
+  headers: Readonly<Record<string, string | string[] | undefined>>,
+): Map<string, string> {
+  const map = new Map<string, string>();
+  for (const [name, value] of Object.entries(headers)) {
+    if (value === undefined || name.startsWith(":")) continue;
+    map.set(name, Array.isArray(value) ? value.join(", ") : value);
+  }
+  return map;
+}
+
 /**
  * A view of the parsed headers. Copying them into a standard `Headers` object would take longer
  * than parsing them.
@@ -370,19 +409,14 @@ class ParsedHeaders implements RequestHeaders {
   }
 
   get(name: string): string | null {
-    const value = this.#values[name] ?? this.#values[name.toLowerCase()] ?? null;
-    return Array.isArray(value) ? value.join(", ") : value;
+    return this.#values.get(name) ?? null;
   }
 
   has(name: string): boolean {
-    return this.get(name) !== null;
+    return this.#values.has(name);
   }
 
   keys(): Iterable<string> {
-    return Object.keys(this.#values).sort();
-  }
-
-  *[Symbol.iterator](): IterableIterator<[string, string]> {
-    for (const name of this.keys()) yield [name, this.get(name)!];
+    return [...this.#values.keys()].sort();
   }
 }

@@ -66,6 +66,17 @@ export function repairHead(bytes: Buffer): Buffer {
   return Buffer.from([line, ...host, ...headers].join("\r\n"), "latin1");
 }
 
+export function isAscii(text: string): boolean {
+  return !/[\x80-\uffff]/.test(text);
+}
+
+const encoder = new TextEncoder();
+
+/** Encodes one byte for each character. `Buffer` does that in JavaScript, and is slower. */
+export function encodeLatin1(text: string): Uint8Array {
+  return isAscii(text) ? encoder.encode(text) : Buffer.from(text, "latin1");
+}
+
 const date = { second: 0, text: "" };
 
 /** The first line of a response, and its `Date`. */

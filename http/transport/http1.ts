@@ -2,7 +2,8 @@
  * An HTTP/1.1 connection: reads requests one at a time, only as fast as their handlers take them, and writes responses.
  *
  * `Deno.serve()` accepts any number of connections and buffers without limits, and `node:http` is built on it in older
- * versions of Deno. So the port reads its own sockets, and a library parses the requests and checks their framing.
+ * versions of Deno. So the port reads its own sockets, and a library parses chunked bodies and every head that
+ * `common_head.ts` does not accept.
  *
  * @module
  */
@@ -20,11 +21,15 @@ import {
   type Channel,
   DISCONNECTED,
   Exchange,
+  headerMap,
   type HttpConnection,
+  type Payload,
   type Transport,
 } from "./exchange.ts";
-import { repairHead, requestUrl, statusLine } from "./head.ts";
+import { encodeLatin1, repairHead, requestUrl, statusLine } from "./head.ts";
 import type { MemoryAccount } from "./memory.ts";
+import type { HttpResponse } from "../common/response.ts";
+import { parseCommonHead, type ParsedHead } from "./common_head.ts";
 
 /** A parser event. Only a request head has `method`, and only a body chunk has `data`. */
 interface ParserEvent {
@@ -47,6 +52,9 @@ const DRAIN_MS = 50;
 /** The first byte of a TLS client. */
 const TLS_HANDSHAKE = 0x16;
 
+const LF = 10;
+const CR = 13;
+
 const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\n";
 const NO_BYTES = Buffer.alloc(0);
 
@@ -60,10 +68,8 @@ export class Http1Connection implements HttpConnection, Channel {
    * upgrade.
    */
   readonly #account: MemoryAccount;
-  #parser = newParser();
-  #events: Iterator<ParserEvent> | undefined;
   #buffer = new Uint8Array(READ_BYTES.small);
-  /** Bytes that were read but not yet given to the parser. */
+  /** Bytes that were read but not yet parsed. */
   #input: Buffer = NO_BYTES;
   #reading: Promise<void> | undefined;
   #failWrite: ((error: Error) => void) | undefined;
@@ -80,6 +86,11 @@ export class Http1Connection implements HttpConnection, Channel {
   #isHttp10 = false;
   #keepsAlive = true;
   #hasUnreadBody = false;
+  /** The unread bytes of a body with a `Content-Length`. */
+  #bodyBytesLeft = 0;
+  /** Set while a chunked body is read. */
+  #parser: HttpParser | undefined;
+  #events: Iterator<ParserEvent> | undefined;
   #awaitsContinue = false;
   #lastBodyRead: Promise<unknown> | undefined;
   #isChunked = false;
@@ -164,15 +175,24 @@ export class Http1Connection implements HttpConnection, Channel {
       await this.#writeAll(Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
     }
     while (this.#hasUnreadBody) {
-      const event = this.#nextEvent();
-      if (event === undefined) await this.#waitForInput();
-      else if (event.data !== undefined) return event.data;
+      const part = this.#parser === undefined ? this.#nextBytes() : this.#nextChunk(this.#parser);
+      if (part === undefined) await this.#waitForInput();
+      else if (part !== null) return part;
       else this.#endRequest();
     }
     return null;
   }
 
-  start({ status, headers }: Response, length: number | undefined): void {
+  takeBody(): Uint8Array | undefined {
+    const isUnread = this.#lastBodyRead === undefined && !this.#awaitsContinue;
+    const left = this.#bodyBytesLeft;
+    if (!isUnread || left === 0 || this.#input.length < left) return undefined;
+    const body = this.#nextBytes()!;
+    this.#endRequest();
+    return body;
+  }
+
+  start({ status, headers }: HttpResponse, length: number | undefined): void {
     let head = statusLine(status, this.#transport.clock.now());
     // A streamed response can start before the request body is read. Without `100 Continue`, the
     // client would never send the body.
@@ -199,16 +219,17 @@ export class Http1Connection implements HttpConnection, Channel {
     this.#unsentHead = `${head}\r\n`;
   }
 
-  write(bytes: Uint8Array, isLast: boolean): Promise<void> {
+  write(bytes: Payload, isLast: boolean): Promise<void> {
     return this.#writeAll(this.#framed(bytes, isLast));
   }
 
   /** Joins the unsent head and a part of the body, so that they take one system call. */
-  #framed(bytes: Uint8Array, isLast: boolean): Uint8Array {
+  #framed(bytes: Payload, isLast: boolean): Uint8Array {
     const isChunk = this.#isChunked && bytes.length > 0;
     const before = this.#unsentHead + (isChunk ? `${bytes.length.toString(16)}\r\n` : "");
     const after = (isChunk ? "\r\n" : "") + (this.#isChunked && isLast ? "0\r\n\r\n" : "");
     this.#unsentHead = "";
+    if (typeof bytes === "string") return encodeLatin1(before + bytes + after);
     if (before === "" && after === "") return bytes;
     const all = Buffer.allocUnsafe(before.length + bytes.length + after.length);
     for (let i = 0; i < before.length; i++) all[i] = before.charCodeAt(i);
@@ -244,17 +265,15 @@ export class Http1Connection implements HttpConnection, Channel {
       const input = this.#input;
       this.#account.hold(input.length - heldBytes);
       heldBytes = input.length;
-      for (; at < input.length && at < headBytesMax; at++) {
-        if (
-          input[at] !== 10 ||
-          input[at - 1] !== 10 && !(input[at - 1] === 13 && input[at - 2] === 10)
-        ) continue;
+      const searched = Math.min(input.length, headBytesMax);
+      const end = headEnd(input, at, searched);
+      if (end !== -1) {
         this.#account.hold(-heldBytes);
         this.#hasPartialHead = false;
         this.#connection.waitingSinceMs = this.#account.waitingSinceMs = undefined;
-        this.#input = input.subarray(at + 1);
-        return input.subarray(0, at + 1);
+        return this.#take(end);
       }
+      at = Math.max(at, searched);
       if (input[0] === TLS_HANDSHAKE) {
         throw malformed("the client uses TLS, but this port expects http://");
       }
@@ -273,19 +292,21 @@ export class Http1Connection implements HttpConnection, Channel {
   }
 
   #begin(bytes: Buffer): Exchange {
-    const { method, url: target, version, headers } = this.#parseHead(bytes);
-    const url = requestUrl(this.#transport.scheme, headers["host"], target, this.#stream);
-    const options = headers["connection"]?.toLowerCase() ?? "";
-    const coding = headers["transfer-encoding"];
+    const { method, target, version, headers } = parseCommonHead(bytes) ?? this.#parseHead(bytes);
+    const url = requestUrl(this.#transport.scheme, headers.get("host"), target, this.#stream);
+    const options = headers.get("connection")?.toLowerCase() ?? "";
+    const coding = headers.get("transfer-encoding");
     if (coding !== undefined && coding.toLowerCase() !== "chunked") {
       throw malformed(`Transfer-Encoding is "${coding}", and only "chunked" is supported`);
     }
-    const hasBody = coding !== undefined || Number(headers["content-length"]) > 0;
+    if (coding === undefined) this.#parser = this.#events = undefined;
+    this.#bodyBytesLeft = Number(headers.get("content-length") ?? 0);
+    const hasBody = coding !== undefined || this.#bodyBytesLeft > 0;
     this.#isHttp10 = version === "HTTP/1.0";
     this.#keepsAlive = !this.#isDraining &&
       (this.#isHttp10 ? options.includes("keep-alive") : !options.includes("close"));
     this.#awaitsContinue = hasBody && !this.#isHttp10 &&
-      headers["expect"]?.toLowerCase() === "100-continue";
+      headers.get("expect")?.toLowerCase() === "100-continue";
     this.#hasUnreadBody = true;
     this.#lastBodyRead = undefined;
     if (hasBody) this.#watchForEnd();
@@ -294,20 +315,21 @@ export class Http1Connection implements HttpConnection, Channel {
     return new Exchange(head, this, this.#connection, this.#transport);
   }
 
-  #parseHead(bytes: Buffer, isRepaired = false): ParserEvent & { readonly method: string } {
+  #parseHead(bytes: Buffer, isRepaired = false): ParsedHead {
     let event: ParserEvent | undefined;
     try {
+      this.#parser = newParser();
       this.#events = this.#parser.push(bytes) as Iterator<ParserEvent>;
       event = this.#events.next().value;
     } catch (error) {
       if (isRepaired) throw malformed(messageOf(error));
-      this.#parser = newParser();
       return this.#parseHead(repairHead(bytes), true);
     }
     if (event?.method === undefined || event.method === "CONNECT") {
       throw malformed("the request line is missing or unsupported");
     }
-    return event as ParserEvent & { readonly method: string };
+    const { method, url, version, headers } = event;
+    return { method, target: url, version, headers: headerMap(headers) };
   }
 
   async #serve(exchange: Exchange): Promise<void> {
@@ -341,14 +363,31 @@ export class Http1Connection implements HttpConnection, Channel {
     this.#deadlineMs = clock.monotonic() + timeouts.idleMs;
   }
 
-  #nextEvent(): ParserEvent | undefined {
+  /** Removes bytes from the start of the input. */
+  #take(count: number): Buffer {
+    const input = this.#input;
+    const isAll = count === input.length;
+    this.#input = isAll ? NO_BYTES : input.subarray(count);
+    return isAll ? input : input.subarray(0, count);
+  }
+
+  /** The next part of a body with a length: `null` at its end, `undefined` if none has arrived. */
+  #nextBytes(): Uint8Array | null | undefined {
+    if (this.#bodyBytesLeft === 0) return null;
+    const count = Math.min(this.#bodyBytesLeft, this.#input.length);
+    this.#bodyBytesLeft -= count;
+    return count === 0 ? undefined : this.#take(count);
+  }
+
+  /** Like `#nextBytes()`, for a chunked body. */
+  #nextChunk(parser: HttpParser): Uint8Array | null | undefined {
     try {
       for (;;) {
         const next = this.#events?.next();
-        if (next?.done === false) return next.value;
+        if (next?.done === false) return next.value.data ?? null;
         this.#events = undefined;
         if (this.#input.length === 0) return undefined;
-        this.#events = this.#parser.push(this.#input) as Iterator<ParserEvent>;
+        this.#events = parser.push(this.#input) as Iterator<ParserEvent>;
         this.#input = NO_BYTES;
       }
     } catch (error) {
@@ -361,9 +400,9 @@ export class Http1Connection implements HttpConnection, Channel {
    * `#input`.
    */
   #endRequest(): void {
-    const rest: Buffer = this.#parser.drain();
+    const rest: Buffer = this.#parser?.drain() ?? NO_BYTES;
     if (rest.length > 0) this.#input = Buffer.concat([rest, this.#input]);
-    this.#events = undefined;
+    this.#parser = this.#events = undefined;
     this.#hasUnreadBody = false;
     this.#watchForEnd();
   }
@@ -454,8 +493,7 @@ export class Http1Connection implements HttpConnection, Channel {
     const { clock, timeouts } = this.#transport;
     this.#deadlineMs = clock.monotonic() + timeouts.headMs;
     this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
-    this.#parser = newParser();
-    this.#events = undefined;
+    this.#parser = this.#events = undefined;
     try {
       // Not awaited: over TLS it waits for the client.
       this.#stream.closeWrite?.().catch(() => {});
@@ -483,6 +521,15 @@ export class Http1Connection implements HttpConnection, Channel {
       },
     };
   }
+}
+
+/** The position after the first empty line that ends in this range, or -1. */
+function headEnd(input: Uint8Array, from: number, to: number): number {
+  for (let at = from; at < to; at++) {
+    if (input[at] !== LF) continue;
+    if (input[at - 1] === LF || input[at - 1] === CR && input[at - 2] === LF) return at + 1;
+  }
+  return -1;
 }
 
 function newParser(): HttpParser {

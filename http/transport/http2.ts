@@ -15,6 +15,7 @@ import {
   type Channel,
   DISCONNECTED,
   Exchange,
+  headerMap,
   type HttpConnection,
   type Transport,
 } from "./exchange.ts";
@@ -135,8 +136,6 @@ export class Http2Connection implements HttpConnection {
     const { scheme, clock, timeouts } = this.#transport;
     stream.on("error", () => {});
     const { ":method": method = "", ":path": path = "", ":authority": host = all.host } = all;
-    const headers = Object.create(null);
-    for (const name in all) if (!name.startsWith(":")) headers[name] = all[name];
     let url: string;
     try {
       url = requestUrl(scheme, host, path, this.#stream);
@@ -148,7 +147,7 @@ export class Http2Connection implements HttpConnection {
     // The connection limit does not bound the number of streams, so each is charged enough to count
     // against the memory limit.
     const bytes = JSON.stringify(all).length + (hasBody ? WINDOW_BYTES : READ_BYTES);
-    const head = { method, url, headers, hasBody, bytes };
+    const head = { method, url, headers: headerMap(all), hasBody, bytes };
     const exchange = new Exchange(head, channelOf(stream), this.#connection, this.#transport);
     stream.on("close", () => exchange.fail(DISCONNECTED));
     const served = this.#transport.serve(exchange);

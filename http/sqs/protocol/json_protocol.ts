@@ -8,6 +8,7 @@ import { isJsonObject } from "../../../runtime/realms.ts";
 import type { HttpRequest } from "../../common/host.ts";
 import { badValue, SqsError } from "./errors.ts";
 import { type ActionName, type Members, type Shape, shapeOf } from "./shapes.ts";
+import { TextResponse } from "../../common/response.ts";
 
 const TYPE = "application/x-amz-json-1.0";
 
@@ -80,22 +81,18 @@ function wrongType(place: string, wanted: string): SqsError {
   );
 }
 
-/** Builds a success response. */
-export function jsonResponse(output: object, requestId: string): Response {
-  return new Response(JSON.stringify(output), {
-    headers: { "content-type": TYPE, "x-amzn-requestid": requestId },
-  });
+/** Builds a response. */
+export function jsonResponse(output: object, requestId: string, status = 200): TextResponse {
+  const response = new TextResponse(JSON.stringify(output), TYPE, status);
+  response.headers.set("x-amzn-requestid", requestId);
+  return response;
 }
 
 /** Builds an error response. */
-export function jsonError(error: SqsError, requestId: string): Response {
+export function jsonError(error: SqsError, requestId: string): TextResponse {
   const { code, message, status, jsonType, isSenderFault: isOfSender } = error;
-  return new Response(JSON.stringify({ __type: `com.amazonaws.sqs#${jsonType}`, message }), {
-    status,
-    headers: {
-      "content-type": TYPE,
-      "x-amzn-requestid": requestId,
-      "x-amzn-query-error": `${code};${isOfSender ? "Sender" : "Receiver"}`,
-    },
-  });
+  const body = { __type: `com.amazonaws.sqs#${jsonType}`, message };
+  const response = jsonResponse(body, requestId, status);
+  response.headers.set("x-amzn-query-error", `${code};${isOfSender ? "Sender" : "Receiver"}`);
+  return response;
 }

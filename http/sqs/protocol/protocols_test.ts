@@ -90,10 +90,10 @@ Deno.test("a large form is parsed in linear time", () => {
   assert(readMs < 3 * parseMs, `${readMs} ms to read, ${parseMs} ms to parse`);
 });
 
-Deno.test("user input is escaped in XML", async () => {
+Deno.test("user input is escaped in XML", () => {
   const answer = xmlResponse("ListQueueTags", { Tags: { "<a>": 'x&"\r\n' } }, "1");
   assertEquals(
-    await answer.text(),
+    answer.text,
     '<?xml version="1.0"?><ListQueueTagsResponse xmlns="http://queue.amazonaws.com/doc/2012-11-05/">' +
       "<ListQueueTagsResult><Tag><Key>&lt;a&gt;</Key><Value>x&amp;&quot;&#13;\n</Value></Tag></ListQueueTagsResult>" +
       "<ResponseMetadata><RequestId>1</RequestId></ResponseMetadata></ListQueueTagsResponse>",

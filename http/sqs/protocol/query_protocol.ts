@@ -6,6 +6,7 @@
 
 import { badValue, SqsError } from "./errors.ts";
 import { type ActionName, type Members, serviceOf, type Shape, shapeOf } from "./shapes.ts";
+import { TextResponse } from "../../common/response.ts";
 
 const NAMESPACES = {
   sqs: "http://queue.amazonaws.com/doc/2012-11-05/",
@@ -128,7 +129,7 @@ function readText(
 }
 
 /** Builds a success response. */
-export function xmlResponse(action: ActionName, output: object, requestId: string): Response {
+export function xmlResponse(action: ActionName, output: object, requestId: string): TextResponse {
   const { output: members } = shapeOf(action);
   const result = members === undefined
     ? ""
@@ -143,7 +144,7 @@ export function xmlResponse(action: ActionName, output: object, requestId: strin
 }
 
 /** Builds an error response. */
-export function xmlError(error: SqsError, requestId: string): Response {
+export function xmlError(error: SqsError, requestId: string): TextResponse {
   const type = error.isSenderFault ? "Sender" : "Receiver";
   return xml(
     `<ErrorResponse xmlns="${NAMESPACES.sqs}"><Error><Type>${type}</Type><Code>${
@@ -158,9 +159,10 @@ export function xmlError(error: SqsError, requestId: string): Response {
   );
 }
 
-function xml(text: string, status: number, requestId: string): Response {
-  const headers = { "content-type": "text/xml", "x-amzn-requestid": requestId };
-  return new Response(`<?xml version="1.0"?>${text}`, { status, headers });
+function xml(text: string, status: number, requestId: string): TextResponse {
+  const response = new TextResponse(`<?xml version="1.0"?>${text}`, "text/xml", status);
+  response.headers.set("x-amzn-requestid", requestId);
+  return response;
 }
 
 function writeMembers(members: Members, object: object): string {

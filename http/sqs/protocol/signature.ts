@@ -158,7 +158,7 @@ function* canonicalRequestsOf(request: HttpRequest, names: readonly string[]): G
   for (const host of hostsOf(request)) {
     let lines = "";
     for (const name of names) {
-      const value = name === "host" ? host : headers.get(name) ?? "";
+      const value = name === "host" ? host : headers.get(name.toLowerCase()) ?? "";
       lines += `${name}:${value.trim().replace(/ {2,}/g, " ")}\n`;
     }
     // Most SDKs treat a tab as a space, and some sign it unchanged.
