@@ -51,12 +51,12 @@ export class Proposals {
 
   /** The number of proposals that are waiting to enter the log. */
   get count(): number {
-    return this.#waiting.length;
+    return this.#waiting.length + (this.#settles?.count ?? 0);
   }
 
   /** Their total size. */
   get bytes(): number {
-    return this.#waitingBytes;
+    return this.#waitingBytes + (this.#settles?.bytes ?? 0);
   }
 
   /** Whether Raft is rejecting proposals because too much is uncommitted. */

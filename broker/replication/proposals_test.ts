@@ -1,6 +1,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { assertEquals } from "@std/assert";
+import { COMMANDS } from "../../queue/mod.ts";
 import type { Raft } from "../../raft/mod.ts";
 import { Proposals } from "./proposals.ts";
 
@@ -35,6 +36,15 @@ Deno.test("Proposals.failAll() fails each pending proposal once", () => {
   proposals.failAll(0);
   proposals.applied(7, 1, { kind: "ok" });
   assertEquals(outcomes, ["5 leadershipLost", "7 leadershipLost"]);
+});
+
+Deno.test("settles count as waiting while their group is open, so that they can share a sync", () => {
+  const proposals = new Proposals();
+  const settle = new Uint8Array(40).fill(COMMANDS.settle.code, 0, 1);
+  proposals.add(new Uint8Array(16), undefined, true);
+  proposals.add(settle, undefined, true);
+  proposals.add(settle, undefined, true);
+  assertEquals([proposals.count, proposals.bytes], [3, 96]);
 });
 
 /** Returns the objects that `action` appends to any array. */

@@ -27,14 +27,21 @@ export function isGroupable(command: Uint8Array): boolean {
 
 /** Collects settles that are not yet proposed. */
 export class SettleGroup {
+  /** The total size of the settles. */
+  bytes = 0;
   readonly #commands: Uint8Array[] = [];
   readonly #callbacks: (OutcomeCallback | undefined)[] = [];
+
+  get count(): number {
+    return this.#commands.length;
+  }
 
   get isFull(): boolean {
     return this.#commands.length === COUNT_MAX;
   }
 
   add(command: Uint8Array, done: OutcomeCallback | undefined): void {
+    this.bytes += command.length;
     this.#commands.push(command);
     this.#callbacks.push(done);
   }
