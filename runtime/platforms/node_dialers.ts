@@ -6,7 +6,7 @@
 
 import type { Socket } from "node:net";
 import { isIpAddress } from "./happy_eyeballs.ts";
-import { nodeByteStream } from "./node_stream.ts";
+import { DirectReader, nodeByteStream } from "./node_stream.ts";
 import type { ClientRuntime, Dialer } from "../runtime.ts";
 import { tlsFailure } from "../tls_failure.ts";
 import { untilAborted } from "../waiting.ts";
@@ -23,7 +23,16 @@ export async function nodeDialers(): Promise<
     import("node:tls"),
   ]);
   return {
-    dialer: dialerOf("connect", (host, port) => net.connect({ host, port })),
+    dialer: dialerOf("connect", (host, port) => {
+      // Other runtimes implement `onread` only in part.
+      if (!globalThis.navigator?.userAgent?.startsWith("Node.js")) {
+        return { socket: net.connect({ host, port }) };
+      }
+      const reader = new DirectReader();
+      const socket = net.connect({ host, port, onread: reader });
+      reader.attach(socket);
+      return { socket, reader };
+    }),
     tlsDialer({ caCerts, ...own }) {
       // Node's `ca` option replaces the default CAs, while Deno adds to them, so include the
       // defaults. Node 20 exposes only its bundled ones.
@@ -33,7 +42,7 @@ export async function nodeDialers(): Promise<
       const { connect } = dialerOf("secureConnect", (host, port) => {
         secureContext ??= tls.createSecureContext({ ...own, ...(ca && { ca }) });
         const name = isIpAddress(host) ? {} : { servername: host.replace(/\.$/, "") };
-        return tls.connect({ host, port, secureContext, ...name });
+        return { socket: tls.connect({ host, port, secureContext, ...name }) };
       });
       return {
         async connect(address, signal) {
@@ -52,11 +61,14 @@ export async function nodeDialers(): Promise<
  *
  * @param event The event that signals a ready connection.
  */
-function dialerOf(event: string, open: (host: string, port: number) => Socket): Dialer {
+function dialerOf(
+  event: string,
+  open: (host: string, port: number) => { socket: Socket; reader?: DirectReader },
+): Dialer {
   return {
     async connect({ hostname, port }, signal) {
       signal?.throwIfAborted();
-      const socket = open(hostname, port);
+      const { socket, reader } = open(hostname, port);
       socket.setNoDelay(true);
       socket.unref();
       const ready = new Promise<void>((resolve, reject) => {
@@ -71,7 +83,7 @@ function dialerOf(event: string, open: (host: string, port: number) => Socket): 
         socket.destroy();
         throw error;
       }
-      return nodeByteStream(socket, `${hostname}:${port}`);
+      return nodeByteStream(socket, `${hostname}:${port}`, reader?.read);
     },
   };
 }
