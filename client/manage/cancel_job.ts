@@ -8,6 +8,7 @@ import { CANCELLATION_BOUNDS } from "../../queue/format/cancellation.ts";
 import { isPendingJob } from "../../queue/format/job_status.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { withFreshQueue } from "../cluster/partitions.ts";
 import { FlowMQError, hasCode } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
@@ -81,7 +82,7 @@ async function cancelByPlace(
   for (let message = place;;) {
     const cancellation = await cancelMessage(core, message, options, precondition);
     if (cancellation !== "finished" && cancellation !== "unknown") return cancellation;
-    const { settings } = await core.queues.find(place.queue, options);
+    const { settings } = await core.queues.refresh(place.queue, options, "cancel", "manage");
     if (!settings.resultTtlMs) return cancellation;
     const { found: { state, offset }, partition: { number: partition } } = await locateJob(
       core,
@@ -113,24 +114,24 @@ async function cancelMessage(
   options: WaitOptions,
   precondition?: MessagePrecondition,
 ): Promise<Cancellation> {
-  const { what, shard, ...message } = await locateMessage(
-    core,
-    place,
-    "cancel",
-    options,
-    precondition,
-  );
   // The token lets the cluster recognize a retry of this request. 0 would mean none.
   const token = 1 + Math.floor(core.runtime.random() * 2 ** 48);
   const sentMs = core.nowMs;
   let isRetry = false;
-  const { outcome, isUncertain } = await core.shards.request(
-    what,
-    { kind: "cancelJob", ...message, token },
-    options,
-    shard,
-    { retriedInDoubt: () => isRetry = true },
-  );
+  const { outcome, isUncertain } = await withFreshQueue(core, place.queue, async () => {
+    const { what, shard, partitionId, offset } = await locateMessage(
+      core,
+      place,
+      "cancel",
+      options,
+      precondition,
+    );
+    const request = { kind: "cancelJob", partitionId, offset, token } as const;
+    return await core.shards.request(what, request, options, shard, {
+      retriedInDoubt: () => isRetry = true,
+      moved: () => core.queues.evict(place.queue),
+    });
+  });
   if (outcome === "waiting") return "canceledWaiting";
   if (outcome === "running") return "canceledRunning";
   if (outcome === "alreadyCanceled") return outcome;

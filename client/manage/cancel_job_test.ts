@@ -23,3 +23,16 @@ Deno.test("cancelJob() repeats its token after a lost response, and is unsure on
   assertEquals(await cancel(1, { outcome: "finished", isUncertain: true }), "unknown");
   await client.close();
 });
+
+Deno.test("cancelJob() looks its queue up once for many jobs", async () => {
+  const { network, server, client } = await startClient();
+  server.behavior.other = ({ request }) =>
+    request.kind === "cancelJob" ? { kind: "cancellation", outcome: "waiting" } : undefined;
+  for (const offset of [1, 2, 3]) {
+    const outcome = outcomeOf(client.cancelJob(`orders/0/${offset}`));
+    await network.clock.advance(1_000);
+    assertEquals(outcome.value, "canceledWaiting");
+  }
+  assertEquals(server.requestsOf("findQueue").length, 1);
+  await client.close();
+});

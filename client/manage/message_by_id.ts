@@ -196,7 +196,10 @@ async function requestForMessage<
   return await core.shards.request(what, { kind, ...message } as TypedRequest<K>, options, shard);
 }
 
-/** Finds the shard and the partition id of a message. `what` describes the request in errors. */
+/**
+ * Finds the shard and the partition id of a message. `what` describes the request in errors. For a
+ * cancellation they may be stale: see `withFreshQueue()`.
+ */
 export async function locateMessage(
   core: ClientCore,
   place: MessagePlace,
@@ -204,7 +207,9 @@ export async function locateMessage(
   options: WaitOptions,
   { queueId }: MessagePrecondition = {},
 ): Promise<{ what: string; shard: number; partitionId: number; offset: number }> {
-  const queue = await core.queues.refresh(place.queue, options, ...ACTION_VERBS[verb]);
+  // Applications cancel jobs in bulk, and a lookup costs the node more than a cancellation.
+  const cached = verb === "cancel" && queueId === undefined && core.queues.cached(place.queue);
+  const queue = cached || await core.queues.refresh(place.queue, options, ...ACTION_VERBS[verb]);
   // This check cannot race with a re-creation: the request names a partition id, and those
   // are never reused.
   if (queueId !== undefined && queueId !== queue.id) {

@@ -5,7 +5,7 @@
  */
 
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
-import { JobCanceledError } from "../../mod.ts";
+import { JobCanceledError, QueueNotFoundError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -91,4 +91,18 @@ Deno.test("a canceled request rejects with JobCanceledError, and is not dead-let
     assertEquals((await rejected).jobId, id);
   }
   assertEquals(await queue.deadLetters(), []);
+});
+
+Deno.test("cancelJob() follows a queue that another client has recreated or deleted", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using admin = await cluster.connect();
+  let id = "";
+  for (let life = 0; life < 2; life++) {
+    await admin.createQueue("jobs");
+    ({ id } = await admin.queue("jobs").publish("job"));
+    assertEquals(await client.cancelJob(id), "canceledWaiting");
+    await admin.deleteQueue("jobs");
+  }
+  await assertRejects(() => client.cancelJob(id), QueueNotFoundError);
 });
