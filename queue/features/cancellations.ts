@@ -22,11 +22,49 @@ export const CanceledStage = {
 } as const;
 
 export interface CancellationRecord {
+  readonly offset: number;
   readonly stage: number;
   /** Identifies the request that canceled the message; 0 for none. */
   readonly token: number;
   /** When the record may be dropped, in log time. */
   untilMs: number;
+  /** The next newer record of its table. */
+  next: CancellationRecord | undefined;
+}
+
+/** Records by offset, oldest first. A `Map` alone scans its deleted entries to find the oldest. */
+class RecordTable {
+  oldest: CancellationRecord | undefined;
+  #newest: CancellationRecord | undefined;
+  readonly #records = new Map<number, CancellationRecord>();
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  get(offset: number): CancellationRecord | undefined {
+    return this.#records.get(offset);
+  }
+
+  values(): Iterable<CancellationRecord> {
+    return this.#records.values();
+  }
+
+  /** The offset must be new. */
+  add(offset: number, stage: number, token: number, untilMs: number): void {
+    const record = { offset, stage, token, untilMs, next: undefined };
+    this.#records.set(offset, record);
+    if (this.oldest === undefined) this.oldest = record;
+    else this.#newest!.next = record;
+    this.#newest = record;
+  }
+
+  dropOldest(): void {
+    const record = this.oldest!;
+    this.#records.delete(record.offset);
+    this.oldest = record.next;
+    record.next = undefined;
+  }
 }
 
 /** A snapshot row is offset, stage, token and `untilMs`. */
@@ -35,9 +73,8 @@ const ROW_FIELDS = 4;
 export class Cancellations {
   /** When the oldest record of either table is due; `Infinity` if there are none. */
   firstDeadlineMs = Infinity;
-  /** By offset, oldest first. */
-  readonly #undelivered = new Map<number, CancellationRecord>();
-  readonly #delivered = new Map<number, CancellationRecord>();
+  readonly #undelivered = new RecordTable();
+  readonly #delivered = new RecordTable();
   readonly #tables = [this.#undelivered, this.#delivered];
 
   get memoryBytes(): number {
@@ -56,8 +93,8 @@ export class Cancellations {
   /** Records a cancellation. Its retention starts at `fromMs`. */
   add(offset: number, stage: number, token: number, fromMs: number): void {
     const table = this.#tableOf(stage);
-    if (table.size === CANCELLATION_BOUNDS.countMax) table.delete(table.keys().next().value!);
-    table.set(offset, { stage, token, untilMs: fromMs + CANCELLATION_BOUNDS.retentionMs });
+    if (table.size === CANCELLATION_BOUNDS.countMax) table.dropOldest();
+    table.add(offset, stage, token, fromMs + CANCELLATION_BOUNDS.retentionMs);
     this.#findDeadline();
   }
 
@@ -65,10 +102,7 @@ export class Cancellations {
   dropExpired(nowMs: number): void {
     if (nowMs < this.firstDeadlineMs) return;
     for (const table of this.#tables) {
-      for (const [offset, { untilMs }] of table) {
-        if (untilMs > nowMs) break;
-        table.delete(offset);
-      }
+      while (table.oldest !== undefined && table.oldest.untilMs <= nowMs) table.dropOldest();
     }
     this.#findDeadline();
   }
@@ -87,7 +121,7 @@ export class Cancellations {
     const rows = new Float64Array(ROW_FIELDS * (this.#undelivered.size + this.#delivered.size));
     let at = 0;
     for (const table of this.#tables) {
-      for (const [offset, { stage, token, untilMs }] of table) {
+      for (const { offset, stage, token, untilMs } of table.values()) {
         rows.set([offset, stage, token, untilMs], at);
         at += ROW_FIELDS;
       }
@@ -97,19 +131,20 @@ export class Cancellations {
 
   restore(rows: Float64Array): void {
     for (let at = 0; at < rows.length; at += ROW_FIELDS) {
-      const record = { stage: rows[at + 1]!, token: rows[at + 2]!, untilMs: rows[at + 3]! };
-      this.#tableOf(record.stage).set(rows[at]!, record);
+      const stage = rows[at + 1]!;
+      this.#tableOf(stage).add(rows[at]!, stage, rows[at + 2]!, rows[at + 3]!);
     }
     this.#findDeadline();
   }
 
-  #tableOf(stage: number): Map<number, CancellationRecord> {
+  #tableOf(stage: number): RecordTable {
     return stage === CanceledStage.undelivered ? this.#undelivered : this.#delivered;
   }
 
   #findDeadline(): void {
     this.firstDeadlineMs = Math.min(
-      ...this.#tables.map((table) => table.values().next().value?.untilMs ?? Infinity),
+      this.#undelivered.oldest?.untilMs ?? Infinity,
+      this.#delivered.oldest?.untilMs ?? Infinity,
     );
   }
 }
