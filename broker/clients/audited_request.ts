@@ -20,7 +20,7 @@ const LIST_LENGTH_MAX = 32;
 const TOKEN_ID_LENGTH = 12;
 
 /** Request fields that are logged unchanged. */
-const PLAIN_FIELDS = [
+const PLAIN_FIELDS: ReadonlySet<string> = new Set([
   "corrupt",
   "partitionId",
   "offset",
@@ -41,7 +41,7 @@ const PLAIN_FIELDS = [
   "replace",
   "ifUnused",
   "force",
-] as const;
+]);
 
 const TRANSIENT: ReadonlySet<string> = new Set([
   "notLeader",
@@ -88,9 +88,10 @@ export function targetOf(
 
 /** The arguments of a request that are safe to log. */
 export function requestDetails(request: ClientRequest): LogFields {
-  const fields: LogFields = { ...request };
   const details: LogFields = {};
-  for (const name of PLAIN_FIELDS) details[name] = clipped(fields[name]);
+  for (const name in request) {
+    if (PLAIN_FIELDS.has(name)) details[name] = clipped(request[name as keyof ClientRequest]);
+  }
   // Log only the names of settings, because tags and filters contain application data.
   const settings = "settings" in request ? Object.keys(request.settings) : [];
   if (settings.length > 0) details["settings"] = clipped(settings);

@@ -21,12 +21,18 @@ export interface AuditEntry {
   readonly outcome: AuditOutcome;
 }
 
+/** The message of every audit line. */
+export const AUDIT_MESSAGE = "audit";
+
 /** Writes one audit line. Text from callers is only ever a field value, which the logger escapes. */
 export function logAudit(
   log: Logger,
   { user, client, action, target, outcome }: AuditEntry,
-  details: LogFields = {},
+  ...details: LogFields[]
 ): void {
-  const given = Object.entries(details).filter(([, value]) => value !== undefined);
-  log.info("audit", { user, client, action, target, outcome, ...Object.fromEntries(given) });
+  const fields: LogFields = { user, client, action, target, outcome };
+  for (const part of details) {
+    for (const name in part) if (part[name] !== undefined) fields[name] = part[name];
+  }
+  log.info(AUDIT_MESSAGE, fields);
 }

@@ -10,6 +10,7 @@
  */
 
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { soon } from "../../runtime/soon.ts";
 import {
   type ClientRequest,
   decodeFrame,
@@ -183,7 +184,7 @@ export class AuditLog implements RequestRouter {
     links.delete(link);
     if (links.size === 0) this.#links.delete(link.client);
     // Deferred, so that the shard or the relay that is sending the reply is not reentered.
-    queueMicrotask(() => router.closed(link));
+    soon(() => router.closed(link));
   }
 
   #log(link: AuditedLink, reply: ServerReply | undefined): void {
@@ -194,10 +195,8 @@ export class AuditLog implements RequestRouter {
     const outcome = reply === undefined ? "unknown" : outcomeOf(reply);
     if ((outcome === "denied" || outcome === "failed") && !this.#allowsRejection(link)) return;
     const target = targetOf(request, shard, (id) => this.#host.queueOf(shard, id));
-    logAudit(this.#host.log, { user, client, action: request.kind, target, outcome }, {
-      ...requestDetails(request),
-      ...(reply && replyDetails(reply)),
-    });
+    const entry = { user, client, action: request.kind, target, outcome };
+    logAudit(this.#host.log, entry, requestDetails(request), reply ? replyDetails(reply) : {});
   }
 
   /** Counts a rejected request, and returns whether it is within the rate limit. */

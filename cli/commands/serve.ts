@@ -41,6 +41,7 @@ import { keepFreedMemory } from "../node/memory.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
 import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";
+import { safeLine } from "../terminal/safe_text.ts";
 import { systemdNotifier, watchdogMs } from "../node/systemd.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { TraceFile } from "../node/trace_file.ts";
@@ -227,13 +228,18 @@ function loggerFor(
     },
     now: () => Date.now(),
     write: (line) => writeLine(terminal.stderr, line),
+    writeAll: (lines) => writeLines(terminal.stderr, lines),
   });
 }
 
-/** Writes a line, ignoring errors, so that a closed pipe does not stop the node. */
 function writeLine(output: Output, line: string): void {
+  writeLines(output, [line]);
+}
+
+/** Writes lines, ignoring errors, so that a closed pipe does not stop the node. */
+function writeLines(output: Output, lines: readonly string[]): void {
   try {
-    output.line(line);
+    output.text(`${lines.map(safeLine).join("\n")}\n`);
   } catch {
     // The pipe is closed.
   }

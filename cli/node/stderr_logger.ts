@@ -9,14 +9,21 @@
  * @module
  */
 
+import { AUDIT_MESSAGE } from "../../broker/common/audit_entry.ts";
 import type { LogFields, Logger } from "../../broker/common/logger.ts";
+import { soon } from "../../runtime/soon.ts";
 
 /** In ascending order of severity. */
 export const logLevels = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof logLevels)[number];
 
+const levelLabels = { debug: "DEBUG", info: "INFO ", warn: "WARN ", error: "ERROR" } as const;
+
 export const logFormats = ["text", "json"] as const;
 export type LogFormat = (typeof logFormats)[number];
+
+/** The most audit lines that wait for one write. */
+const HELD_LINES_MAX = 256;
 
 export interface StderrLoggerOptions {
   readonly format: LogFormat;
@@ -26,6 +33,11 @@ export interface StderrLoggerOptions {
   readonly fields?: LogFields;
   /** Receives each formatted line, without a line ending. */
   write(line: string): void;
+  /**
+   * Receives the audit lines that follow another one in the same turn of the event loop. One commit
+   * can complete hundreds of audited requests, and a write costs more than such a request.
+   */
+  writeAll?(lines: readonly string[]): void;
   /** Milliseconds since the epoch. */
   now(): number;
 }
@@ -47,7 +59,8 @@ function plainValue(value: unknown): unknown {
 }
 
 function textValue(value: unknown): string {
-  const plain = plainValue(value);
+  if (Number.isFinite(value)) return `${value}`;
+  const plain = typeof value === "string" ? value : plainValue(value);
   if (typeof plain === "string") {
     return /^[^\s"=\p{Cc}]+$/u.test(plain) ? plain : JSON.stringify(plain);
   }
@@ -57,6 +70,11 @@ function textValue(value: unknown): string {
 export class StderrLogger implements Logger {
   readonly #options: StderrLoggerOptions;
   readonly #threshold: number;
+  /** The lines that wait for `writeAll`. Set from an audit line until the next microtask. */
+  #held: string[] | undefined;
+  /** The time of the last line, and its text. */
+  #timeMs = NaN;
+  #time = "";
 
   constructor(options: StderrLoggerOptions) {
     this.#options = options;
@@ -81,14 +99,37 @@ export class StderrLogger implements Logger {
 
   #log(level: LogLevel, message: string, fields: LogFields | undefined): void {
     if (logLevels.indexOf(level) < this.#threshold) return;
-    const time = new Date(this.#options.now()).toISOString();
-    const all = { ...this.#options.fields, ...fields };
-    this.#options.write(
-      this.#options.format === "json"
-        ? JSON.stringify({ time, level, message, ...mapValues(all, plainValue) })
-        : `${time} ${level.toUpperCase().padEnd(5)} ${message}` +
-          Object.entries(all).map(([key, value]) => ` ${key}=${textValue(value)}`).join(""),
-    );
+    const line = this.#format(level, message, Object.assign({}, this.#options.fields, fields));
+    const canWait = message === AUDIT_MESSAGE && this.#options.writeAll !== undefined;
+    if (canWait && this.#held !== undefined) {
+      if (this.#held.push(line) === HELD_LINES_MAX) this.#writeHeld();
+      return;
+    }
+    this.#writeHeld();
+    this.#options.write(line);
+    if (!canWait) return;
+    this.#held = [];
+    soon(() => {
+      this.#writeHeld();
+      this.#held = undefined;
+    });
+  }
+
+  #writeHeld(): void {
+    if (this.#held?.length) this.#options.writeAll!(this.#held.splice(0));
+  }
+
+  #format(level: LogLevel, message: string, fields: LogFields): string {
+    const nowMs = this.#options.now();
+    if (nowMs !== this.#timeMs) this.#time = new Date(nowMs).toISOString();
+    this.#timeMs = nowMs;
+    const time = this.#time;
+    if (this.#options.format === "json") {
+      return JSON.stringify({ time, level, message, ...mapValues(fields, plainValue) });
+    }
+    let line = `${time} ${levelLabels[level]} ${message}`;
+    for (const name in fields) line += ` ${name}=${textValue(fields[name])}`;
+    return line;
   }
 }
 

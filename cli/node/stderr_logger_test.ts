@@ -59,3 +59,18 @@ Deno.test("StderrLogger drops events below its level", () => {
   log.error("d");
   assertEquals(lines.map((line) => line.slice(25, 30)), ["WARN ", "ERROR"]);
 });
+
+Deno.test("StderrLogger writes the further audit lines of a turn together, and keeps the order", async () => {
+  const writes: unknown[][] = [];
+  const writeAll = (lines: readonly string[]) =>
+    void writes.push(lines.map((line) => JSON.parse(line).id));
+  const write = (line: string) => writeAll([line]);
+  const log = new StderrLogger({ format: "json", level: "info", write, writeAll, now: () => 0 });
+  for (const id of [1, 2, 3]) log.info("audit", { id });
+  log.error("Stopping", { id: 4 });
+  for (const id of [5, 6]) log.info("audit", { id });
+  assertEquals(writes, [[1], [2, 3], [4]]);
+  await Promise.resolve();
+  log.info("audit", { id: 7 });
+  assertEquals(writes.slice(3), [[5, 6], [7]]);
+});

@@ -23,7 +23,7 @@ const colorMarks = new RegExp(`${secret}(\\d+)m`, "g");
 
 /** Converts color marks to escape sequences. Must run last, after all other text is escaped. */
 export function renderColors(text: string): string {
-  return text.replaceAll(colorMarks, "\x1b[$1m");
+  return text.includes("\x1b") ? text.replaceAll(colorMarks, "\x1b[$1m") : text;
 }
 
 export function withoutColors(text: string): string {
@@ -70,7 +70,7 @@ const inLine = unsafePattern();
  * ```
  */
 export function safeText(text: string): string {
-  return text.replaceAll(inText, escapeMatch);
+  return /^[ -~\n]*$/.test(text) ? text : text.replaceAll(inText, escapeMatch);
 }
 
 /** Like {@linkcode safeText}, but also escapes newlines and tabs. */
