@@ -22,7 +22,7 @@ import type {
 } from "../../queue/format/commands.ts";
 import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
 import { nonDefaultSettings, sharedSettings } from "../../queue/format/settings.ts";
-import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
+import { borrowCbor, decodeCborMap } from "../format/cbor.ts";
 import { LaterVersionError, MalformedFrameError } from "../format/errors.ts";
 import { BatchMemberLabels, CommandLabels } from "./message_labels.ts";
 import { deathReason, skippedDeadLetters } from "../messages/redrive_messages.ts";
@@ -79,7 +79,7 @@ export function encodeCommand(command: EncodableCommand): Uint8Array {
   // Omit default settings, which the decoder restores. An edit keeps them, because there a missing
   // setting means "unchanged".
   const hasAllSettings = "settings" in command && command.kind !== "editQueue";
-  const body = encodeCbor(
+  const body = borrowCbor(
     hasAllSettings ? { ...fields, settings: nonDefaultSettings(command.settings) } : fields,
   );
   const bytes = newBytes(commandHeaderBytes + body.length);
@@ -195,8 +195,9 @@ function mapDecoder(kind: string, fields: CommandDeclaration["fields"] & object)
   });
   const read = readerOf(Object.fromEntries(readers) as Fields);
   return (bytes) => {
-    const map = decodeCborMap(bytes.subarray(commandHeaderBytes));
-    return { kind, ...read({ ...map, partitionId: commandPartitionId(bytes) }, kind) } as Command;
+    const map: Record<string, unknown> = decodeCborMap(bytes.subarray(commandHeaderBytes));
+    map["partitionId"] = commandPartitionId(bytes);
+    return { kind, ...read(map, kind) } as Command;
   };
 }
 

@@ -12,7 +12,7 @@
  */
 
 import type { Feature } from "../../queue/mod.ts";
-import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
+import { borrowCbor, decodeCborMap } from "../format/cbor.ts";
 import { encodeFrame } from "../format/frame.ts";
 import type { PayloadLimits } from "../format/limits.ts";
 import { type Plain, type Reader, readerOf, type Shape, type TypeOf } from "../format/readers.ts";
@@ -56,7 +56,7 @@ export class MessageTable<const D extends Declarations> {
   /** Encodes the frame of a message. */
   encode(message: MessageOf<D>, shard: number, correlationId: number): Uint8Array {
     const { kind, ...fields } = message as { readonly kind: string };
-    return encodeFrame(this.types[kind]!, shard, correlationId, encodeCbor(fields));
+    return encodeFrame(this.types[kind]!, shard, correlationId, borrowCbor(fields));
   }
 
   /**
