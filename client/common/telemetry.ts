@@ -27,6 +27,8 @@ export interface TelemetrySpanContext {
 export interface TelemetrySpan {
   /** Returns the ids of the span. */
   spanContext(): TelemetrySpanContext;
+  /** Returns `false` if the SDK discards the span, for example because it is not sampled. */
+  isRecording?(): boolean;
   /** Sets attributes. */
   setAttributes(attributes: object): unknown;
   /** Adds links. Available since version 1.9 of the API. */

@@ -49,7 +49,7 @@ export interface CheckedMessage {
   /** The deduplication options, if the message has `uniqueForMs`, `uniqueUntil` or `debounceMs`. */
   readonly time: DedupWindowOptions | undefined;
   /** The same message without the trace headers that the client has added, if it has any. */
-  readonly untraced?: CheckedMessage;
+  readonly untraced?: CheckedMessage | undefined;
 }
 
 /**
@@ -101,6 +101,7 @@ export function checkMessage(
     isUnique,
     isBatchMember: membership !== undefined,
     time,
+    untraced: undefined,
   };
 }
 

@@ -48,6 +48,8 @@ export class RecordingTelemetry implements Telemetry {
   readonly called = new Set<string>();
   /** The name of a function that throws after it has done its work. */
   faulty: string | undefined;
+  /** Whether new spans are recording. */
+  isSampling = true;
   readonly #storage = new AsyncLocalStorage<TelemetryContext>();
 
   readonly context: Telemetry["context"] = this.#watched({
@@ -119,7 +121,9 @@ export class RecordingTelemetry implements Telemetry {
       endCount: 0,
     };
     this.spans.push(span);
+    const { isSampling } = this;
     return this.#watched<TelemetrySpan>({
+      isRecording: () => isSampling,
       spanContext: () => ({ traceId, spanId }),
       setAttributes: (more) => Object.assign(span.attributes, more),
       addLinks: (more) => span.links.push(...more as Link[]),

@@ -64,20 +64,42 @@ export function runInContext<T>(
   return value!;
 }
 
-/** A span that ends at most once. Without `span`, it does nothing. */
+/** A span that ends at most once. Without `span`, or if that is not recording, it does nothing. */
 export class GuardedSpan {
-  /** The context in which this span is active. `undefined` if the SDK has failed. */
-  readonly context: TelemetryContext | undefined;
+  /** Whether the SDK has created the span and discards it, as when it is not sampled. */
+  readonly isDropped: boolean;
+  readonly #api: Telemetry | undefined;
+  /** The recording span, until it ends. */
   #span: TelemetrySpan | undefined;
+  /** The span, until it is in `#context`. Contexts are costly, and most spans are never active. */
+  #inactive: TelemetrySpan | undefined;
+  #context: TelemetryContext | undefined;
 
-  constructor(span?: TelemetrySpan, context?: TelemetryContext) {
-    this.#span = span;
-    this.context = context;
+  constructor(api?: Telemetry, parent?: TelemetryContext, span?: TelemetrySpan) {
+    this.#api = api;
+    this.#context = parent;
+    this.#span = this.#inactive = span;
+    this.isDropped = guarded(() => span?.isRecording?.()) === false;
+    if (this.isDropped) this.end();
+  }
+
+  /**
+   * The context in which this span is active. Without a span, it is the parent, so that the trace
+   * stays connected. `undefined` if the SDK has failed to provide that too.
+   */
+  get context(): TelemetryContext | undefined {
+    const span = this.#inactive;
+    if (span !== undefined) {
+      this.#inactive = undefined;
+      const parent = this.#context!;
+      this.#context = guarded(() => this.#api!.trace.setSpan(parent, span)) ?? parent;
+    }
+    return this.#context;
   }
 
   /** Adds attributes, which are computed only if there is a span. */
   set(attributes: () => Attributes): void {
-    guarded(() => this.#span?.setAttributes(attributes()));
+    if (this.#span !== undefined) guarded(() => this.#span!.setAttributes(attributes()));
   }
 
   link(links: () => Link[]): void {
@@ -106,6 +128,7 @@ export class GuardedSpan {
    * that the application ignores is still reported as unhandled.
    */
   endWith<T>(operation: () => Promise<T>, succeeded?: (value: T) => void): Promise<T> {
+    if (this.#span === undefined) return operation();
     const failed = (error: unknown): never => {
       this.fail(error);
       this.end();

@@ -7,6 +7,7 @@
 import type { MessageHeaders } from "../../wire/mod.ts";
 import type { Telemetry, TelemetryContext, TelemetrySpanContext } from "../common/telemetry.ts";
 import { guarded } from "./guarded_span.ts";
+import { privateSlot } from "./private_slot.ts";
 
 /** A message, or the options of a publish. */
 export interface WithHeaders {
@@ -18,10 +19,11 @@ const INJECTED_LENGTH_MAX = 16 * 1024;
 
 const INVALID_SPAN_ID = "0000000000000000";
 
+/** The application's own headers, by the headers that replaced them. `null` if it had none. */
+const originals = privateSlot<MessageHeaders, MessageHeaders | null>();
+
 export class TraceHeaders {
   readonly #api: Telemetry;
-  /** The application's own headers, by the headers that replaced them. */
-  readonly #originals = new WeakMap<MessageHeaders, MessageHeaders | undefined>();
 
   constructor(api: Telemetry) {
     this.#api = api;
@@ -35,7 +37,8 @@ export class TraceHeaders {
 
   /** `base`, with the span and the baggage of a message instead of its own span. */
   extract(base: TelemetryContext, { headers }: WithHeaders): TelemetryContext {
-    const empty = this.#api.trace.deleteSpan(base);
+    const { trace } = this.#api;
+    const empty = trace.getSpanContext(base) === undefined ? base : trace.deleteSpan(base);
     if (headers === undefined) return empty;
     return guarded(() => this.#api.propagation.extract(empty, headers)) ?? empty;
   }
@@ -47,7 +50,8 @@ export class TraceHeaders {
     guarded(() => this.#api.propagation.inject(context, carrier));
     let headers: Record<string, string> | undefined;
     let left = INJECTED_LENGTH_MAX;
-    for (const [name, value] of Object.entries(carrier)) {
+    for (const name in carrier) {
+      const value = carrier[name];
       if (typeof value !== "string" || name.length + value.length > left) continue;
       left -= name.length + value.length;
       (headers ??= {})[name] = value;
@@ -68,6 +72,10 @@ export class TraceHeaders {
     copied: MessageHeaders | undefined,
   ): Message {
     const { headers: own } = message;
+    if (own === undefined) {
+      originals.set(trace, null);
+      return withHeaders(message, trace);
+    }
     const stale = copied === undefined ? undefined : guarded(() => this.#api.propagation.fields());
     const headers: Record<string, string> = { ...own };
     for (const name of stale ?? []) if (headers[name] === copied![name]) delete headers[name];
@@ -77,15 +85,17 @@ export class TraceHeaders {
       delete headers["tracestate"];
     }
     for (const name in trace) headers[name] ??= trace[name]!;
-    this.#originals.set(headers, own);
+    originals.set(headers, own);
     return withHeaders(message, headers);
   }
 
   /** Undoes `add`. Returns `undefined` if the message has no added headers. */
   remove<Message extends WithHeaders>(message: Message): Message | undefined {
     const { headers } = message;
-    if (headers === undefined || !this.#originals.has(headers)) return undefined;
-    return withHeaders(message, this.#originals.get(headers));
+    const own = typeof headers === "object" && headers !== null
+      ? originals.get(headers)
+      : undefined;
+    return own === undefined ? undefined : withHeaders(message, own ?? undefined);
   }
 }
 
@@ -101,7 +111,9 @@ function withHeaders<Message extends WithHeaders>(
   message: Message,
   headers: MessageHeaders | undefined,
 ): Message {
-  const copy = { ...message, headers };
+  // A spread is several times slower if the literal then adds a property.
+  const copy = { headers, ...message };
+  copy.headers = headers;
   if (Object.getPrototypeOf(message) === Object.prototype) return copy;
   // A copy lacks inherited getters, such as the body of a peeked message that is republished.
   return new Proxy(copy, {

@@ -22,6 +22,7 @@ import {
   runInContext,
   SpanKind,
 } from "./guarded_span.ts";
+import { privateSlot } from "./private_slot.ts";
 import { acceptsHeaders, TraceHeaders, type WithHeaders } from "./trace_headers.ts";
 
 /** A received message. */
@@ -75,22 +76,23 @@ interface Processing {
   isOver?: true;
 }
 
+/** The process span of each delivery, for a settle that starts outside it, as after a timeout. */
+const processSpans = privateSlot<TracedMessage, GuardedSpan>();
+
 export class Tracing {
   readonly #api: Telemetry;
   readonly #headers: TraceHeaders;
-  readonly #common: Attributes;
-  /** The context of each delivery's process span, for a settle that starts outside it, as after a timeout. */
-  readonly #processContexts = new WeakMap<TracedMessage, TelemetryContext>();
+  readonly #clientName: string;
+  readonly #server: Address | undefined;
+  /** The context around each `work()`, without its span and its baggage. */
+  readonly #jobBases = new WeakMap<TelemetryContext, TelemetryContext>();
   #tracer: TelemetryTracer | undefined;
 
   constructor(api: Telemetry, clientName: string, server: Address | undefined) {
     this.#api = api;
     this.#headers = new TraceHeaders(api);
-    this.#common = {
-      "messaging.system": "flowmq",
-      "messaging.client.id": clientName,
-      ...server && { "server.address": server.hostname, "server.port": server.port },
-    };
+    this.#clientName = clientName;
+    this.#server = server;
   }
 
   /** Traces the publish of one message. `publish` gets the message with its trace headers. */
@@ -224,7 +226,11 @@ export class Tracing {
   ): Promise<Result> {
     // Extensions settle nothing, and the acks of replies are internal.
     if (operation === SettleOperation.extend || isReplyQueue(message.queue)) return settle();
-    return this.#startSettle(operation, message, this.#settleContext(message)).endWith(settle);
+    const parent = this.#settleContext(message);
+    const process = processSpans.get(message);
+    // A settle span would be of no use without its parent, so the sampler is not consulted.
+    if (process?.isDropped && parent === process.context) return settle();
+    return this.#startSettle(operation, message, parent).endWith(settle);
   }
 
   /** Starts the span of a call that settles several messages of a queue. */
@@ -280,10 +286,15 @@ export class Tracing {
     // The name of a reply queue is random, and should not be known to other users.
     const isTemporary = isReplyQueue(queue);
     const attributes: Attributes = {
-      ...this.#common,
+      "messaging.system": "flowmq",
+      "messaging.client.id": this.#clientName,
       "messaging.operation.name": operation,
       "messaging.operation.type": OPERATION_TYPES[operation],
     };
+    if (this.#server !== undefined) {
+      attributes["server.address"] = this.#server.hostname;
+      attributes["server.port"] = this.#server.port;
+    }
     if (isTemporary) attributes["messaging.destination.temporary"] = true;
     else attributes["messaging.destination.name"] = queue;
     Object.assign(attributes, own);
@@ -293,8 +304,7 @@ export class Tracing {
       (this.#tracer ??= trace.getTracer("@flowmq/flowmq"))
         .startSpan(name, { kind, attributes, links }, parent)
     );
-    // Without a span, the parent is still propagated, so that the trace stays connected.
-    return new GuardedSpan(span, span && guarded(() => trace.setSpan(parent, span)) || parent);
+    return new GuardedSpan(this.#api, parent, span);
   }
 
   /**
@@ -308,32 +318,33 @@ export class Tracing {
     isBatch = false,
     parent = this.#active(),
   ): { readonly span: GuardedSpan; readonly traced: readonly Message[] } {
-    const links = new Map<string, Link>();
-    /** The messages that get the span's context, by position, with the headers that they have copied. */
-    const targets = new Map<number, MessageHeaders | undefined>();
+    let links: Map<string, Link> | undefined;
+    /** By position: set if a message gets the span's context, with the headers that it has copied. */
+    const targets: { readonly copied: MessageHeaders | undefined }[] = [];
     guarded(() => {
-      for (const [at, message] of messages.entries()) {
+      for (let at = 0; at < messages.length; at++) {
+        const message = messages[at]!;
         if (parent === undefined || !acceptsHeaders(message)) continue;
         const context = message.headers && this.#creationOf(parent, message);
         const copied = context && this.#copiedHeaders(parent, context);
-        if (context === undefined || copied !== undefined) targets.set(at, copied);
-        else if (links.size < LINKS_MAX) links.set(context.spanId, { context });
+        if (context === undefined || copied !== undefined) targets[at] = { copied };
+        else if ((links ??= new Map()).size < LINKS_MAX) links.set(context.spanId, { context });
       }
     });
-    const kind = targets.size === 0 && links.size > 0 ? SpanKind.client : SpanKind.producer;
+    const kind = targets.length === 0 && links !== undefined ? SpanKind.client : SpanKind.producer;
     const attributes = isBatch ? { "messaging.batch.message_count": messages.length } : {};
-    const all = [...links.values()];
+    const all = links === undefined ? [] : [...links.values()];
     guarded(() => {
       if (parent === undefined || !isNextRun(parent, queue, messages)) return;
       all.unshift(...this.#linkToSpanOf(parent));
       parent = this.#api.trace.deleteSpan(parent);
     });
     const span = this.#start(operation, queue, kind, parent, attributes, all);
-    const trace = targets.size === 0 ? undefined : this.#headers.of(span.context);
+    const trace = targets.length === 0 ? undefined : this.#headers.of(span.context);
     const traced = trace &&
       guarded(() =>
         messages.map((message, at) =>
-          targets.has(at) ? this.#headers.add(message, trace, targets.get(at)) : message
+          targets[at] ? this.#headers.add(message, trace, targets[at].copied) : message
         )
       );
     return { span, traced: traced ?? messages };
@@ -365,8 +376,7 @@ export class Tracing {
         return { parent, attributes, links: this.#linksTo(messages, true) };
       }
       const ambient = this.#headers.spanOf(active);
-      // The baggage around `work()` belongs to none of its jobs.
-      const base = of === "job" && this.#api.propagation.deleteBaggage?.(active) || active;
+      const base = of === "job" ? this.#jobBaseOf(active) : active;
       let parent = this.#headers.extract(base, messages[0]!).setValue(PROCESSING, { messages });
       const creation = this.#headers.spanOf(parent);
       const links: Link[] = creation === undefined ? [] : [{ context: creation }];
@@ -380,15 +390,25 @@ export class Tracing {
     if (start === undefined) return new GuardedSpan();
     const { parent, attributes, links } = start;
     const span = this.#start("process", queue, SpanKind.consumer, parent, attributes, links);
-    for (const message of messages) this.#processContexts.set(message, span.context!);
+    guarded(() => messages.forEach((message) => processSpans.set(message, span)));
     return span;
+  }
+
+  /** The span and the baggage around `work()` belong to none of its jobs. */
+  #jobBaseOf(active: TelemetryContext): TelemetryContext {
+    let base = this.#jobBases.get(active);
+    if (base === undefined) {
+      base = this.#api.trace.deleteSpan(this.#api.propagation.deleteBaggage?.(active) ?? active);
+      this.#jobBases.set(active, base);
+    }
+    return base;
   }
 
   /** The parent of a message's settle span: its process span, else the active span, else its creation context. */
   #settleContext(message: TracedMessage): TelemetryContext | undefined {
     return guarded(() => {
       const active = this.#api.context.active();
-      const process = this.#processContexts.get(message);
+      const process = processSpans.get(message)?.context;
       if (process !== undefined) {
         return active.getValue(PROCESSING) === process.getValue(PROCESSING) ? active : process;
       }
@@ -404,7 +424,7 @@ export class Tracing {
    */
   #chosenContext(message: TracedMessage): TelemetryContext | undefined {
     return guarded(() => {
-      const process = this.#processContexts.get(message);
+      const process = processSpans.get(message)?.context;
       const processing = process && processingOf(process);
       if (processing === undefined || processing.isOver) return undefined;
       const isActive = () => processingOf(this.#api.context.active()) === processing;

@@ -385,6 +385,25 @@ test("a traced job stores its result", async (client, telemetry) => {
   assertEquals(telemetry.paths.at(-1), "publish sums > process sums > ack sums");
 });
 
+test(
+  "a job that is not sampled passes its context on, and has no ack span",
+  async (client, telemetry) => {
+    telemetry.isSampling = false;
+    const queue = client.queue("quiet");
+    await queue.publish("x");
+    await queue.work(() => client.queue("next").publish("y"), { maxJobs: 1 });
+    assertEquals(telemetry.paths, [
+      "publish quiet",
+      "publish quiet > process quiet",
+      "publish quiet > process quiet > publish next",
+    ]);
+    assertEquals(await headersIn(client, "next"), [{
+      traceparent: traceparentOf(telemetry.named("publish next")[0]!),
+    }]);
+    assert(!telemetry.called.has("setAttributes"));
+  },
+);
+
 test("a faulty SDK neither fails, loses nor repeats a message", async (client, telemetry) => {
   const queue = client.queue("faulty");
   const exercise = async () => {
