@@ -4,7 +4,7 @@
  * @module
  */
 
-import { connect, type Receipt } from "../../mod.ts";
+import * as flowmq from "../../mod.ts";
 
 /** How long results are kept. None expires during a run. */
 const resultSeconds = 3_600;
@@ -18,6 +18,8 @@ export interface Payload {
 export interface QueueOptions {
   /** The servers, each as `host:port`. */
   readonly servers: readonly string[];
+  /** The URL of another FlowMQ client than this checkout's. */
+  readonly module: string | undefined;
   readonly name: string;
   /** The number of jobs that the worker may hold at once. */
   readonly concurrency: number;
@@ -36,7 +38,8 @@ export interface JobQueue {
 }
 
 async function openFlowMq(options: QueueOptions): Promise<JobQueue> {
-  const { servers, name, concurrency, keepsResults, handle } = options;
+  const { servers, module, name, concurrency, keepsResults, handle } = options;
+  const { connect } = module === undefined ? flowmq : await importInstalled<typeof flowmq>(module);
   const producer = await connect([...servers]);
   const consumer = await connect([...servers]);
   await producer.ensureQueue(name, keepsResults ? { resultTtlMs: resultSeconds * 1_000 } : {});
@@ -48,7 +51,7 @@ async function openFlowMq(options: QueueOptions): Promise<JobQueue> {
   });
   return {
     publish: (payload) => queue.publish(payload),
-    storedResult: async (receipt) => (await producer.job((receipt as Receipt).id)).result,
+    storedResult: async (receipt) => (await producer.job((receipt as flowmq.Receipt).id)).result,
     async close() {
       stop.abort();
       await working;

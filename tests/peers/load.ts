@@ -18,12 +18,16 @@ import type { Run } from "./results.ts";
 export interface Plan {
   readonly client: ClientName;
   readonly servers: readonly string[];
+  /** The URL of another FlowMQ client than this checkout's. */
+  readonly module?: string;
   readonly inFlight: readonly number[];
   /** How long each run publishes. */
   readonly seconds: number;
   readonly keepsResults: boolean;
 }
 
+/** A heavy load warms up the JIT compilers of the client and the server fastest. */
+const warmUpInFlight = 100;
 /** Pads a job to about 256 bytes of JSON. */
 const text = "x".repeat(210);
 /** A job that has not run this long after the last publish counts as lost. */
@@ -67,7 +71,7 @@ async function measure(
   let nextId = 0;
   let redeliveries = 0;
   let onDrained = (): void => {};
-  const { client, servers, keepsResults } = plan;
+  const { client, servers, module, keepsResults } = plan;
   const sample = new Map<number, unknown>();
   const handle = ({ id }: Payload): unknown => {
     if (!pending.delete(id)) redeliveries++;
@@ -76,6 +80,7 @@ async function measure(
   };
   const queue = await clients[client]({
     servers,
+    module,
     name,
     concurrency: inFlight,
     keepsResults,
@@ -121,8 +126,7 @@ async function measure(
 }
 
 const plan = JSON.parse(process.argv[2]!) as Plan;
-// The heaviest load warms up the JIT compilers of the client and the server fastest.
-await measure(plan, "warm-up", Math.max(...plan.inFlight), [plan.seconds / 2]);
+await measure(plan, "warm-up", warmUpInFlight, [plan.seconds / 2]);
 const runs: Run[] = [];
 for (const inFlight of plan.inFlight) {
   // The first run opens the connections and fills the caches of the new queue.

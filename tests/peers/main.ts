@@ -20,7 +20,7 @@ import { chartPath, renderChart, resultsPath } from "./chart.ts";
 import type { Plan } from "./load.ts";
 import { medianRate, type Results, type Run } from "./results.ts";
 import { describeSystems, type System } from "./systems.ts";
-import { prepareTools } from "./tools.ts";
+import { defaultTools, prepareTools, runLoad } from "./tools.ts";
 
 const usage = `Usage: deno task bench:jobs [FLAGS]
 
@@ -53,7 +53,7 @@ function readFlags(args: readonly string[]): Flags {
   const flags = parseArgs(args, {
     boolean: ["help", "prepare", "results"],
     string: ["program", "tools", "rounds", "seconds", "out"],
-    default: { tools: `${repositoryRoot}dist/peers`, rounds: "3", seconds: "3" },
+    default: { tools: defaultTools, rounds: "3", seconds: "3" },
     unknown(name: string) {
       throw new TypeError(`Unknown flag ${name}. See: deno task bench:jobs --help`);
     },
@@ -88,13 +88,7 @@ async function measure(
   await using running = await system.start();
   const { servers } = running;
   const plan: Plan = { client: system.client, servers, inFlight, seconds, keepsResults };
-  await using load = shell.start(`exec node load.mjs '${JSON.stringify(plan)}'`);
-  const { code, stdout, stderr } = await Promise.race([
-    load.result(120 + 20 * seconds),
-    interrupted,
-  ]);
-  if (code !== 0) throw new Error(`The load failed on ${system.name}: ${stderr}`);
-  return JSON.parse(stdout) as Run[];
+  return await runLoad(shell, plan, interrupted);
 }
 
 /** Rejects on a signal. The servers have their own process groups, so they do not receive it. */

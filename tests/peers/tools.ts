@@ -8,6 +8,10 @@
 import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
 import { Shell } from "../process/shell.ts";
+import type { Plan } from "./load.ts";
+import type { Run } from "./results.ts";
+
+export const defaultTools = `${repositoryRoot}dist/peers`;
 
 export const packages = { "bullmq": "6.9.0", "ioredis": "6.2.0", "pg-boss": "12.40.0" };
 
@@ -43,6 +47,21 @@ export async function prepareTools(directory: string): Promise<Shell> {
     installSeconds,
   );
   return shell;
+}
+
+/** Runs the load in a shell of {@linkcode prepareTools}. Returns one run for each load. */
+export async function runLoad(
+  shell: Shell,
+  plan: Plan,
+  interrupted: Promise<never> = new Promise(() => {}),
+): Promise<Run[]> {
+  await using load = shell.start(`exec node load.mjs '${JSON.stringify(plan)}'`);
+  const { code, stdout, stderr } = await Promise.race([
+    load.result(120 + 20 * plan.seconds),
+    interrupted,
+  ]);
+  if (code !== 0) throw new Error(`The load failed on ${plan.client}: ${stderr}`);
+  return JSON.parse(stdout) as Run[];
 }
 
 /** The installed version of a package. */

@@ -21,6 +21,7 @@ import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_comm
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { type Client, connect, type Delivery, type MessageProperties } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
+import { saveServedClient } from "../speed/served_client.ts";
 
 const BODY = new Uint8Array(200).fill(120);
 const QUEUE = "jobs";
@@ -352,10 +353,18 @@ async function consume(
 }
 
 /** The figures of one run, in the order of `COLUMNS`. Those of the nodes are summed. */
-async function measure(run: Case["run"], size: number, program: SelfCommand): Promise<number[]> {
+async function measure(
+  run: Case["run"],
+  size: number,
+  program: SelfCommand,
+  usesServedClient = false,
+): Promise<number[]> {
   const nodes = Number(flags.nodes);
   await using cluster = await LocalCluster.start({ nodes, ...allocateAddresses(nodes), program });
-  await using client = await connect(cluster.servers);
+  const module: { connect: typeof connect } = usesServedClient
+    ? await import(await saveServedClient(cluster))
+    : { connect };
+  await using client = await module.connect(cluster.servers);
   const usage = () => processUsage(cluster.nodes.map(({ pid }) => pid!))!;
   const clientSeconds = () => processUsage([Deno.pid])!.cpuSeconds;
   const [before, clientBefore] = [usage(), clientSeconds()];
@@ -372,6 +381,16 @@ async function measure(run: Case["run"], size: number, program: SelfCommand): Pr
     nodeSeconds * 1e6 / size,
     clientSeconds() - clientBefore,
   ];
+}
+
+/** Measures one case with the client that the program serves. Returns the figures by column. */
+export async function measureCase(
+  name: string,
+  size: number,
+  program: SelfCommand,
+): Promise<Record<(typeof COLUMNS)[number][0], number>> {
+  const figures = await measure(CASES[name]!.run, size, program, true);
+  return Object.fromEntries(COLUMNS.map(([title], i) => [title, figures[i]!])) as never;
 }
 
 async function chooseProgram(path: string | undefined): Promise<SelfCommand> {

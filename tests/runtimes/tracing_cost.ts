@@ -1,20 +1,20 @@
 /**
- * Measures the client's CPU time per job (publish, handler, ack) with and without tracing:
- * `deno run -A --no-lock tests/runtimes/tracing_cost.ts`. Each run has a process of its own, and the
- * node runs in this one.
+ * Prints the CPU time per job (publish, handler, ack) in µs, for the row `tracing` of
+ * `deno task bench:compare`.
+ *
+ * `deno run -A --no-lock tests/runtimes/tracing_cost.ts off|unsampled|sampled [SERVER [CLIENT_URL]]`
+ *
+ * Without a server, it measures the SDK alone: the three spans of a job, and their propagation.
  *
  * @module
  */
 
 import { cpuUsage } from "node:process";
-import { connect } from "../../mod.ts";
-import { TestCluster } from "../cluster/test_cluster.ts";
 import { tracingPackages } from "./tracing.ts";
 
-const MODES = ["off", "unsampled", "sampled"];
 const BURST = 500;
-const JOBS = 50_000;
-const RUNS = 3;
+const JOBS = 25_000;
+const WARM_UP_JOBS = 15_000;
 
 /** Not a static import, so that only this script downloads the SDK. */
 function load(name: string): ReturnType<typeof JSON.parse> {
@@ -35,36 +35,76 @@ async function startSdk(isSampled: boolean): Promise<ReturnType<typeof JSON.pars
   return api;
 }
 
-async function microsecondsPerJob(server: string, mode: string): Promise<number> {
-  const telemetry = mode === "off" ? undefined : await startSdk(mode === "sampled");
-  await using client = await connect(server, { telemetry });
-  const queue = client.queue("jobs");
-  const body = "x".repeat(256);
-  const run = async (maxJobs: number) => {
-    for (let sent = 0; sent < maxJobs; sent += BURST) {
-      await Promise.all(Array.from({ length: BURST }, () => queue.publish(body)));
-    }
-    await queue.work(async () => {}, { concurrency: BURST, maxJobs });
-  };
-  await run(JOBS / 5);
+async function microsecondsPerJob(run: (jobs: number) => Promise<void>): Promise<number> {
+  await run(WARM_UP_JOBS);
   const before = cpuUsage();
   await run(JOBS);
   const { user, system } = cpuUsage(before);
   return (user + system) / JOBS;
 }
 
-if (Deno.args.length > 0) {
-  console.log((await microsecondsPerJob(Deno.args[0]!, Deno.args[1]!)).toFixed(1));
-  Deno.exit();
+async function withClient(server: string, module: string): Promise<number> {
+  const { connect }: typeof import("../../mod.ts") = await import(module);
+  await using client = await connect(server, { telemetry });
+  const queue = client.queue("jobs");
+  const body = "x".repeat(256);
+  return await microsecondsPerJob(async (maxJobs) => {
+    for (let sent = 0; sent < maxJobs; sent += BURST) {
+      await Promise.all(Array.from({ length: BURST }, () => queue.publish(body)));
+    }
+    await queue.work(async () => {}, { concurrency: BURST, maxJobs });
+  });
 }
-await using cluster = await TestCluster.start(1);
-for (const mode of MODES) {
-  const results: string[] = [];
-  for (let run = 0; run < RUNS; run++) {
-    const args = ["run", "-A", "--no-lock", import.meta.filename!, cluster.server(), mode];
-    const { stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" })
-      .output();
-    results.push(new TextDecoder().decode(stdout).trim());
+
+function withSdkAlone(): Promise<number> {
+  const { context, propagation, trace, SpanKind } = telemetry;
+  const tracer = trace.getTracer("reference");
+  const attributesOf = (name: string, type: string): Record<string, string | number> => ({
+    "messaging.system": "flowmq",
+    "messaging.client.id": "reference",
+    "server.address": "127.0.0.1",
+    "server.port": 7400,
+    "messaging.operation.name": name,
+    "messaging.operation.type": type,
+    "messaging.destination.name": "jobs",
+  });
+  const stored = { "messaging.message.id": "jobs/0/1", "messaging.destination.partition.id": "0" };
+  const delivered = { ...stored, "messaging.flowmq.message.delivery_count": 1 };
+  const publishing = { kind: SpanKind.PRODUCER, attributes: attributesOf("publish", "send") };
+  const acking = {
+    kind: SpanKind.CLIENT,
+    attributes: Object.assign(attributesOf("ack", "settle"), delivered),
+  };
+  const attributes = Object.assign(attributesOf("process", "process"), delivered);
+
+  async function job(): Promise<void> {
+    const headers = {};
+    const publish = tracer.startSpan("publish jobs", publishing);
+    propagation.inject(trace.setSpan(context.active(), publish), headers);
+    await undefined;
+    publish.setAttributes(stored).end();
+    const parent = propagation.extract(context.active(), headers);
+    const links = [{ context: trace.getSpanContext(parent) }];
+    const options = { kind: SpanKind.CONSUMER, attributes, links };
+    const process = tracer.startSpan("process jobs", options, parent);
+    await context.with(trace.setSpan(parent, process), async () => {
+      const ack = tracer.startSpan("ack jobs", acking);
+      await undefined;
+      ack.end();
+    });
+    process.setAttributes({ "messaging.flowmq.job.outcome": "acked" }).end();
   }
-  console.log(`${mode}: ${results.join(", ")} µs of CPU time per job`);
+
+  return microsecondsPerJob(async (jobs) => {
+    for (let done = 0; done < jobs; done += BURST) {
+      await Promise.all(Array.from({ length: BURST }, job));
+    }
+  });
 }
+
+const [mode, server, module = import.meta.resolve("../../mod.ts")] = Deno.args;
+const telemetry = mode === "off" ? undefined : await startSdk(mode === "sampled");
+console.log(
+  (await (server === undefined ? withSdkAlone() : withClient(server, module))).toFixed(1),
+);
+Deno.exit();
