@@ -7,7 +7,7 @@
 
 import { type Arguments, parseArguments } from "./flags/arguments.ts";
 import type { Command } from "./flags/command.ts";
-import { commands, commandSections } from "./commands/mod.ts";
+import { serve } from "./commands/serve.ts";
 import { loadSettings } from "./flags/config_file.ts";
 import { printOutput } from "./terminal/command_output.ts";
 import { describeError, nameFileOnce } from "./terminal/describe_error.ts";
@@ -29,8 +29,15 @@ type Target =
   | { readonly kind: "command"; readonly command: Command; readonly rest: readonly string[] }
   | { readonly kind: "group"; readonly group: string; readonly commands: readonly Command[] };
 
+/** Loaded on demand, so that a node does not keep the other commands and the client in memory. */
+function loadCommands(): Promise<typeof import("./commands/mod.ts")> {
+  return import("./commands/mod.ts");
+}
+
 /** Resolves the leading arguments to a command or a command group. */
-function findTarget(words: readonly string[]): Target {
+async function findTarget(words: readonly string[]): Promise<Target> {
+  if (words[0] === serve.name) return { kind: "command", command: serve, rest: words.slice(1) };
+  const { commands } = await loadCommands();
   for (const length of [3, 2, 1]) {
     const name = words.slice(0, length).join(" ");
     const command = commands.find((command) => command.name === name);
@@ -58,13 +65,13 @@ function isHelpWord(word: string): boolean {
   return word === "--help" || word === "-h";
 }
 
-function showHelp(words: readonly string[], terminal: Terminal): void {
+async function showHelp(words: readonly string[], terminal: Terminal): Promise<void> {
   const style = { columns: terminal.stdout.columns, paint: terminal.stdout.paint };
   const lines = words.length === 0
-    ? generalHelp(commandSections, version, style)
+    ? generalHelp((await loadCommands()).commandSections, version, style)
     : words[0] === "exit-codes"
     ? exitCodeHelp(style)
-    : targetHelp(findTarget(words), style);
+    : targetHelp(await findTarget(words), style);
   terminal.stdout.text(lines.join("\n") + "\n");
 }
 
@@ -77,25 +84,27 @@ function targetHelp(target: Target, style: Parameters<typeof generalHelp>[2]): s
 async function dispatch(words: readonly string[], terminal: Terminal): Promise<ExitCode> {
   const [first] = words;
   if (first === undefined || isHelpWord(first)) {
-    showHelp([], terminal);
+    await showHelp([], terminal);
     return ExitCode.ok;
   }
   if (first === "help") {
-    showHelp(words.slice(1).filter((word) => !isHelpWord(word)), terminal);
+    await showHelp(words.slice(1).filter((word) => !isHelpWord(word)), terminal);
     return ExitCode.ok;
   }
-  const target = findTarget(first === "--version" || first === "-V" ? ["version"] : words);
+  const target = await findTarget(first === "--version" || first === "-V" ? ["version"] : words);
   if (target.kind === "group") {
-    showHelp(target.group.split(" "), terminal);
+    await showHelp(target.group.split(" "), terminal);
     return ExitCode.ok;
   }
   const { command, rest } = target;
   if (isHelpRequest(rest, command)) {
-    showHelp(command.name.split(" "), terminal);
+    await showHelp(command.name.split(" "), terminal);
     return ExitCode.ok;
   }
   const environment = (name: string) => terminal.environment(name);
-  const misspelled = command.hidden === true ? [] : findMisspelledVariables(terminal);
+  const misspelled = command.hidden === true
+    ? []
+    : await findMisspelledVariables(command, terminal);
   let args: Arguments<Flags> | undefined;
   try {
     args = parseArguments(rest, command, environment, loadSettings);
@@ -135,12 +144,20 @@ function isHelpRequest(rest: readonly string[], command: Command): boolean {
 }
 
 /** Finds misspelled variables, which would otherwise silently leave the default in effect. */
-function findMisspelledVariables(terminal: Terminal): [name: string, meant: string][] {
+async function findMisspelledVariables(
+  command: Command,
+  terminal: Terminal,
+): Promise<[name: string, meant: string][]> {
   const names = terminal.variableNames().filter((name) => name.startsWith("FLOWMQ_"));
   // Listing the known variables visits every flag of every command.
   if (names.length === 0) return [];
-  const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
-  return misspelledVariables(names, [...[...flags].map(variableName), "FLOWMQ_STACK"]);
+  const among = (commands: readonly Command[]) => {
+    const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
+    return misspelledVariables(names, [...[...flags].map(variableName), "FLOWMQ_STACK"]);
+  };
+  // A node needs the other commands only to rule out that a suspect is one of their variables.
+  if (command === serve && among([serve]).length === 0) return [];
+  return among((await loadCommands()).commands);
 }
 
 /** Writes a warning to stderr, as a log line if the command logs JSON. */

@@ -217,8 +217,8 @@ Deno.test("imports point one way", () => {
   assertEquals(offences, []);
 });
 
-Deno.test("amqp/, http/ and cli/ import the client only through its two entry points", () => {
-  const entryPoints = ["client/mod.ts", "client/internal.ts"];
+Deno.test("amqp/, http/ and cli/ import the client only through its entry points", () => {
+  const entryPoints = ["client/mod.ts", "client/internal.ts", "client/basics.ts"];
   const offences = ["amqp", "http", "cli"].flatMap(sources).flatMap((path) =>
     importsOf(Deno.readTextFileSync(root + path))
       .map(({ specifier }) => specifier.replace(/^(\.\.\/)+/, ""))
@@ -269,9 +269,40 @@ Deno.test("modules import only lower modules, and stay small", () => {
   assertEquals([...modules].filter(([module, begin]) => !exists(`${root}${module}/${begin}`)), []);
 });
 
-Deno.test("the program starts without loading the broker", () => {
-  const loaded = new Set(["main.ts"]);
+/** The source files that importing some files loads, including themselves. */
+function loadedBy(...paths: string[]): Set<string> {
+  const loaded = new Set(paths);
   for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
+  return loaded;
+}
+
+Deno.test("a node loads no other command, unused port, client or Node.js module", () => {
+  const loaded = new Set(["main.ts", "cli/node/serve_node.ts", "broker/threads/shard_worker.ts"]);
+  for (const path of loaded) {
+    if (path.startsWith("node:")) continue;
+    const imports = importsOf(Deno.readTextFileSync(root + path));
+    for (const { specifier, isType } of imports) {
+      if (isType) continue;
+      if (specifier.startsWith("node:")) loaded.add(specifier);
+      if (!specifier.startsWith(".")) continue;
+      loaded.add(fromFileUrl(new URL(specifier, `file://${root}${path}`)).slice(root.length));
+    }
+  }
+  assert(loaded.has("broker/node/node.ts") && loaded.has("cli/commands/serve.ts"));
+  const unused = [
+    /^node:/,
+    /^(amqp|dashboard|testing|tests)\//,
+    // The systemd watchdog shares the readiness checks.
+    /^http\/(?!health\/readiness\.ts$)/,
+    /^cli\/(backup|bench|demo|local_cluster|messages|top|workers)\//,
+    /^cli\/commands\/(?!serve\.ts$)/,
+    /^client\/(client\.ts$|(cluster|consume|publish|worker)\/)/,
+  ];
+  assertEquals([...loaded].filter((path) => unused.some((pattern) => pattern.test(path))), []);
+});
+
+Deno.test("the program starts without loading the broker", () => {
+  const loaded = loadedBy("main.ts", "cli/commands/mod.ts");
   const parts = [
     "amqp/codec/frames.ts",
     "broker/node/node.ts",
@@ -284,8 +315,7 @@ Deno.test("the program starts without loading the broker", () => {
 });
 
 Deno.test("the client loads neither the test broker nor its internal entry point", () => {
-  const loaded = new Set(["mod.ts"]);
-  for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
+  const loaded = loadedBy("mod.ts");
   assert(loaded.has("client/client.ts"));
   const serverOnly = /^(testing|broker|storage|runtime\/memory)\/|^client\/internal\.ts$/;
   assertEquals([...loaded].filter((path) => serverOnly.test(path)), []);

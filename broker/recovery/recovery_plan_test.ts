@@ -2,7 +2,8 @@ import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import type { ListedNode } from "../../queue/mod.ts";
 import { clusterIdOf, type ClusterMember } from "../common/config.ts";
 import { planRecovery } from "./recovery_plan.ts";
-import { encodeSurvivor, parseSurvivor, RecoveryError, type Survivor } from "./survivor.ts";
+import { RecoveryError, type Survivor } from "./survivor.ts";
+import { encodeSurvivor, parseSurvivor } from "./survivor_text.ts";
 
 const address = (id: number): string => `10.0.0.${id}:7402`;
 

@@ -306,7 +306,7 @@ export const serve = defineCommand({
   run: withFatalErrorLog(async ({ flags: values, given }, terminal): Promise<ExitCode> => {
     keepFreedMemory();
     const { joinNode, readNodeMeta, RaftTrace, serveNode } = await import(
-      "../node/lazy_imports.ts"
+      "../node/serve_node.ts"
     );
     let place = resolveAddressing(values, given, readNodeMeta(values.data));
     if (values.raftTrace !== undefined && values.threads > 1) {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { parseMessageId } from "../../mod.ts";
+import { parseJobId, parseMessageId } from "../../client/basics.ts";
 import { priorityMax } from "../../wire/format/limits.ts";
 import type { ExplicitValue } from "./arguments.ts";
 import { UsageError } from "../terminal/failures.ts";
@@ -20,7 +20,6 @@ import {
   textFlag,
 } from "./flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
-import { parseJobId } from "../../client/internal.ts";
 
 /** The default client address of a node. */
 export const defaultClientAddress = "127.0.0.1:7400";

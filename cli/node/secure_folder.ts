@@ -5,7 +5,7 @@
  * @module
  */
 
-import { makeToken } from "../../client/internal.ts";
+import { makeToken } from "../../client/basics.ts";
 import { hashToken } from "../../wire/format/token_hash.ts";
 import {
   type Certificate,

@@ -39,6 +39,8 @@ import type { StderrLogger } from "./stderr_logger.ts";
 import { aborted } from "../terminal/waiting.ts";
 import { runWatchdog, type Watchdog } from "./watchdog.ts";
 
+export { RaftTrace } from "../../broker/mod.ts";
+
 /** Returns the metadata of a data directory, or `undefined` if it belongs to no cluster yet. */
 export function readNodeMeta(path: string): DataDirectoryMeta | undefined {
   try {

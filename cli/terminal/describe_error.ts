@@ -4,14 +4,15 @@
  * @module
  */
 
-import { asTopicError, isUpgradeDeferred } from "../../client/internal.ts";
 import { ErrorCode, isArgumentError } from "../../wire/mod.ts";
 import {
+  asTopicError,
   FlowMQError,
+  isUpgradeDeferred,
   MessageTooLargeError,
   QueueNotFoundError,
   TopicNotFoundError,
-} from "../../mod.ts";
+} from "../../client/basics.ts";
 import {
   CorruptFileError,
   DataDirectoryLockedError,

@@ -1,0 +1,15 @@
+/**
+ * The client's errors, IDs and tokens, for the code that every command shares. Importing them from
+ * the other entry points would load the whole client into every node. It is not part of the public
+ * API.
+ *
+ * @module
+ */
+
+export { FlowMQError, MessageTooLargeError, QueueNotFoundError } from "./common/errors.ts";
+export { parseJobId } from "./common/job_id.ts";
+export { parseMessageId } from "./common/message_id.ts";
+export { isUpgradeDeferred } from "./common/upgrade_error.ts";
+export { makeToken } from "./manage/users.ts";
+export { asTopicError } from "./topics/routing_key.ts";
+export { TopicNotFoundError } from "./topics/topic_requests.ts";
