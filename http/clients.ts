@@ -9,10 +9,11 @@
  */
 
 import type { RunningNode } from "../broker/mod.ts";
-import { coreOf } from "../client/internal.ts";
-import { type Client, connect, ErrorCode, FlowMQError } from "../client/mod.ts";
+import { FlowMQError } from "../client/basics.ts";
+import type { Client } from "../client/mod.ts";
 import { localDialer } from "../runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
+import { ErrorCode } from "../wire/format/error_codes.ts";
 import { hashToken } from "../wire/format/token_hash.ts";
 import type { HttpRequest } from "./common/host.ts";
 import { httpLimits } from "./common/limits.ts";
@@ -43,6 +44,13 @@ interface Entry {
 }
 
 type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
+
+/** Loaded on first use, because the port is open by default, and many nodes never get a request. */
+let clientModules: ReturnType<typeof loadClient> | undefined;
+
+function loadClient() {
+  return Promise.all([import("../client/mod.ts"), import("../client/internal.ts")]);
+}
 
 /** The clients of one port. */
 export class Clients {
@@ -128,6 +136,7 @@ export class Clients {
 
   /** @param name The connection name that the node reports. */
   async #connect(token: string, name: string): Promise<Client> {
+    const [{ connect }, { coreOf }] = await (clientModules ??= loadClient());
     if (this.#isClosed) {
       throw new FlowMQError("The node is shutting down", { code: ErrorCode.shuttingDown });
     }

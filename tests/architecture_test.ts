@@ -269,25 +269,28 @@ Deno.test("modules import only lower modules, and stay small", () => {
   assertEquals([...modules].filter(([module, begin]) => !exists(`${root}${module}/${begin}`)), []);
 });
 
-/** The source files that importing some files loads, including themselves. */
+/** The source files and Node.js modules that importing some files loads, including themselves. */
 function loadedBy(...paths: string[]): Set<string> {
   const loaded = new Set(paths);
-  for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
-  return loaded;
-}
-
-Deno.test("a node loads no other command, unused port, client or Node.js module", () => {
-  const loaded = new Set(["main.ts", "cli/node/serve_node.ts", "broker/threads/shard_worker.ts"]);
   for (const path of loaded) {
     if (path.startsWith("node:")) continue;
-    const imports = importsOf(Deno.readTextFileSync(root + path));
-    for (const { specifier, isType } of imports) {
+    for (const { specifier, isType } of importsOf(Deno.readTextFileSync(root + path))) {
       if (isType) continue;
       if (specifier.startsWith("node:")) loaded.add(specifier);
       if (!specifier.startsWith(".")) continue;
       loaded.add(fromFileUrl(new URL(specifier, `file://${root}${path}`)).slice(root.length));
     }
   }
+  return loaded;
+}
+
+Deno.test("an HTTP port without requests loads neither the client nor a handler", () => {
+  const unused = /^client\/client\.ts$|^http\/(api|sqs|health|dashboard)\/mod\.ts$/;
+  assertEquals([...loadedBy("http/mod.ts")].filter((path) => unused.test(path)), []);
+});
+
+Deno.test("a node loads no other command, unused port, client or Node.js module", () => {
+  const loaded = loadedBy("main.ts", "cli/node/serve_node.ts", "broker/threads/shard_worker.ts");
   assert(loaded.has("broker/node/node.ts") && loaded.has("cli/commands/serve.ts"));
   const unused = [
     /^node:/,

@@ -5,7 +5,7 @@
  */
 
 import type { Logger } from "../../broker/mod.ts";
-import { FlowMQError } from "../../client/mod.ts";
+import { FlowMQError } from "../../client/basics.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { isArgumentError } from "../../wire/format/argument_errors.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../wire/format/error_codes.ts";
