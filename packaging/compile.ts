@@ -48,7 +48,14 @@ export async function bundle(): Promise<string> {
     await Deno.writeTextFile(`${folder}/${name}`, `import "./${path.replace(/ts$/, "js")}";\n`);
   }
   await finish(folder, parts);
+  // Every process keeps a copy of the whole bundle in memory.
+  const chunks = [...Deno.readDirSync(folder)].filter(({ name }) => name.endsWith(".js"));
+  await runScript("packaging/minify.ts", ...chunks.map(({ name }) => `${folder}/${name}`));
   return folder;
+}
+
+function runScript(path: string, ...args: string[]): Promise<string> {
+  return runProgram(Deno.execPath(), ["run", "--quiet", "--allow-all", "--no-lock", path, ...args]);
 }
 
 /**
@@ -64,8 +71,7 @@ const PARTS: Readonly<Record<string, string>> = {
 export async function packParts(): Promise<Readonly<Record<string, string>>> {
   const parts: Record<string, string> = {};
   for (const [name, script] of Object.entries(PARTS)) {
-    const args = ["run", "--quiet", "--allow-all", "--no-lock", script];
-    const part = await runProgram(Deno.execPath(), args);
+    const part = await runScript(script);
     // The client versions are mostly identical, so use the largest compression window, which spans
     // them all.
     const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };

@@ -243,6 +243,8 @@ async function start(
     }
     logAdvertisedAddress(config, node);
     warnIfFileLimitLow(node.shardCount, runtime, config.log);
+    // Compiling the program and replaying the logs leave megabytes of freed memory.
+    runtime.giveBackMemory?.();
     return node;
   } catch (error) {
     await http.close();
