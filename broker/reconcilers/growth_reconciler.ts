@@ -37,8 +37,8 @@ interface Task {
 const POLL_MS = 100;
 
 /**
- * The interval is at least this multiple of the last poll's duration, because a poll may scan all
- * waiting messages.
+ * The interval is at least this multiple of the last poll's duration, because a poll may scan many
+ * partitions and deduplication keys.
  */
 const POLL_COST_FACTOR = 20;
 
@@ -73,7 +73,9 @@ export class GrowthReconciler extends Reconciler<Task> {
     const drained = machine.drained(this.#reported).filter((one) =>
       !pendingHandover.has(one.partitionId)
     );
-    this.checkIn(Math.max(POLL_MS, POLL_COST_FACTOR * (clock.monotonic() - beganMs)));
+    const tookMs = clock.monotonic() - beganMs;
+    const hasMore = machine.draining().some(({ id }) => machine.partition(id)?.isDrainCheckPending);
+    this.checkIn(hasMore ? tookMs : Math.max(POLL_MS, POLL_COST_FACTOR * tookMs));
     const handovers = [...pendingHandover].filter((id) => this.#isWithinConcurrencyShare(id));
     return [...handovers.map((partitionId) => ({ partitionId })), ...drained];
   }

@@ -129,6 +129,22 @@ Deno.test("GrowthReconciler is idle unless it leads, and a new leader reports ag
   assertEquals(rig.clock.timerCount, 0);
 });
 
+Deno.test("GrowthReconciler scans many delayed messages in slices, without waiting for a poll", async () => {
+  const rig = new Rig();
+  rig.apply({ kind: "purgePartition", partitionId: 7 });
+  const target = { kind: "publish", sessionId: 2, partitionId: 7, bytes: 1 } as const;
+  const details = { hasOptions: true, at: () => ({ delayMs: 3_600_000 }) };
+  for (let baseSequence = 1; baseSequence < 10_000; baseSequence += 1_000) {
+    rig.apply({ ...target, baseSequence, count: 1_000, details });
+  }
+  rig.update(1, 2, 1);
+  assertEquals(rig.machine.drained(), []);
+  rig.reconciler.setLeading(true);
+  await rig.pass(10);
+  assertEquals(rig.actions, ["drain 7 at 1"]);
+  rig.reconciler.setLeading(false);
+});
+
 Deno.test("GrowthReconciler polls less often when polls are slow", async () => {
   const rig = new Rig();
   rig.clock.stepMs = 50;

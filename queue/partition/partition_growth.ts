@@ -19,7 +19,12 @@ import type { DedupWindow } from "../messages/dedup_windows.ts";
 /** The growth fields of the partition's snapshot header. */
 type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom">;
 
+/** One check of `isDrained` scans at most this many delayed messages. */
+const SCAN_COUNT_MAX = 4_096;
+
 export class PartitionGrowth {
+  /** Whether the last check of `isDrained` stopped at its limit, so that the next one continues. */
+  isScanning = false;
   /** Its `growingFrom` is set. */
   readonly #partition: FeatureHost;
   /** In an old partition: it is drained when the messages below this offset are gone. */
@@ -29,6 +34,11 @@ export class PartitionGrowth {
    * windows.
    */
   readonly #inheritedFrom = new Set<number>();
+  /**
+   * Earlier checks found only exempt messages below this offset. One that has become due since is
+   * treated like one that becomes due after the growth. This is not part of the replicated state.
+   */
+  #exemptBelow = 0;
 
   constructor(partition: FeatureHost) {
     this.#partition = partition;
@@ -53,21 +63,29 @@ export class PartitionGrowth {
    */
   get isDrained(): boolean {
     const end = this.#drainTo;
+    this.isScanning = false;
     if (end === undefined) return false;
     const { messages, features, shard: { nowMs } } = this.#partition;
     if (messages.lowOffset >= end) return true;
-    // The cheap checks come first: the last one may scan all delayed messages.
+    if (messages.oldestReady < end) return false;
     if (features.get(DEDUPLICATION)?.hasLiveKeysBelow(end, nowMs)) return false;
     // A message delayed only by the queue's default delay keeps its position in its key's order, so
     // it is not exempt.
     const { delayMs } = this.#partition.identity.settings;
     const untilMs = delayMs > 0 ? nowMs + delayMs : 0;
     const { table } = messages;
-    return messages.oldestReady >= end &&
-      table.offsets(0, end).every((offset) =>
-        table.stateOf(offset) === MessageState.delayed && table.deliveryCountOf(offset) === 0 &&
-        table.dueMsOf(offset)! > untilMs
-      );
+    let count = 0;
+    for (const offset of table.offsets(this.#exemptBelow, end)) {
+      if (count++ === SCAN_COUNT_MAX) {
+        this.#exemptBelow = offset;
+        this.isScanning = true;
+        return false;
+      }
+      const isExempt = table.stateOf(offset) === MessageState.delayed &&
+        table.deliveryCountOf(offset) === 0 && table.dueMsOf(offset)! > untilMs;
+      if (!isExempt) return false;
+    }
+    return true;
   }
 
   /**

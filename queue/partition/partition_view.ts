@@ -63,6 +63,7 @@ interface VisiblePartition {
   readonly consumers: ReadonlySet<Consumer>;
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
+  readonly growth: { readonly isScanning: boolean } | undefined;
   readonly dispatcher: {
     readonly rate: { readonly freeAtMs: number; readonly restsUntilMs: number };
     readonly concurrencyShare: number;
@@ -105,6 +106,11 @@ export class PartitionView {
 
   stats(): PartitionStats {
     return this.#partition.stats();
+  }
+
+  /** Whether `ShardMachine.drained()` has more of its messages to scan. */
+  get isDrainCheckPending(): boolean {
+    return this.#partition.growth?.isScanning ?? false;
   }
 
   /** Whether a batch can be added without exceeding a size limit. */
