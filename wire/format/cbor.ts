@@ -1,19 +1,19 @@
 /**
  * Encodes and decodes the plain subset of CBOR (RFC 8949) that FlowMQ uses on the wire and on disk.
  *
- * The subset is: safe integers, floats, byte and text strings, arrays, maps with text keys, `false`,
- * `true`, `null` and `undefined`, with definite lengths that fit the input and nesting up to 16. All
- * decoders interpret this subset identically. Input is validated before anything is allocated.
- *
- * cbor-x only encodes. Its decoder accepts far more than a protocol should, strips byte order marks,
- * and has a setup cost that exceeds the work for a typical request.
+ * cbor-x supports far more than a protocol should accept: records and shared structures that define
+ * readers on the fly, dates, sets, typed arrays and references. Untrusted bytes are therefore
+ * validated before cbor-x sees them. The subset is: safe integers, floats, byte and text strings,
+ * arrays, maps with text keys, `false`, `true`, `null` and `undefined`, with definite lengths that
+ * fit the input and nesting up to 16. All decoders interpret this subset identically.
  *
  * No other module imports cbor-x.
  *
  * @module
  */
 
-import { isUtf8, readU32 } from "./bytes.ts";
+import { decodeUtf8, isUtf8, readU32 } from "./bytes.ts";
+import { Decoder } from "npm:cbor-x@1.6.8/decode";
 import { addExtension, Encoder } from "npm:cbor-x@1.6.8/encode";
 import { isBytes } from "../../runtime/realms.ts";
 import { ErrorCode } from "./error_codes.ts";
@@ -28,6 +28,7 @@ const settings = {
   mapsAsObjects: true,
   variableMapSize: true,
   tagUint8Array: false,
+  int64AsNumber: true,
 };
 /**
  * Matches arrays and bytes from another JavaScript realm (`runtime/realms.ts`), which cbor-x does
@@ -48,6 +49,7 @@ const foreignExtension = {
 addExtension(foreignExtension as unknown as Parameters<typeof addExtension>[0]);
 
 const encoder = new Encoder(settings);
+const decoder = new Decoder(settings);
 
 const Major = {
   unsigned: 0,
@@ -99,7 +101,7 @@ export function decodeCbor(bytes: Uint8Array, limits?: PayloadLimits): unknown {
   if (end !== bytes.length) {
     throw new MalformedFrameError(`Cannot read CBOR with ${bytes.length - end} trailing bytes`);
   }
-  return new ItemDecoder(bytes, 0).next();
+  return decodeChecked(bytes);
 }
 
 /**
@@ -113,110 +115,47 @@ export function decodeTextMap(
   end: number,
 ): Record<string, string> {
   checkTextMap(bytes, start, end);
-  return new ItemDecoder(bytes, start).next() as Record<string, string>;
+  return decodeChecked(bytes.subarray(start, end)) as Record<string, string>;
 }
 
-/** Decodes bytes that `checkItem()` has validated. Byte strings are views of them. */
-class ItemDecoder {
-  readonly #bytes: Uint8Array;
-  #at: number;
-
-  constructor(bytes: Uint8Array, start: number) {
-    this.#bytes = bytes;
-    this.#at = start;
+function decodeChecked(bytes: Uint8Array): unknown {
+  try {
+    return hasByteOrderMark(bytes) ? decodeItems(bytes) : decoder.decode(bytes);
+  } catch (error) {
+    throw new MalformedFrameError("Cannot read CBOR", undefined, { cause: error });
   }
+}
 
-  next(): unknown {
-    const bytes = this.#bytes;
-    const major = bytes[this.#at]! >> 5;
-    if (major === Major.simple) {
-      const start = this.#at;
-      this.#at += headBytes(bytes[start]!);
-      return decodeSimple(bytes, start);
+/**
+ * Decodes validated bytes that contain a byte order mark, preserving it in strings. cbor-x strips a
+ * leading one from longer strings on every decode, so a replica restored from a snapshot would have
+ * different names than the others.
+ */
+function decodeItems(bytes: Uint8Array): unknown {
+  let at = 0;
+  const next = (): unknown => {
+    const start = at;
+    const major = bytes[start]! >> 5;
+    if (major === Major.array || major === Major.map) {
+      const count = readArgument(bytes, start, bytes.length);
+      at += headBytes(bytes[start]!);
+      if (major === Major.array) return Array.from({ length: count }, next);
+      return Object.fromEntries(Array.from({ length: count }, () => [next(), next()]));
     }
-    const argument = this.#argument();
-    switch (major) {
-      case Major.unsigned:
-        return argument;
-      case Major.negative:
-        return -1 - argument;
-      case Major.bytes:
-        return bytes.subarray(this.#at, this.#at += argument);
-      case Major.text:
-        return decodeText(bytes, this.#at, this.#at += argument);
-      case Major.array: {
-        const items = new Array<unknown>(argument);
-        for (let i = 0; i < argument; i++) items[i] = this.next();
-        return items;
-      }
-      default: {
-        const map: Record<string, unknown> = {};
-        for (let i = 0; i < argument; i++) {
-          const length = this.#argument();
-          map[decodeKey(bytes, this.#at, this.#at += length)] = this.next();
-        }
-        return map;
-      }
-    }
-  }
-
-  #argument(): number {
-    const start = this.#at;
-    this.#at += headBytes(this.#bytes[start]!);
-    return readArgument(this.#bytes, start, this.#at);
-  }
+    at = checkItem(bytes, start, bytes.length, 0);
+    const item = bytes.subarray(start, at);
+    return major === Major.text
+      ? decodeUtf8(item.subarray(headBytes(item[0]!)))
+      : decoder.decode(item);
+  };
+  return next();
 }
 
-const simpleValues = [false, true, null, undefined];
-const floatView = new DataView(new ArrayBuffer(8));
-
-function decodeSimple(bytes: Uint8Array, start: number): unknown {
-  const length = headBytes(bytes[start]!) - 1;
-  if (length === 0) return simpleValues[(bytes[start]! & 31) - 20];
-  for (let i = 0; i < length; i++) floatView.setUint8(i, bytes[start + 1 + i]!);
-  if (length > 2) return length === 8 ? floatView.getFloat64(0) : floatView.getFloat32(0);
-  // Node.js 20 has no `getFloat16()`.
-  const bits = floatView.getUint16(0);
-  const [sign, exponent, fraction] = [bits >> 15 ? -1 : 1, bits >> 10 & 31, bits & 1023];
-  if (exponent === 31) return fraction === 0 ? sign * Infinity : NaN;
-  return sign * (exponent === 0 ? fraction * 2 ** -24 : (1024 + fraction) * 2 ** (exponent - 25));
-}
-
-/** Not `fatal`, which is slower: the text has been validated. */
-const textDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
-/** Up to this length, building an ASCII string is faster than a call to `TextDecoder`. */
-const shortTextBytesMax = 64;
-/** Reusable argument lists for `String.fromCharCode()`, by length. */
-const charCodes = new Array<number[] | undefined>(shortTextBytesMax + 1).fill(undefined);
-
-function decodeText(bytes: Uint8Array, start: number, end: number): string {
-  const length = end - start;
-  if (length <= shortTextBytesMax) {
-    const codes = charCodes[length] ??= new Array<number>(length).fill(0);
-    let allBits = 0;
-    for (let i = 0; i < length; i++) allBits |= codes[i] = bytes[start + i]!;
-    if (allBits < 0x80) return String.fromCharCode.apply(null, codes);
+function hasByteOrderMark(bytes: Uint8Array): boolean {
+  for (let at = bytes.indexOf(0xef); at >= 0; at = bytes.indexOf(0xef, at + 1)) {
+    if (bytes[at + 1] === 0xbb && bytes[at + 2] === 0xbf) return true;
   }
-  return textDecoder.decode(bytes.subarray(start, end));
-}
-
-/** Recent map keys by hash. V8 must intern a new string before it can name a property. */
-const recentKeys = new Array<string>(512).fill("");
-
-function decodeKey(bytes: Uint8Array, start: number, end: number): string {
-  const length = end - start;
-  if (length > shortTextBytesMax) return decodeText(bytes, start, end);
-  let hash = 0;
-  for (let at = start; at < end; at++) hash = Math.imul(hash, 31) + bytes[at]! | 0;
-  const slot = hash & recentKeys.length - 1;
-  const recent = recentKeys[slot]!;
-  let isSame = recent.length === length;
-  for (let i = 0; isSame && i < length; i++) isSame = recent.charCodeAt(i) === bytes[start + i];
-  if (isSame) return recent;
-  const key = decodeText(bytes, start, end);
-  // Only the code units of an ASCII key equal its bytes.
-  if (key.length === length) recentKeys[slot] = key;
-  return key;
+  return false;
 }
 
 /**

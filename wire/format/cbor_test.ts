@@ -122,12 +122,6 @@ Deno.test("decodeCbor() preserves a leading byte order mark", () => {
   }
 });
 
-Deno.test("decodeCbor() tells apart more keys than it caches", () => {
-  const keys = Array.from({ length: 2_000 }, (_, i) => [`k${i}`, `é${i}`, `Ã©${i}`]).flat();
-  const value = Object.fromEntries(["", ...keys].map((key) => [key, key]));
-  for (let i = 0; i < 2; i++) assertEquals(decodeCbor(encodeCbor(value)), value);
-});
-
 Deno.test("decodeCbor() throws MalformedFrameError and nothing else on any bytes", () => {
   assert(
     property(uint8Array({ maxLength: 64 }), (bytes: Uint8Array) => {
