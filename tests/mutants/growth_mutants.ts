@@ -48,9 +48,8 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     breaks: "a partition is drained only when its leased messages are acked",
     edits: [{
       file: "queue/partition/partition_growth.ts",
-      find: "        table.stateOf(offset) === MessageState.delayed && table.deliveryCountOf",
-      replace: "        table.stateOf(offset) === MessageState.leased ||\n" +
-        "        table.stateOf(offset) === MessageState.delayed && table.deliveryCountOf",
+      find: "const isExempt = ",
+      replace: "const isExempt = table.stateOf(offset) === MessageState.leased || ",
     }],
     foundBy: "cluster",
     needs: ["management", "keyOrder"],
