@@ -84,6 +84,8 @@ interface Connection extends PortConnection, Holder {
   owner: string | undefined;
   hasEnded: boolean;
   readonly acceptedAtMs: number;
+  /** The owner in a cluster without users. User names have no spaces, so none collides with it. */
+  readonly hostOwner: string;
 }
 
 /** The host part of `host:port`. */
@@ -152,6 +154,7 @@ export class Port {
       owner: undefined,
       hasEnded: false,
       acceptedAtMs: this.#host.clock.monotonic(),
+      hostOwner: `host ${client}`,
       logIn: (user) => this.#logIn(connection, user),
       warn: (message, reason) => this.#warn(message, client, reason, `${client} ${message}`),
     };
@@ -210,8 +213,7 @@ export class Port {
   }
 
   #logIn(connection: Connection, user: string | undefined): string | undefined {
-    // User names cannot contain spaces, so `host …` never collides with one.
-    const owner = user ?? `host ${hostOf(connection.stream.remoteAddress)}`;
+    const owner = user ?? connection.hostOwner;
     if (connection.hasEnded || connection.owner === owner) return undefined;
     const { nodeId, clock } = this.#host;
     const limit = loggedInMax(this.#host.capacity());

@@ -26,7 +26,8 @@ import { LeasedMessage } from "./leased_message.ts";
 export interface ClaimOptions {
   readonly max: number;
   readonly leaseMs: number;
-  readonly manner: { readonly shared?: true; readonly keyRuns?: true };
+  readonly shared: boolean;
+  readonly keyRuns: boolean;
   readonly wait: WaitOptions & { readonly timeoutMs: number };
 }
 
@@ -82,7 +83,7 @@ export class Claims {
   }
 
   #add(partition: PartitionInfo, claimant: Claimant): void {
-    const { max, leaseMs, manner: { shared, keyRuns }, wait: { timeoutMs } } = claimant.options;
+    const { max, leaseMs, shared, keyRuns, wait: { timeoutMs } } = claimant.options;
     // With `keyRuns`, consecutive messages of one key must go to a single caller, so such calls are
     // not merged.
     const own = keyRuns ? this.#gathered : "";
@@ -130,8 +131,9 @@ export class Claims {
   }
 
   async #request(partition: PartitionInfo, options: ClaimOptions): Promise<ClaimResult> {
-    const { max: countMax, leaseMs, manner: flags, wait } = options;
+    const { max: countMax, leaseMs, shared, keyRuns, wait } = options;
     const { id: partitionId, shard } = partition;
+    const flags = { ...(shared && { shared }), ...(keyRuns && { keyRuns }) };
     const request = { kind: "receive", partitionId, countMax, leaseMs, ...flags } as const;
     const what = `receive from queue ${JSON.stringify(this.#queue)}`;
     const read = (reply: ReplyTo<"receive">) => this.#read(partition, options, reply);
@@ -144,7 +146,7 @@ export class Claims {
 
   #read(
     { id, number }: PartitionInfo,
-    { manner: flags }: ClaimOptions,
+    { shared }: ClaimOptions,
     { endsAtMs, deliveries, lastAttempts }: ReplyTo<"receive">,
   ): LeasedMessage[] {
     const memory = new MessageMemory(deliveries);
@@ -161,7 +163,7 @@ export class Claims {
         publishedAtMs,
         leaseEndsAtMs: endsAtMs,
         isLastAttempt: last?.has(offset) ?? false,
-        isShared: flags.shared === true,
+        isShared: shared,
       };
       messages.push(new LeasedMessage(id, place, memory, start, end));
     });

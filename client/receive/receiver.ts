@@ -117,7 +117,8 @@ export class Receiver {
       ? undefined
       : checkInteger("waitMs", wholeMs(options.waitMs), 0, Number.MAX_SAFE_INTEGER);
     const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? settings.requestTimeoutMs);
-    const flags = { ...flagOf("shared", options.shared), ...flagOf("keyRuns", options.keyRuns) };
+    const shared = checkFlag("shared", options.shared);
+    const keyRuns = checkFlag("keyRuns", options.keyRuns);
     const signal = signalOf(options.signal);
     const wait = { signal, timeoutMs };
     const startMs = this.#core.nowMs;
@@ -133,7 +134,7 @@ export class Receiver {
           (isOnly || waitMs === undefined ? this.#rotate(queue)[0] : undefined);
         polledId = undefined;
         if (partition !== undefined) {
-          const share = await this.#claims.take(partition, { max, leaseMs, manner: flags, wait });
+          const share = await this.#claims.take(partition, { max, leaseMs, shared, keyRuns, wait });
           if (share === undefined) {
             polledId = partition.id;
             continue;
@@ -194,12 +195,8 @@ export class Receiver {
   }
 }
 
-/**
- * Validates a boolean option, and returns it as a request field, which is omitted if it is false.
- */
-function flagOf(name: "shared" | "keyRuns", value: boolean | undefined): ClaimOptions["manner"] {
-  if (value === undefined || value === false) return {};
-  if (value === true) return { [name]: true };
+function checkFlag(name: "shared" | "keyRuns", value: boolean = false): boolean {
+  if (typeof value === "boolean") return value;
   throw argumentTypeError(`Cannot receive with ${name} ${value}: it must be true or false`);
 }
 

@@ -34,10 +34,11 @@ export function headersFrom(
   request: RequestHeaders,
   others: MessageHeaders | undefined,
 ): MessageHeaders | undefined {
-  let headers: Record<string, string> | undefined;
-  for (const name of request.keys()) {
-    if (SHARED.test(name)) (headers ??= {})[name] = decodeHeader(request.get(name)!);
-  }
+  const names: string[] = [];
+  for (const name of request.keys()) if (SHARED.test(name)) names.push(name);
+  if (names.length === 0) return others;
+  const headers: Record<string, string> = {};
+  for (const name of names.sort()) headers[name] = decodeHeader(request.get(name)!);
   return others === undefined ? headers : { ...headers, ...others };
 }
 

@@ -109,15 +109,14 @@ const OPTIONS: Readonly<Record<string, string>> = {
   header: "headers",
 };
 
-function optionsOf(
-  { "routing-key": routingKey, ...query }: { readonly "routing-key"?: string },
-): PublishMessageOptions {
+function optionsOf(query: { readonly "routing-key"?: string }): PublishMessageOptions {
   const options: Record<string, unknown> = { timeoutMs: httpLimits.timeoutMsDefault };
   for (const [name, value] of Object.entries(query)) {
-    if (name !== "lines") options[OPTIONS[name] ?? name] = value;
+    if (name !== "lines" && name !== "routing-key") options[OPTIONS[name] ?? name] = value;
   }
   const idProblem = typeof options.jobId === "string" && customIdProblem(options.jobId);
   if (idProblem) throw new RequestError(`Cannot publish: ${idProblem}`);
+  const routingKey = query["routing-key"];
   if (routingKey === undefined) return options;
   const problem = routingKeyProblem(routingKey);
   if (problem !== undefined) throw new RequestError(problem);
@@ -231,7 +230,7 @@ async function publishBody(
   const headers = headersFrom(request.headers, options.headers);
   await batchWithOtherRequests();
   const publish = (all: PublishMessageOptions): Promise<Receipt> =>
-    destination(client).publish(body, { ...all, headers });
+    destination(client).publish(body, headers === all.headers ? all : { ...all, headers });
   const topic = topicNameOf(target);
   const routeCheck = topic === undefined ? undefined : warnIfUnmatched(call, topic, headers);
   const receipt = key === null

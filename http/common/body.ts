@@ -77,15 +77,17 @@ function lineEnd(chunk: Uint8Array, from: number): number {
   return Uint8Array.prototype.indexOf.call(chunk, 10, from);
 }
 
+type Memory = Pick<HttpRequest, "hold" | "reserve">;
+
 /** Joins chunks in linear time, and counts the memory that it allocates. */
-class Collector {
+export class Collector {
   bytes: Uint8Array = NO_BYTES;
   #buffer: Uint8Array = NO_BYTES;
-  readonly #request: HttpRequest;
+  readonly #memory: Memory;
   readonly #bytesMax: number;
 
-  constructor(request: HttpRequest, bytesMax: number) {
-    this.#request = request;
+  constructor(memory: Memory, bytesMax: number) {
+    this.#memory = memory;
     this.#bytesMax = bytesMax;
   }
 
@@ -94,7 +96,7 @@ class Collector {
   }
 
   async reserve(capacity: number): Promise<void> {
-    await this.#request.reserve?.(capacity - this.#buffer.length);
+    await this.#memory.reserve?.(capacity - this.#buffer.length);
     this.#grow(capacity);
   }
 
@@ -109,13 +111,13 @@ class Collector {
     if (length > this.#bytesMax) throw tooLarge(this.#bytesMax);
     // Most bodies arrive in one chunk, and need no copy.
     if (this.#buffer.length === 0) {
-      this.#request.hold?.(length);
+      this.#memory.hold?.(length);
       this.bytes = this.#buffer = chunk;
       return;
     }
     if (length > this.#buffer.length) {
       const capacity = Math.min(this.#bytesMax, Math.max(length, 2 * this.#buffer.length));
-      this.#request.hold?.(capacity - this.#buffer.length);
+      this.#memory.hold?.(capacity - this.#buffer.length);
       this.#grow(capacity);
     }
     this.#buffer.set(chunk, this.bytes.length);
@@ -127,7 +129,7 @@ class Collector {
    */
   take(): Uint8Array {
     const { bytes } = this;
-    this.#request.hold?.(-this.#buffer.length);
+    this.#memory.hold?.(-this.#buffer.length);
     this.bytes = this.#buffer = NO_BYTES;
     return bytes;
   }

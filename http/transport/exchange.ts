@@ -14,7 +14,6 @@ import { problemResponse, requestProblem } from "../common/problem.ts";
 import type { Claim, MemoryAccount, MemoryLimit } from "./memory.ts";
 import type { Scheduler } from "../../runtime/scheduler.ts";
 import { type HttpResponse, TextResponse } from "../common/response.ts";
-import { isAscii } from "./head.ts";
 
 /** State shared by all connections of a port. */
 export interface Transport {
@@ -376,13 +375,14 @@ export class Exchange implements HttpRequest, Sender {
 }
 
 const encoder = new TextEncoder();
+const NOT_ASCII = /[\x80-\uffff]/;
 
 function isStreamed({ headers }: Response): boolean {
   return headers.get("transfer-encoding") === "chunked";
 }
 
 function payloadOf({ text }: TextResponse): Payload {
-  return isAscii(text) ? text : encoder.encode(text);
+  return NOT_ASCII.test(text) ? encoder.encode(text) : text;
 }
 
 /** Converts headers from the form in which `node:http2` and the parser library report them. */
@@ -417,6 +417,6 @@ class ParsedHeaders implements RequestHeaders {
   }
 
   keys(): Iterable<string> {
-    return [...this.#values.keys()].sort();
+    return this.#values.keys();
   }
 }

@@ -6,6 +6,7 @@
 
 import { Buffer } from "node:buffer";
 import type { AcceptedStream } from "../../runtime/runtime.ts";
+import { newBytes } from "../../wire/format/new_bytes.ts";
 import { LimitError } from "../common/limit_error.ts";
 import { TITLES } from "../common/problem.ts";
 
@@ -66,15 +67,13 @@ export function repairHead(bytes: Buffer): Buffer {
   return Buffer.from([line, ...host, ...headers].join("\r\n"), "latin1");
 }
 
-export function isAscii(text: string): boolean {
-  return !/[\x80-\uffff]/.test(text);
-}
-
 const encoder = new TextEncoder();
 
 /** Encodes one byte for each character. `Buffer` does that in JavaScript, and is slower. */
 export function encodeLatin1(text: string): Uint8Array {
-  return isAscii(text) ? encoder.encode(text) : Buffer.from(text, "latin1");
+  const bytes = newBytes(text.length);
+  // Only ASCII fits into one byte per character as UTF-8.
+  return encoder.encodeInto(text, bytes).read === text.length ? bytes : Buffer.from(text, "latin1");
 }
 
 const date = { second: 0, text: "" };

@@ -14,6 +14,8 @@ import HttpParser from "npm:bare-http-parser@2.1.4";
 import type { PortConnection } from "../../broker/mod.ts";
 import type { AcceptedStream, TimerId } from "../../runtime/runtime.ts";
 import { messageOf } from "../../runtime/thrown.ts";
+import { newBytes } from "../../wire/format/new_bytes.ts";
+import { Collector } from "../common/body.ts";
 import { LimitError } from "../common/limit_error.ts";
 import { problemResponse, requestProblem } from "../common/problem.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -55,8 +57,8 @@ const TLS_HANDSHAKE = 0x16;
 const LF = 10;
 const CR = 13;
 
-const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\n";
-const NO_BYTES = Buffer.alloc(0);
+const HTTP2_PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\n");
+const NO_BYTES = new Uint8Array();
 
 /** Serves the requests of one connection. */
 export class Http1Connection implements HttpConnection, Channel {
@@ -70,7 +72,7 @@ export class Http1Connection implements HttpConnection, Channel {
   readonly #account: MemoryAccount;
   #buffer = new Uint8Array(READ_BYTES.small);
   /** Bytes that were read but not yet parsed. */
-  #input: Buffer = NO_BYTES;
+  #input: Uint8Array = NO_BYTES;
   #reading: Promise<void> | undefined;
   #failWrite: ((error: Error) => void) | undefined;
   #isNew = true;
@@ -117,7 +119,7 @@ export class Http1Connection implements HttpConnection, Channel {
     try {
       for (let isFirst = true; this.#keepsAlive; isFirst = false) {
         const head = await this.#readHead();
-        if (isFirst && head.length === HTTP2_PREFACE.length && `${head}` === HTTP2_PREFACE) {
+        if (isFirst && head.length === HTTP2_PREFACE.length && HTTP2_PREFACE.equals(head)) {
           this.#input = Buffer.concat([head, this.#input]);
           this.#account.close();
           return this.#handOver();
@@ -231,7 +233,7 @@ export class Http1Connection implements HttpConnection, Channel {
     this.#unsentHead = "";
     if (typeof bytes === "string") return encodeLatin1(before + bytes + after);
     if (before === "" && after === "") return bytes;
-    const all = Buffer.allocUnsafe(before.length + bytes.length + after.length);
+    const all = newBytes(before.length + bytes.length + after.length);
     for (let i = 0; i < before.length; i++) all[i] = before.charCodeAt(i);
     all.set(bytes, before.length);
     for (let i = 0; i < after.length; i++) all[all.length - after.length + i] = after.charCodeAt(i);
@@ -255,44 +257,48 @@ export class Http1Connection implements HttpConnection, Channel {
    * Buffers the head up to the empty line, because the parser would use eight bytes of memory for
    * each byte of a partial head.
    */
-  async #readHead(): Promise<Buffer> {
+  async #readHead(): Promise<Uint8Array> {
     const { clock, timeouts, scheduler } = this.#transport;
     const { headBytesMax } = httpLimits;
     this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
     // Pipelined requests need no read, so they would never yield to the event loop.
     if (this.#input.length > 0) await scheduler.step(this.#account.owner);
-    for (let at = 1, heldBytes = 0;; await this.#waitForInput()) {
-      const input = this.#input;
-      this.#account.hold(input.length - heldBytes);
-      heldBytes = input.length;
-      const searched = Math.min(input.length, headBytesMax);
-      const end = headEnd(input, at, searched);
+    for (let partial: Collector | undefined;; await this.#waitForInput()) {
+      if (this.#input.length === 0) continue;
+      const searched = partial?.bytes.length ?? 0;
+      const count = Math.min(this.#input.length, headBytesMax - searched);
+      partial?.add(this.#input.subarray(0, count));
+      const input = partial?.bytes ?? this.#input;
+      const end = headEnd(input, searched, searched + count);
       if (end !== -1) {
-        this.#account.hold(-heldBytes);
         this.#hasPartialHead = false;
         this.#connection.waitingSinceMs = this.#account.waitingSinceMs = undefined;
-        return this.#take(end);
+        const lastPart = this.#take(end - searched);
+        return partial?.take().subarray(0, end) ?? lastPart;
       }
-      at = Math.max(at, searched);
       if (input[0] === TLS_HANDSHAKE) {
         throw malformed("the client uses TLS, but this port expects http://");
       }
       if (isAmqp(input)) {
         throw malformed("the client uses AMQP, but this port serves HTTP. Use the port of --amqp");
       }
-      if (at >= headBytesMax) {
+      if (searched + count >= headBytesMax) {
         const message = `The request line and headers exceed the limit of ${headBytesMax} bytes`;
         throw new LimitError("header_size", message);
       }
-      if (input.length > 0 && !this.#hasPartialHead) {
+      this.#input = NO_BYTES;
+      if (partial === undefined) {
+        partial = new Collector(this.#account, headBytesMax);
+        partial.add(input);
         this.#hasPartialHead = true;
         this.#deadlineMs = Math.min(this.#deadlineMs, clock.monotonic() + timeouts.headMs);
       }
     }
   }
 
-  #begin(bytes: Buffer): Exchange {
-    const { method, target, version, headers } = parseCommonHead(bytes) ?? this.#parseHead(bytes);
+  #begin(bytes: Uint8Array): Exchange {
+    const { method, target, version, headers } = parseCommonHead(bytes) ??
+      this.#parseHead(bufferOf(bytes));
     const url = requestUrl(this.#transport.scheme, headers.get("host"), target, this.#stream);
     const options = headers.get("connection")?.toLowerCase() ?? "";
     const coding = headers.get("transfer-encoding");
@@ -364,7 +370,7 @@ export class Http1Connection implements HttpConnection, Channel {
   }
 
   /** Removes bytes from the start of the input. */
-  #take(count: number): Buffer {
+  #take(count: number): Uint8Array {
     const input = this.#input;
     const isAll = count === input.length;
     this.#input = isAll ? NO_BYTES : input.subarray(count);
@@ -387,7 +393,7 @@ export class Http1Connection implements HttpConnection, Channel {
         if (next?.done === false) return next.value.data ?? null;
         this.#events = undefined;
         if (this.#input.length === 0) return undefined;
-        this.#events = parser.push(this.#input) as Iterator<ParserEvent>;
+        this.#events = parser.push(bufferOf(this.#input)) as Iterator<ParserEvent>;
         this.#input = NO_BYTES;
       }
     } catch (error) {
@@ -400,7 +406,7 @@ export class Http1Connection implements HttpConnection, Channel {
    * `#input`.
    */
   #endRequest(): void {
-    const rest: Buffer = this.#parser?.drain() ?? NO_BYTES;
+    const rest: Uint8Array = this.#parser?.drain() ?? NO_BYTES;
     if (rest.length > 0) this.#input = Buffer.concat([rest, this.#input]);
     this.#parser = this.#events = undefined;
     this.#hasUnreadBody = false;
@@ -428,8 +434,8 @@ export class Http1Connection implements HttpConnection, Channel {
       const buffer = this.#buffer;
       const count = await this.#stream.read(buffer);
       if (count === null) return this.#end();
-      const input = Buffer.allocUnsafe(this.#input.length + count);
-      input.set(this.#input);
+      const input = newBytes(this.#input.length + count);
+      if (this.#input.length > 0) input.set(this.#input);
       input.set(buffer.subarray(0, count), this.#input.length);
       this.#input = input;
       this.#resizeBuffer(count === buffer.length ? READ_BYTES.large : READ_BYTES.small);
@@ -515,8 +521,8 @@ export class Http1Connection implements HttpConnection, Channel {
         await this.#reading;
         await this.#transport.scheduler.step(this.#connection.owner ?? "");
         if (this.#input.length === 0) return await stream.read(buffer);
-        const count = this.#input.copy(buffer);
-        this.#input = this.#input.subarray(count);
+        const count = Math.min(this.#input.length, buffer.length);
+        buffer.set(this.#take(count));
         return count;
       },
     };
@@ -525,11 +531,15 @@ export class Http1Connection implements HttpConnection, Channel {
 
 /** The position after the first empty line that ends in this range, or -1. */
 function headEnd(input: Uint8Array, from: number, to: number): number {
-  for (let at = from; at < to; at++) {
+  for (let at = Math.max(1, from); at < to; at++) {
     if (input[at] !== LF) continue;
     if (input[at - 1] === LF || input[at - 1] === CR && input[at - 2] === LF) return at + 1;
   }
   return -1;
+}
+
+function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length);
 }
 
 function newParser(): HttpParser {

@@ -41,6 +41,22 @@ Deno.test("pipelined, chunked and hand-written requests are served", async () =>
   assertEquals(messages[2].key, "Müller");
 });
 
+Deno.test("a head that arrives in parts is joined, and what follows it is kept", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  const last = `\na${PUBLISH}Connection: close\r\nContent-Length: 1\r\n\r\nb`;
+  for (
+    const part of [PUBLISH, `X: ${"x".repeat(100_000)}`, "\r\nContent-Length: 1\r\n", "\r", last]
+  ) {
+    await raw.send(part);
+    // Lets the node read each part separately.
+    await (await node.ask("GET /livez")).text();
+  }
+  assertEquals((await raw.readToEnd()).match(/^HTTP\/1.1 201/gm)?.length, 2);
+  const { messages } = await node.json("GET /v1/queues/q/messages");
+  assertEquals(messages.map(({ body }: { body: string }) => body), ["a", "b"]);
+});
+
 Deno.test("requests with ambiguous framing or a bad head are rejected, and store nothing", async () => {
   await using node = await HttpNode.start();
   for (

@@ -29,14 +29,17 @@ export const receiving = {
     const leaseMs = VisibilityTimeout === undefined ? undefined : leaseMsOf(VisibilityTimeout);
     const { isFifo } = await queueRules(call, "consume");
     await batchWithOtherRequests();
+    const { timeoutMs, signal } = call.wait;
     const messages = await queue.receive({
       max,
       waitMs,
       leaseMs,
       // Receipt handles from earlier deliveries stay valid for standard queues, but not for FIFO
       // queues.
-      ...(isFifo ? { keyRuns: true } : { shared: true }),
-      ...call.wait,
+      shared: !isFifo,
+      keyRuns: isFifo,
+      timeoutMs,
+      signal,
     });
     if (messages.length === 0) return {};
     releaseIfUnsent(request, queue, messages);

@@ -101,7 +101,7 @@ function parseSignature(
 
 /** Converts a `Date` header to the time format of signatures. */
 function isoOf(date: string | null): string | undefined {
-  const ms = Date.parse(date ?? "");
+  const ms = date === null ? NaN : Date.parse(date);
   return Number.isNaN(ms) ? undefined : compact(ms);
 }
 
