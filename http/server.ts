@@ -121,7 +121,8 @@ class Server implements HttpServer, Transport {
     this.timeouts = { ...defaultTimeouts, ...options.timeouts };
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);
     this.memory = new MemoryLimit(node.buffers.forPort(bytesMax), clock);
-    this.scheduler = new Scheduler(clock);
+    const isCongested = () => this.memory.isCongested;
+    this.scheduler = new Scheduler(clock, undefined, isCongested);
     this.#stats = {
       responses: new Map(),
       rejections: new Map(),
@@ -129,7 +130,7 @@ class Server implements HttpServer, Transport {
       memory: this.memory,
       measureAmqp: options.measureAmqp,
     };
-    const clients = this.#clients = new Clients(node, runtime, () => this.memory.isCongested);
+    const clients = this.#clients = new Clients(node, runtime, isCongested);
     // The cast is safe, because handlers pass back the `Exchange` that they were given.
     const exchangeOf = (request: HttpRequest) => request as Exchange;
     this.#handler = createHandler({
