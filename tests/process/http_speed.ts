@@ -18,7 +18,7 @@ import { repositoryRoot } from "../paths.ts";
 import { BODY, fill, httpUrlOf, runWrk, type WrkRun } from "./wrk.ts";
 
 /** Unmeasured load, during which V8 optimizes the server's code. */
-const WARM_UP_SECONDS = 3;
+const WARM_UP_SECONDS = 5;
 
 const publishing = `wrk.method = "POST"; wrk.body = "${BODY}"`;
 

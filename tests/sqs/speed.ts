@@ -16,10 +16,10 @@ import { BODY, CONNECTIONS, fill, httpUrlOf, runWrk } from "../process/wrk.ts";
 import { until } from "../waiting.ts";
 
 /** Unmeasured load, during which V8 optimizes the nodes' code. */
-const WARM_UP_SECONDS = 3;
+const WARM_UP_SECONDS = 5;
 
 /** A backlog of this many messages per second of load does not run empty. */
-const RECEIVED_PER_SECOND_MAX = 20_000;
+const RECEIVED_PER_SECOND_MAX = 15_000;
 
 /** The headers that SDKs send. moto identifies an SQS request by its credential. */
 const headersOf = (action: string) => ({

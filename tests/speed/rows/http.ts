@@ -10,7 +10,7 @@ import type { WrkRun } from "../../process/wrk.ts";
 import { receiveOneByOne } from "../../sqs/speed.ts";
 import type { Figures, Row } from "../row.ts";
 
-const SECONDS = 3;
+const SECONDS = 2;
 const ABUSE_SECONDS = 10;
 
 function publishFigures({ requests, requestsPerSecond, cpuSeconds }: WrkRun): Figures {
