@@ -13,11 +13,13 @@ export const ESBUILD = "npm:esbuild@0.28.2";
 /** Lines are kept short, because runtimes print the line of an uncaught error. */
 export const COMPACT = { minifyWhitespace: true, lineLimit: 200 };
 
-if (import.meta.main) {
+export async function minify(paths: readonly string[]): Promise<void> {
   const esbuild = await import(ESBUILD);
-  for (const path of Deno.args) {
+  for (const path of paths) {
     const { code } = await esbuild.transform(await Deno.readTextFile(path), COMPACT);
     await Deno.writeTextFile(path, code);
   }
   await esbuild.stop();
 }
+
+if (import.meta.main) await minify(Deno.args);

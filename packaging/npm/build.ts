@@ -12,6 +12,7 @@ import { repositoryRoot } from "../../tests/paths.ts";
 import { bundleTypes } from "../client_module.ts";
 import { finish, packParts } from "../compile.ts";
 import { licenses } from "../licenses.ts";
+import { minify } from "../minify.ts";
 import { isUpToDate } from "../up_to_date.ts";
 import { bundleTesting, linkTesting, polyfillsSource } from "./testing.ts";
 
@@ -72,6 +73,7 @@ await rewriteWorkerUrls("flowmq.js");
 await bundle("mod.ts", "client.js");
 await bundleTesting(folder);
 await finish(folder, await packParts());
+await minify([`${folder}/flowmq.js`]);
 await bundleCommonJs("client.js", "client.cjs");
 await bundleCommonJs("testing.js", "testing.cjs");
 await linkTesting(folder);

@@ -6,13 +6,14 @@
  */
 
 import { bundleTypes } from "../client_module.ts";
+import { COMPACT, ESBUILD } from "../minify.ts";
 import { runProgram } from "../run_program.ts";
 
 /** How `testing/` imports the client. */
 const CLIENT = "../mod.ts";
 
-/** Named in variables, so that only this build downloads them. */
-const tools = { esbuild: "npm:esbuild@0.28.2", coreJs: "npm:core-js@3.51.0" };
+/** Named in a variable, so that only this build downloads it. */
+const CORE_JS = "npm:core-js@3.51.0";
 
 /** The features that the node uses and Node 20 lacks, as modules of core-js. */
 const POLYFILLS = [
@@ -29,21 +30,23 @@ const needsPolyfills = "!globalThis.Iterator || !Symbol.dispose";
 
 /** The entry module of the polyfills, as a URL. */
 export const polyfillsSource: string = "data:text/javascript," +
-  encodeURIComponent(POLYFILLS.map((path) => `import "${tools.coreJs}/es/${path}";`).join(""));
+  encodeURIComponent(POLYFILLS.map((path) => `import "${CORE_JS}/es/${path}";`).join(""));
 
 /** Writes the ES module and the polyfills. */
 export async function bundleTesting(folder: string): Promise<void> {
-  const esbuild = await import(tools.esbuild);
+  const esbuild = await import(ESBUILD);
   const bundle = async (output: string, ...args: string[]) => {
     const source = await runProgram(Deno.execPath(), ["bundle", "--quiet", "--no-lock", ...args]);
     // Node 20 cannot parse `using`, and `deno bundle` has no target option.
-    const options = { target: "node20", minifySyntax: true, minifyIdentifiers: true };
+    const options = { ...COMPACT, target: "node20", minifySyntax: true, minifyIdentifiers: true };
     const { code } = await esbuild.transform(source, options);
     // Tree shaking leaves imports of unused built-in modules, which take time to load.
-    await Deno.writeTextFile(`${folder}/${output}`, code.replace(/^import "node:\w+";\n/gm, ""));
+    await Deno.writeTextFile(`${folder}/${output}`, code.replace(/\bimport"node:\w+";/g, ""));
   };
   await bundle("testing.js", "--platform=deno", `--external=${CLIENT}`, "testing/mod.ts");
-  await bundle("testing-polyfills.cjs", "--platform=browser", "--format=iife", polyfillsSource);
+  await bundle("testing-polyfills.js", "--platform=browser", "--format=iife", polyfillsSource);
+  // One per format, because Node takes long to scan a CommonJS file that an ES module imports.
+  await Deno.copyFile(`${folder}/testing-polyfills.js`, `${folder}/testing-polyfills.cjs`);
   await esbuild.stop();
 }
 
@@ -61,7 +64,8 @@ export async function linkTesting(folder: string): Promise<void> {
       return linked;
     };
     const path = `${folder}/testing.${format.code}`;
-    const polyfills = `if (${needsPolyfills}) ${format.load}("./testing-polyfills.cjs");`;
+    const polyfills =
+      `if (${needsPolyfills}) ${format.load}("./testing-polyfills.${format.code}");`;
     const code = link(await Deno.readTextFile(path));
     await Deno.writeTextFile(path, `${format.head}\n${polyfills}\n${code}`);
     await Deno.writeTextFile(`${folder}/testing.${format.types}`, link(types));

@@ -75,6 +75,7 @@ newUserTest(
       "package/launcher.js",
       "package/package.json",
       "package/testing-polyfills.cjs",
+      "package/testing-polyfills.js",
       "package/testing.cjs",
       "package/testing.d.cts",
       "package/testing.d.ts",
