@@ -46,6 +46,7 @@ async function interruptions(
   { servers }: LocalCluster,
   queue: Queue,
   operation: () => Promise<unknown>,
+  properties: MessageProperties = {},
 ): Promise<Figures> {
   const confirms = new GapMeter();
   const blockMs = await longestBlockMs(servers, async () => {
@@ -53,7 +54,7 @@ async function interruptions(
     const publish = async (): Promise<void> => {
       confirms.event(performance.now());
       for (; !isOver; await sleep(5)) {
-        await queue.publish("probe");
+        await queue.publish("probe", properties);
         confirms.event(performance.now());
       }
     };
@@ -78,7 +79,7 @@ function growth(name: string, propertiesOf: (at: number) => MessageProperties): 
         await client.editQueue(QUEUE, { partitions: 4 });
         // The leader checks in the background whether the old partition has drained.
         await sleep(2_000);
-      });
+      }, propertiesOf(0));
     },
   };
 }
