@@ -8,7 +8,9 @@
 import { parseArgs } from "@std/cli/parse-args";
 import { median } from "../../cli/bench/figures.ts";
 import { processUsage } from "../../cli/local_cluster/local_processes.ts";
+import { program } from "../process/program.ts";
 import { type Broker, startFlowMq, startRabbitMq } from "./brokers.ts";
+import { type Load, type LoadFigures, QUEUE, runLoad } from "./load.ts";
 import { AmqpPrograms } from "./programs.ts";
 
 const usage = `Usage: deno task bench:amqp [options]
@@ -28,60 +30,11 @@ if (flags.help) {
   Deno.exit();
 }
 
-/** How a measurement differs from the plain one. */
-interface Load {
-  readonly exchange?: string;
-  /** A fixed publish rate. The default is as fast as possible. */
-  readonly perSecond?: number;
-  /** Connect the publisher and the consumer to the two followers, instead of the leader. */
-  readonly viaFollowers?: boolean;
-  readonly killsLeader?: boolean;
-  /** Give each message its own id and headers, so that a broker cannot reuse its work on them. */
-  readonly hasOwnProperties?: boolean;
-}
-
-interface Figures {
-  readonly messages: number;
-  readonly perSecond: number;
-  readonly brokerCpuSeconds: number;
-  readonly clientCpuSeconds: number;
-  readonly medianMs: number;
-  readonly p99Ms: number;
-  readonly pauseMs: number;
-}
-
-const queue = "bench";
-
-async function measure(broker: Broker, leader: number, load: Load): Promise<Figures> {
-  const { urls, pids } = broker;
-  const { exchange = "", perSecond, viaFollowers = false, killsLeader = false } = load;
-  const options = {
-    publishUrl: urls[viaFollowers ? (leader + 1) % 3 : leader],
-    consumeUrl: urls[viaFollowers ? (leader + 2) % 3 : leader],
-    queue,
-    exchange,
-    perSecond,
-    hasOwnProperties: load.hasOwnProperties,
-    seconds: Number(flags.seconds),
-    warmUpSeconds: 2,
-    window: 1_000,
-    bytes: 256,
-  };
-  await using run = programs.shell(urls).start(`exec node load.mjs '${JSON.stringify(options)}'`);
-  await run.printed(/measuring/);
-  const before = processUsage(pids)!.cpuSeconds;
-  if (killsLeader) Deno.kill(pids[leader]!, "SIGKILL");
-  await run.printed(/measured/, options.seconds + 30);
-  const brokerCpuSeconds = (processUsage(pids)?.cpuSeconds ?? NaN) - before;
-  const { code, stdout, stderr } = await run.result();
-  if (code !== 0) throw new Error(`The load failed: ${stderr}`);
-  return { ...JSON.parse(stdout.trim().split("\n").at(-1)!), brokerCpuSeconds };
-}
-
 /** Measures a broker, and returns its column of the table. */
 async function columnOf(broker: Broker): Promise<Record<string, number>> {
-  await programs.shell(broker.urls).output(`node declare.mjs ${queue}`);
-  const leader = await broker.leaderOf(queue);
+  await programs.shell(broker.urls).output(`node declare.mjs ${QUEUE}`);
+  const leader = await broker.leaderOf(QUEUE);
+  const measure = (load: Load) => runLoad(programs, broker, leader, Number(flags.seconds), load);
   const memory = () => processUsage(broker.pids)!;
   const column: Record<string, number> = { "idle memory, MB": memory().memoryBytes / 1e6 };
   const loads: Record<string, Load> = {
@@ -91,11 +44,11 @@ async function columnOf(broker: Broker): Promise<Record<string, number>> {
     "ids and headers": { hasOwnProperties: true },
   };
   for (const [name, load] of Object.entries(loads)) {
-    const runs: Figures[] = [];
+    const runs: LoadFigures[] = [];
     for (let round = 0; round < Number(flags.rounds); round++) {
-      runs.push(await measure(broker, leader, load));
+      runs.push(await measure(load));
     }
-    const medianOf = (figure: (run: Figures) => number) => median(runs.map(figure));
+    const medianOf = (figure: (run: LoadFigures) => number) => median(runs.map(figure));
     column[`${name}: messages/s`] = medianOf((run) => run.perSecond);
     column[`${name}: broker CPU, µs`] = medianOf((run) =>
       1e6 * run.brokerCpuSeconds / run.messages
@@ -104,19 +57,19 @@ async function columnOf(broker: Broker): Promise<Record<string, number>> {
       1e6 * run.clientCpuSeconds / run.messages
     );
   }
-  const { medianMs, p99Ms } = await measure(broker, leader, { perSecond: 1_000 });
+  const { medianMs, p99Ms } = await measure({ perSecond: 1_000 });
   column["latency at 1,000/s: median, ms"] = medianMs;
   column["latency at 1,000/s: p99, ms"] = p99Ms;
   column["peak memory, MB"] = memory().memoryPeakBytes / 1e6;
   const failover = { perSecond: 1_000, viaFollowers: true, killsLeader: true };
-  column["failover pause, ms"] = (await measure(broker, leader, failover)).pauseMs;
+  column["failover pause, ms"] = (await measure(failover)).pauseMs;
   return column;
 }
 
 const installsRabbitMq = flags.rabbitmq === undefined && flags.only !== "FlowMQ";
 using programs = await AmqpPrograms.install({ conda: installsRabbitMq ? ["rabbitmq-server"] : [] });
 const starters = {
-  FlowMQ: startFlowMq,
+  FlowMQ: () => startFlowMq(program),
   RabbitMQ: () => startRabbitMq(flags.rabbitmq ?? `${programs.directory}/conda/bin`),
 };
 const table: Record<string, Record<string, number>> = {};

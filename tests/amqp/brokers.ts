@@ -6,10 +6,10 @@
 
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { freePort, isPortFree } from "../../cli/local_cluster/ports.ts";
+import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { connect } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
 import { Nemesis } from "../process/nemesis.ts";
-import { program } from "../process/program.ts";
 import { Shell } from "../process/shell.ts";
 import { until } from "../waiting.ts";
 import { amqpUrlOf, withAmqp } from "./programs.ts";
@@ -23,7 +23,7 @@ export interface Broker extends AsyncDisposable {
 }
 
 /** Starts FlowMQ with its defaults. */
-export async function startFlowMq(): Promise<Broker> {
+export async function startFlowMq(program: SelfCommand): Promise<Broker> {
   await using stack = new AsyncDisposableStack();
   const options = { ...allocateAddresses(3), program, adapt: withAmqp };
   const cluster = stack.use(await LocalCluster.start(options));
