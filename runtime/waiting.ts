@@ -5,7 +5,7 @@
  */
 
 import { addAbortCallback, removeAbortCallback } from "./abort_signals.ts";
-import type { Clock } from "./runtime.ts";
+import type { Clock, TimerId } from "./runtime.ts";
 
 /**
  * An `abort()` reason for when it is never inspected. Without one, `abort()` allocates an error
@@ -55,12 +55,12 @@ export async function withTimeout<T, L>(
   ms: number,
   late: L,
 ): Promise<T | L> {
-  const finished = new AbortController();
-  const timeUp = sleep(clock, ms, finished.signal).then(() => late, () => late);
+  let timer: TimerId;
+  const timeUp = new Promise<L>((resolve) => timer = clock.setTimeout(() => resolve(late), ms));
   try {
     return await Promise.race([promise, timeUp]);
   } finally {
-    finished.abort(NO_LONGER_NEEDED);
+    clock.clearTimeout(timer!);
   }
 }
 
