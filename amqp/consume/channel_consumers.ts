@@ -18,7 +18,7 @@ import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { AbandonedQueues, consumersExpired } from "../topology/lost_sessions.ts";
-import { findQueue, queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
+import { queueNameOf, queueNotFound, withAccessText } from "../topology/queue_lookup.ts";
 import { windowPolicyOf } from "./credit_window.ts";
 import { DeliveryRenderer } from "./delivery_renderer.ts";
 import { DeliveryScheduler, type Recipient, type Route } from "./delivery_scheduler.ts";
@@ -27,7 +27,8 @@ import type { PartitionReader, ReaderHost } from "./partition_reader.ts";
 import { PendingSettles } from "./pending_settles.ts";
 import { QueuePoller } from "./queue_poller.ts";
 import { ACK, QueueReader, REJECT, type Settlement } from "./queue_reader.ts";
-import { type UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
+import { RecentLookup } from "./recent_lookup.ts";
+import { UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
 
 /** The most consumers that a channel may have. */
 export const CONSUMERS_MAX = 10_000;
@@ -45,6 +46,7 @@ export class ChannelConsumers {
   readonly #scheduler: DeliveryScheduler;
   readonly #poller: QueuePoller;
   readonly #renderer: DeliveryRenderer;
+  readonly #lookup: RecentLookup;
   readonly #unacked = new UnackedMessages();
   readonly #consumers = new Map<string, AmqpConsumer>();
   /** Consumers that are being canceled. */
@@ -60,6 +62,7 @@ export class ChannelConsumers {
     this.#host = { core, settles: new PendingSettles(), memory };
     this.#scheduler = new DeliveryScheduler(channel, memory);
     this.#poller = new QueuePoller(channel, this.#host);
+    this.#lookup = channel.connection.part(RecentLookup);
     this.#renderer = new DeliveryRenderer(channel);
   }
 
@@ -85,23 +88,54 @@ export class ChannelConsumers {
         `reached maximum (${CONSUMERS_MAX}) of consumers per channel: use another channel`,
       );
     }
+    // An exclusive consumer must be accepted by every partition, including one that was just added.
+    const recent = method.exclusive ? undefined : this.#lookup.get(method.queue);
+    const consumer = (recent && await this.#attachToRecent(consumerTag, await recent, method)) ??
+      await this.#findAndAttach(consumerTag, method);
+    if (consumer === undefined || !channel.isOpen) return;
+    const name = channel.virtualHost.fromNative(consumer.queue.name);
+    channel.connection.part(AbandonedQueues).delete(name);
+    if (!method.noWait) channel.send({ kind: "basic.consume-ok", consumerTag });
+    this.#scheduler.activate(consumer);
+  }
+
+  /**
+   * Attaches to a queue that the connection has just looked up for another consumer. The
+   * partitions check the permission, and whether they still exist. Returns `undefined` if they
+   * reject the consumer, so that every error comes from a current lookup.
+   */
+  async #attachToRecent(
+    consumerTag: string,
+    queue: QueueInfo | undefined,
+    method: MethodOf<"basic.consume">,
+  ): Promise<AmqpConsumer | undefined> {
+    if (queue === undefined || !this.#channel.isOpen) return undefined;
+    const consumer = this.#newConsumer(consumerTag, queue, method);
+    this.#consumers.set(consumerTag, consumer);
+    const isAttached = consumer.queue.attached().then(() => true, () => false);
+    if (await this.#inTime(isAttached, "basic.consume")) return consumer;
+    await this.#inTime(this.#stop(consumerTag, consumer), "basic.consume");
+    return undefined;
+  }
+
+  /** Returns `undefined` if the channel has closed. */
+  async #findAndAttach(
+    consumerTag: string,
+    method: MethodOf<"basic.consume">,
+  ): Promise<AmqpConsumer | undefined> {
+    const channel = this.#channel;
+    if (!channel.isOpen) return undefined;
     const queue = method.queue === REPLY_TO
       ? await channel.part(DirectReplies).open(method)
-      : await findQueue(channel, method.queue, { needs: "consume" });
-    if (!channel.isOpen) return;
-    const name = channel.virtualHost.fromNative(queue.name);
+      : await this.#lookup.find(channel, method.queue);
+    if (!channel.isOpen) return undefined;
     let consumer = await this.#attach(consumerTag, queue, method);
     if (consumer === undefined && await consumersExpired(channel, queue)) {
       consumer = await this.#attach(consumerTag, queue, method);
     }
-    if (!channel.isOpen) return;
-    if (consumer === undefined) {
-      const what = channel.virtualHost.describe("queue", name);
-      throw new AmqpError("ACCESS_REFUSED", `${what} in exclusive use`);
-    }
-    channel.connection.part(AbandonedQueues).delete(name);
-    if (!method.noWait) channel.send({ kind: "basic.consume-ok", consumerTag });
-    this.#scheduler.activate(consumer);
+    if (consumer !== undefined || !channel.isOpen) return consumer;
+    const what = channel.virtualHost.describe("queue", channel.virtualHost.fromNative(queue.name));
+    throw new AmqpError("ACCESS_REFUSED", `${what} in exclusive use`);
   }
 
   /** Returns `undefined` if the consumer, or an existing one, is exclusive and would not be alone. */
@@ -172,6 +206,8 @@ export class ChannelConsumers {
   #stop(consumerTag: string, consumer: AmqpConsumer): Promise<void> {
     this.#consumers.delete(consumerTag);
     this.#scheduler.remove(consumer);
+    // A program may restart its consumer to apply new settings.
+    this.#lookup.forget();
     const stopping = consumer.queue.stop().finally(() => this.#stopping.delete(stopping));
     this.#stopping.add(stopping);
     if (consumer.isForReplies) void this.#channel.part(DirectReplies).close();
@@ -246,9 +282,8 @@ export class ChannelConsumers {
       return false;
     }
     const { offset, deliveryCount } = delivery;
-    const { epoch } = partition;
     this.#unacked.add(
-      noAck ? undefined : { queue, partition, route, epoch, offset, deliveryCount },
+      noAck ? undefined : new UnackedMessage(queue, partition, route, offset, deliveryCount),
     );
     if (noAck) partition.settle(ACK.operation, offset, deliveryCount, ACK.options);
     return true;

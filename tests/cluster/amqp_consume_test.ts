@@ -58,6 +58,24 @@ Deno.test("AMQP consumers", async (t) => {
     return queue;
   };
 
+  await t.step("consumers that start together are all counted, and each is checked", async () => {
+    const queue = await fill("together", 0);
+    const channel = await amqp.channel();
+    await Promise.all(Array.from({ length: 20 }, () => Inbox.of(channel, "together")));
+    assertEquals((await channel.checkQueue("together")).consumerCount, 20);
+    await client.deleteQueue("together");
+    await client.createQueue("together");
+    const inbox = await Inbox.of(channel, "together");
+    await queue.publish("new");
+    assertEquals(await inbox.texts(1), "new");
+
+    await fill("alone", 0);
+    await Inbox.of(channel, "alone", { exclusive: true });
+    const error = errorOf(channel);
+    await assertRejects(() => Inbox.of(channel, "alone"));
+    assertMatch(await error, /403.*in exclusive use/);
+  });
+
   await t.step("prefetch, multiple acks, requeues in place, and unknown tags", async () => {
     const queue = await fill("acks", 6);
     const channel = await amqp.channel();
