@@ -30,10 +30,13 @@ const semiSpaceMiBMax = 16;
 
 /**
  * V8 reads these flags only at process start, so `deno task start` repeats them. `--expose-gc` lets a
- * node near its memory limit collect garbage.
+ * node near its memory limit collect garbage. `--no-incremental-marking-task` keeps the marking of a
+ * full collection off the event loop: Deno runs V8's tasks until none is left, and each marking task
+ * posts the next.
  */
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
-  `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc`;
+  `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +
+  "--no-incremental-marking-task";
 
 /** The size of the block to free. It must stay below 32 MiB, or the C library ignores it. */
 const keptBytesMax = 24 << 20;
