@@ -80,7 +80,7 @@ export class Proposals {
    * closing.
    */
   notifyUncongested(isClosing = false): void {
-    if (this.#isCongested && !isClosing) return;
+    if (this.#capacityWaiters.length === 0 || this.#isCongested && !isClosing) return;
     for (const resolve of this.#capacityWaiters.splice(0)) resolve();
   }
 

@@ -30,6 +30,12 @@ const BYTES_MAX = 16 * 1024;
 
 const DELAY_MS_MAX = 10;
 
+/**
+ * Setting and clearing a timer costs about as much as the request, so consecutive delays share one.
+ * The last delay of a streak may last longer for that, by this fraction of the streak's write time.
+ */
+const TIMER_SLACK = 1 / 16;
+
 /** The proposals that are not in the log yet. */
 export interface WaitingProposals {
   readonly count: number;
@@ -39,7 +45,7 @@ export interface WaitingProposals {
 export class CommitDelay {
   readonly #clock: Clock;
   readonly #writes: { readonly lastMs: number };
-  readonly #expire: () => void;
+  readonly #wake: () => void;
   /** How often in a row a second proposal arrived before the first was applied. */
   #streak = 0;
   #wasAlone = false;
@@ -48,18 +54,17 @@ export class CommitDelay {
   #suspended = 0;
   /** The latency that delays have saved, minus the latency that they have added, in writes. */
   #credit = CREDIT_INITIAL;
-  /** Set while a proposal is delayed. */
-  #timer: TimerId | undefined;
+  #isDelaying = false;
   #sinceMs = 0;
+  #delayMs = 0;
+  /** Set while a proposal is delayed, and left running for the next one. */
+  #timer: TimerId | undefined;
 
   /** @param wake Called when a delay has timed out. */
   constructor(clock: Clock, writes: { readonly lastMs: number }, wake: () => void) {
     this.#clock = clock;
     this.#writes = writes;
-    this.#expire = () => {
-      this.#end(false);
-      wake();
-    };
+    this.#wake = wake;
   }
 
   /**
@@ -69,7 +74,7 @@ export class CommitDelay {
    * @param unapplied The number of log entries that are not applied yet.
    */
   delays({ count, bytes }: WaitingProposals, unapplied: number): boolean {
-    if (this.#timer !== undefined) {
+    if (this.#isDelaying) {
       if (count === 1) return true;
       this.#end(true);
     }
@@ -77,10 +82,7 @@ export class CommitDelay {
     if (inFlight > 2 || bytes > BYTES_MAX) this.#streak = 0;
     if (this.#suspended > 0) this.#suspended--;
     else if (count === 1 && this.#streak >= STREAK_MIN && this.#writes.lastMs > 0) {
-      // If the other client's request is still being written, its next one comes a write later.
-      const delayMs = Math.ceil(this.#writes.lastMs * (unapplied > 0 ? 2 : 0.5));
-      this.#timer = this.#clock.setTimeout(this.#expire, Math.min(delayMs, DELAY_MS_MAX));
-      this.#sinceMs = this.#clock.monotonic();
+      this.#begin(unapplied);
       return true;
     }
     if (inFlight === 2) this.#streak++;
@@ -93,12 +95,36 @@ export class CommitDelay {
   cancel(): void {
     if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#isDelaying = false;
     this.#streak = 0;
   }
 
+  #begin(unapplied: number): void {
+    const { lastMs } = this.#writes;
+    this.#isDelaying = true;
+    this.#sinceMs = this.#clock.monotonic();
+    // If the other client's request is still being written, its next one comes a write later.
+    const delayMs = Math.ceil(lastMs * (unapplied > 0 ? 2 : 0.5));
+    const slackMs = Math.floor((this.#streak - STREAK_MIN) * lastMs * TIMER_SLACK);
+    this.#delayMs = Math.min(delayMs + slackMs, DELAY_MS_MAX);
+    if (this.#timer === undefined) this.#setTimer(this.#delayMs);
+  }
+
+  #setTimer(ms: number): void {
+    const sinceMs = this.#sinceMs;
+    this.#timer = this.#clock.setTimeout(() => {
+      this.#timer = undefined;
+      if (!this.#isDelaying) return;
+      // The timer may be that of an earlier delay.
+      const leftMs = this.#sinceMs + this.#delayMs - this.#clock.monotonic();
+      if (this.#sinceMs !== sinceMs && leftMs > 0) return this.#setTimer(Math.ceil(leftMs));
+      this.#end(false);
+      this.#wake();
+    }, ms);
+  }
+
   #end(isPaired: boolean): void {
-    this.#clock.clearTimeout(this.#timer!);
-    this.#timer = undefined;
+    this.#isDelaying = false;
     const waited = (this.#clock.monotonic() - this.#sinceMs) / this.#writes.lastMs;
     // The first proposal lost the delay. The second would have waited for the rest of a write.
     const saved = isPaired ? Math.max(0, 1 - waited) : 0;
