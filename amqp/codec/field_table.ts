@@ -152,8 +152,7 @@ function narrow(value: bigint): number | bigint {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value;
 }
 
-/** Reads one value, from its type letter on. */
-export function readValue(reader: ByteReader, depth: number): FieldValue {
+function readValue(reader: ByteReader, depth: number): FieldValue {
   const type = String.fromCharCode(reader.octet());
   switch (type) {
     case "S": {

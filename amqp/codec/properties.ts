@@ -68,16 +68,6 @@ export function encodedPropertyOf(
   return properties.subarray(start, cursor.at);
 }
 
-/** The position of a property, for {@linkcode seekProperty}. */
-export function propertyIndexOf(name: PropertyName): number {
-  return INDEXES.get(name)!;
-}
-
-/** A reader at a property's encoding, if it is set. It is valid until the next call in this module. */
-export function seekProperty(properties: Uint8Array, index: number): ByteReader | undefined {
-  return seek(properties, index) ? cursor : undefined;
-}
-
 export function decodeProperties(properties: Uint8Array): BasicProperties {
   const reader = new ByteReader(properties);
   const flags = reader.short();

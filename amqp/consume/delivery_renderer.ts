@@ -1,6 +1,6 @@
 /**
- * Renders deliveries. Headers are decoded only if they neither repeat nor are as an AMQP client
- * published them, because decoding would be the largest cost of a delivery.
+ * Renders deliveries without decoding headers that repeat. Decoding them would otherwise be the
+ * largest cost of a delivery.
  *
  * @module
  */
@@ -36,10 +36,7 @@ export class DeliveryRenderer {
     if (isSame) return this.#rendered!;
     const { virtualHost, connection } = this.#channel;
     this.#renderer ??= new MessageRenderer(virtualHost, connection.frameMax);
-    const unchanged = deliveryCount === undefined
-      ? this.#renderer.renderUnchanged(head)
-      : undefined;
-    const rendered = unchanged ?? this.#renderer.render(delivery, deliveryCount);
+    const rendered = this.#renderer.render(delivery, deliveryCount);
     if (head.length > CACHED_BYTES_MAX) this.#renderer = undefined;
     if (head.length > HEAD_BYTES_MAX) return rendered;
     if (this.#head === NO_BYTES) this.#head = new Uint8Array(HEAD_BYTES_MAX);

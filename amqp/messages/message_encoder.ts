@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { MessageHeaders } from "../../client/mod.ts";
+import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { utf8Length } from "../../wire/mod.ts";
 import {
   AmqpError,
@@ -15,13 +17,12 @@ import {
   SHORT_STRING_BYTES_MAX,
   splitTable,
 } from "../codec/mod.ts";
-import { storedHeadersOf } from "./stored_headers.ts";
-import { CACHED_BYTES_MAX } from "./views.ts";
+import { CACHED_BYTES_MAX, PROPERTIES_HEADER, viewsOf } from "./views.ts";
 
 /** The values that publishing needs. */
 export interface EncodedMessage {
-  /** Encoded. Do not modify them: equal messages share them. */
-  readonly headers: Uint8Array;
+  /** Do not modify them: equal messages share this object. */
+  readonly headers: MessageHeaders;
   /** From `expiration`. It may be 0. */
   readonly ttlMs: number | undefined;
   readonly priority: number | undefined;
@@ -36,8 +37,6 @@ const EXPIRATION_MAX = 315_360_000_000;
 
 /** Each key costs a lookup, which for a headers exchange includes all headers. */
 const EXTRA_KEYS_MAX = 1_000;
-
-const LETTER_C = "C".charCodeAt(0);
 
 const NO_KEYS: readonly string[] = [];
 
@@ -61,23 +60,26 @@ export class MessageEncoder {
     properties: Uint8Array,
     replyTo?: string,
   ): EncodedMessage {
+    let message = this.#last;
     if (
-      this.#last !== undefined && replyTo === this.#replyTo && topic === this.#topic &&
-      routingKey === this.#routingKey && areEqual(properties, this.#properties)
-    ) return this.#last;
-    const edited = replyTo === undefined ? properties : editProperties(properties, { replyTo });
-    const message = encode(topic, routingKey, edited);
-    if (properties.length > CACHED_BYTES_MAX) return message;
-    this.#properties = properties;
-    this.#replyTo = replyTo;
-    this.#topic = topic;
+      message === undefined || replyTo !== this.#replyTo || topic !== this.#topic ||
+      !areEqual(properties, this.#properties)
+    ) {
+      const edited = replyTo === undefined ? properties : editProperties(properties, { replyTo });
+      message = encode(topic, routingKey, edited);
+      if (properties.length > CACHED_BYTES_MAX) return message;
+      this.#properties = properties;
+      this.#replyTo = replyTo;
+      this.#topic = topic;
+    } else if (routingKey !== this.#routingKey) {
+      message = { ...message, headers: { ...message.headers, [ROUTING_KEY_HEADER]: routingKey } };
+    }
     this.#routingKey = routingKey;
     return this.#last = message;
   }
 }
 
 function areEqual(one: Uint8Array, other: Uint8Array): boolean {
-  if (one === other) return true;
   if (one.length !== other.length) return false;
   for (let i = 0; i < one.length; i++) if (one[i] !== other[i]) return false;
   return true;
@@ -88,27 +90,26 @@ function encode(
   routingKey: string,
   properties: Uint8Array,
 ): EncodedMessage {
-  const table = mentionsCc(properties) ? propertyOf(properties, "headers") : undefined;
+  let table = propertyOf(properties, "headers");
   const extraRoutingKeys = table !== undefined && (table.has("CC") || table.has("BCC"))
     ? [...routingKeysIn(table, "CC"), ...routingKeysIn(table, "BCC")]
     : NO_KEYS;
-  if (table?.has("BCC")) properties = withoutBcc(properties);
+  if (table?.has("BCC")) {
+    properties = withoutBcc(properties);
+    table = propertyOf(properties, "headers");
+  }
+  const headers = viewsOf(properties, table);
+  headers[PROPERTIES_HEADER] = properties.toBase64({ omitPadding: true });
+  if (topic !== undefined) headers[TOPIC_HEADER] = topic;
+  headers[ROUTING_KEY_HEADER] = routingKey;
   return {
-    headers: storedHeadersOf({ topic, routingKey, properties }),
+    headers,
     ttlMs: ttlOf(propertyOf(properties, "expiration")),
     priority: propertyOf(properties, "priority"),
     replyTo: propertyOf(properties, "replyTo"),
     userId: propertyOf(properties, "userId"),
     extraRoutingKeys,
   };
-}
-
-/** Whether the letters of `CC` and `BCC` occur. Otherwise the headers need not be decoded. */
-function mentionsCc(properties: Uint8Array): boolean {
-  for (let i = 1; i < properties.length; i++) {
-    if (properties[i] === LETTER_C && properties[i - 1] === LETTER_C) return true;
-  }
-  return false;
 }
 
 /** Removes the header `BCC`, and keeps the encoding of the others. */

@@ -9,8 +9,6 @@
 
 import type { MessageHeaders } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
-import { RecordFlag } from "../../wire/commands/message_record.ts";
-import { readU32 } from "../../wire/format/bytes.ts";
 import { newBytes } from "../../wire/format/new_bytes.ts";
 import { type MessageOptions, utf8Length } from "../../wire/mod.ts";
 import {
@@ -22,13 +20,19 @@ import {
   encodeProperties,
   encodeTable,
   type FieldValue,
+  propertyOf,
   SHORT_STRING_BYTES_MAX,
   splitTable,
 } from "../codec/mod.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 import { deathHeadersOf } from "./death_headers.ts";
-import { publishedOf, viewsOf } from "./stored_headers.ts";
-import { amqpHeaderName, isInternal, PROPERTIES_HEADER, VIEWED_PROPERTIES } from "./views.ts";
+import {
+  amqpHeaderName,
+  isInternal,
+  PROPERTIES_HEADER,
+  VIEWED_PROPERTIES,
+  viewsOf,
+} from "./views.ts";
 
 /** The parts of a received message that determine its AMQP form. */
 export interface StoredMessage {
@@ -58,9 +62,6 @@ const OMITTED_HEADER = "x-flowmq-omitted-headers";
 /** The bytes of a content header frame apart from its properties. */
 const FRAMING_BYTES = 20;
 
-/** In a record without a key, the headers follow the flags and their own length. */
-const HEADERS_START = 5;
-
 const PERSISTENT = 2;
 
 const NATIVE: Original = { properties: encodeProperties({ deliveryMode: PERSISTENT }), views: {} };
@@ -82,21 +83,6 @@ export class MessageRenderer {
   constructor(vhost: VirtualHost, frameMax: number) {
     this.#vhost = vhost;
     this.#bytesMax = frameMax - FRAMING_BYTES;
-  }
-
-  /**
-   * Renders a message that is exactly as an AMQP client published it, without decoding its headers.
-   * Returns `undefined` for any other.
-   *
-   * @param head The stored bytes before the body.
-   */
-  renderUnchanged(head: Uint8Array): RenderedMessage | undefined {
-    if ((head[0]! & ~RecordFlag.options) !== RecordFlag.headers) return undefined;
-    const published = publishedOf(head, HEADERS_START, HEADERS_START + readU32(head, 1));
-    if (published === undefined || published.properties.length > this.#bytesMax) return undefined;
-    const { topic, routingKey, properties } = published;
-    const exchange = topic === undefined ? "" : this.#vhost.fromNative(topic);
-    return { exchange, routingKey, properties };
   }
 
   /** @param deliveryCount The value of the header `x-delivery-count`, if the message gets one. */
@@ -167,7 +153,7 @@ function originalOf(stored: string | undefined): Original {
     const buffer = newBytes(Math.floor(stored.length * 3 / 4));
     const properties = buffer.subarray(0, buffer.setFromBase64(stored).written);
     checkProperties(new ByteReader(properties));
-    return { properties, views: viewsOf(properties) };
+    return { properties, views: viewsOf(properties, propertyOf(properties, "headers")) };
   } catch {
     return NATIVE;
   }

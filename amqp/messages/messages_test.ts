@@ -1,7 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import type { MessageHeaders } from "../../client/mod.ts";
-import fc from "fast-check";
-import { checkHeaders, encodeHeaders } from "../../wire/mod.ts";
+import { checkHeaders } from "../../wire/mod.ts";
 import {
   AmqpError,
   type BasicProperties,
@@ -13,14 +12,12 @@ import {
   Timestamp,
 } from "../codec/mod.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
-import { decodeHeaders, MessageEncoder, MessageRenderer, PROPERTIES_HEADER } from "./mod.ts";
+import { MessageEncoder, MessageRenderer, PROPERTIES_HEADER } from "./mod.ts";
 import { nativePriority } from "./priority.ts";
 
 const table = (values: Record<string, FieldValue>) => new Map(Object.entries(values));
-const encode = (properties: BasicProperties) => {
-  const message = new MessageEncoder().encode("shop/orders", "eu", encodeProperties(properties));
-  return { ...message, headers: decodeHeaders(message.headers) };
-};
+const encode = (properties: BasicProperties) =>
+  new MessageEncoder().encode("shop/orders", "eu", encodeProperties(properties));
 const renderer = () => new MessageRenderer(new VirtualHost("shop"), 4_096);
 const render = (headers: MessageHeaders, options = {}) =>
   renderer().render({ queue: "shop/jobs", headers, options });
@@ -48,57 +45,6 @@ Deno.test("properties return exactly as sent, and other clients see text", () =>
     const properties = encodeProperties(one);
     assertEquals(render(encode(one).headers), { exchange: "orders", routingKey: "eu", properties });
   }
-});
-
-/** The stored bytes before the body, of a message that has only headers. */
-function headOf(headers: Uint8Array): Uint8Array {
-  const head = Uint8Array.from([2, 0, 0, 0, 0, ...headers]);
-  new DataView(head.buffer).setUint32(1, headers.length, true);
-  return head;
-}
-
-Deno.test("an unchanged message is rendered from its bytes, with the same result", () => {
-  const text = fc.string({ unit: "binary", maxLength: 60 });
-  const value = fc.oneof(text, fc.integer(), fc.array(text, { maxLength: 3 }));
-  const entries = fc.array(fc.tuple(text, value), { maxLength: 30, size: "max" });
-  const examples: [string, [string, string][]][] = [["", [["large", "x".repeat(70_000)]]]];
-  fc.assert(
-    fc.property(text, entries, (messageId, entries) => {
-      const values = new Map(entries.filter(([name]) => !name.endsWith("CC")));
-      const properties = encodeProperties({ messageId, headers: values });
-      const stored = new MessageEncoder().encode("shop/orders", messageId, properties).headers;
-      const headers = decodeHeaders(stored);
-      assertEquals(headers[PROPERTIES_HEADER], properties.toBase64({ omitPadding: true }));
-      const one = new MessageRenderer(new VirtualHost("shop"), 131_072);
-      const expected = { exchange: "orders", routingKey: messageId, properties };
-      assertEquals(one.renderUnchanged(headOf(stored)), expected);
-      assertEquals(one.render({ queue: "q", headers, options: {} }), expected);
-    }),
-    { examples },
-  );
-});
-
-Deno.test("a message that was edited, or exceeds the frame size, is not rendered from its bytes", () => {
-  const unchanged = (headers: MessageHeaders) =>
-    renderer().renderUnchanged(headOf(encodeHeaders(headers)));
-  const { headers } = encode({ messageId: "m", headers: table({ a: 1 }) });
-  assert(unchanged(headers) !== undefined);
-  const { a: _, ...removed } = headers;
-  const garbage = ["", "%%%", "//8", "IAAAAAAJ"].map((text) => ({ [PROPERTIES_HEADER]: text }));
-  const edits = [{ a: "2" }, { b: "1" }, { "flowmq-dead-history": "[]" }, ...garbage];
-  const large = encode({ headers: table({ a: "x".repeat(5_000) }) }).headers;
-  for (const one of [{}, removed, large, ...edits.map((edit) => ({ ...headers, ...edit }))]) {
-    assertEquals(unchanged(one), undefined);
-  }
-});
-
-Deno.test("views are valid text, and show the first of duplicate headers", () => {
-  const entry = (name: string, value: number) => [1, name.charCodeAt(0), "B".charCodeAt(0), value];
-  const names = [..."abcdefghijklmnopqrst"];
-  const entries = [1, 2].flatMap((value) => names.flatMap((name) => entry(name, value)));
-  const properties = Uint8Array.of(0xa0, 0, 1, 0xff, 0, 0, 0, entries.length, ...entries);
-  const headers = decodeHeaders(new MessageEncoder().encode(undefined, "", properties).headers);
-  assertEquals([headers["content-type"], headers.a, headers.t], ["\ufffd", "1", "1"]);
 });
 
 Deno.test("application headers cannot forge FlowMQ's headers or the views of properties", () => {
@@ -139,10 +85,8 @@ Deno.test("the caches return the same object only for equal messages", () => {
   const [encoder, properties] = [new MessageEncoder(), encodeProperties({ replyTo: "a" })];
   const first = encoder.encode("t", "k", properties);
   assertStrictEquals(encoder.encode("t", "k", properties.slice()), first);
-  const headersOf = (topic?: string) =>
-    decodeHeaders(encoder.encode(topic, "other", properties).headers);
-  assertEquals(headersOf("t")["flowmq-routing-key"], "other");
-  assertEquals(headersOf()["flowmq-topic"], undefined);
+  assertEquals(encoder.encode("t", "other", properties).headers["flowmq-routing-key"], "other");
+  assertEquals(encoder.encode(undefined, "other", properties).headers["flowmq-topic"], undefined);
   assertEquals(encoder.encode(undefined, "other", properties, "b").replyTo, "b");
   const one = renderer();
   const show = (headers: MessageHeaders, count?: number) =>

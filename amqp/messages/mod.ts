@@ -10,6 +10,5 @@
 export { deadLetterSettings } from "./dead_letter_settings.ts";
 export { type EncodedMessage, MessageEncoder, withoutBcc } from "./message_encoder.ts";
 export { MessageRenderer, type RenderedMessage, type StoredMessage } from "./message_renderer.ts";
-export { decodeHeaders } from "./stored_headers.ts";
 export { CACHED_BYTES_MAX, headerName, headerText, PROPERTIES_HEADER } from "./views.ts";
 export { nativePriority } from "./priority.ts";

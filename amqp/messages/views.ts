@@ -8,8 +8,10 @@ import {
   BinaryString,
   Decimal,
   EncodedValue,
+  type FieldTable,
   type FieldValue,
   isTable,
+  propertyOf,
   Timestamp,
 } from "../codec/mod.ts";
 
@@ -77,4 +79,20 @@ function plainOf(value: FieldValue): unknown {
   return isTable(value)
     ? Object.fromEntries(Array.from(value, ([name, item]) => [name, plainOf(item)]))
     : (value as readonly FieldValue[]).map(plainOf);
+}
+
+/** The views of valid properties, whose application headers are `table`. */
+export function viewsOf(
+  properties: Uint8Array,
+  table: FieldTable | undefined,
+): Record<string, string> {
+  const views: Record<string, string> = {};
+  for (const [name, property] of VIEWED_PROPERTIES) {
+    const value = propertyOf(properties, property);
+    if (value !== undefined) views[name] = value;
+  }
+  if (table !== undefined) {
+    for (const [name, value] of table) views[headerName(name)] = headerText(value);
+  }
+  return views;
 }

@@ -12,8 +12,8 @@ import {
   hostOf,
 } from "../../client/internal.ts";
 import { type Client, MessageTooLargeError } from "../../client/mod.ts";
-import { encodeHeaders, measureMessage, messageTimeMsMax } from "../../wire/mod.ts";
-import { decodeHeaders, type EncodedMessage, nativePriority } from "../messages/mod.ts";
+import { measureMessage, messageTimeMsMax } from "../../wire/mod.ts";
+import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority } from "../messages/mod.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** Called once for each copy. Without an error, a majority has synced it. */
@@ -39,8 +39,8 @@ class Copy implements Completion {
 export class CopySender {
   readonly #client: Client;
   readonly #listener: CopyListener;
-  /** An empty message with the options of the last one, which rarely change. */
-  #last: { ttlMs: number | undefined; priority: number; checked: CheckedMessage } | undefined;
+  /** The last message without its body. Consecutive messages usually differ in nothing else. */
+  #last: { message: EncodedMessage; priority: number; checked: CheckedMessage } | undefined;
 
   constructor(client: Client, listener: CopyListener) {
     this.#client = client;
@@ -49,32 +49,39 @@ export class CopySender {
 
   /** Throws if the message is invalid or too large. The listener is not called then. */
   send(publication: Publication, target: Target): void {
-    const { body, message } = publication;
-    const headers = target.headers === undefined
-      ? message.headers
-      : encodeHeaders({ ...decodeHeaders(message.headers), ...target.headers });
-    const checked = this.#checkOptions(message);
+    const { body } = publication;
+    let { message } = publication;
+    if (target.headers !== undefined) {
+      message = { ...message, headers: { ...message.headers, ...target.headers } };
+    }
+    const priority = nativePriority(message.priority ?? 0);
+    const checked = this.#check(message, priority);
     const bytesMax = coreOf(this.#client).cluster.messageBytesMax;
-    const bytes = measureMessage(body, undefined, headers, bytesMax);
+    const bytes = measureMessage(body, undefined, checked.headers, bytesMax);
     if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax);
     const copy = new Copy(publication, this.#listener);
     const host = hostOf(this.#client);
     const publisher = target.isTopic
       ? host.topicPublisher(target.name)
       : host.publisher(target.name);
-    publisher.sendChecked({ ...checked, body, headers }, copy);
+    publisher.sendChecked({ ...checked, body }, copy);
   }
 
-  #checkOptions({ ttlMs, priority: given = 0 }: EncodedMessage): CheckedMessage {
-    const priority = nativePriority(given);
+  #check(message: EncodedMessage, priority: number): CheckedMessage {
     const last = this.#last;
-    if (last?.priority === priority && last.ttlMs === ttlMs) return last.checked;
+    const isSame = last?.priority === priority && last.message.headers === message.headers &&
+      last.message.ttlMs === message.ttlMs;
+    if (isSame) return last.checked;
     const checked = checkMessage(coreOf(this.#client), "", {
+      headers: message.headers,
       priority: priority === 0 ? undefined : priority,
       // The command that stores a message also delivers it, so 1 ms means "now or never".
-      ttlMs: ttlMs === undefined ? undefined : Math.max(1, Math.min(ttlMs, messageTimeMsMax)),
+      ttlMs: message.ttlMs === undefined
+        ? undefined
+        : Math.max(1, Math.min(message.ttlMs, messageTimeMsMax)),
     });
-    this.#last = { ttlMs, priority, checked };
+    const isSmall = checked.headers!.length <= CACHED_BYTES_MAX;
+    this.#last = isSmall ? { message, priority, checked } : undefined;
     return checked;
   }
 }

@@ -10,12 +10,12 @@
  */
 
 import { coreOf, ifQueueExists } from "../../client/internal.ts";
-import { type MessageHeaders, TopicNotFoundError } from "../../client/mod.ts";
+import { TopicNotFoundError } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
-import { decodeHeaders, PROPERTIES_HEADER } from "../messages/mod.ts";
+import { PROPERTIES_HEADER } from "../messages/mod.ts";
 import { isBuiltIn, isDeleted, isInternal, noExchange } from "../topology/exchange_declaration.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
@@ -156,7 +156,7 @@ export class Routing {
 
 interface Question {
   readonly routingKey: string;
-  readonly headers?: MessageHeaders;
+  readonly headers?: Publication["message"]["headers"];
 }
 
 /** The distinct questions for the router, and for each message the indexes of its own. */
@@ -166,16 +166,16 @@ function questionsOf(
 ): { questions: Question[]; answersOf: (number | number[])[] } {
   const questions: Question[] = [];
   const latest = new Map<string, number>();
-  const asked: Uint8Array[] = [];
+  const asked: Question["headers"][] = [];
   const ask = (routingKey: string, { message: { headers } }: Publication): number => {
     const at = latest.get(routingKey);
-    // Consecutive messages with equal properties share their headers.
+    // Consecutive messages with equal properties share one headers object.
     if (at !== undefined && (!withHeaders || asked[at] === headers)) return at;
     latest.set(routingKey, questions.length);
     if (!withHeaders) return questions.push({ routingKey }) - 1;
     asked.push(headers);
     // The encoded properties would more than double the request, and could exceed its limit.
-    const { [PROPERTIES_HEADER]: _, ...views } = decodeHeaders(headers);
+    const { [PROPERTIES_HEADER]: _, ...views } = headers;
     return questions.push({ routingKey, headers: views }) - 1;
   };
   const answersOf = group.map((one) =>
