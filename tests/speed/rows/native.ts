@@ -19,7 +19,22 @@ async function bench(program: string, flags: string): Promise<BenchResult> {
   return JSON.parse(output.trim().split("\n").at(-1)!);
 }
 
-export const rows: readonly Row[] = [{
+/** Compare the CPU time of these rows with each other: more queues mean smaller batches. */
+function manyQueues(count: number): Row {
+  return {
+    name: `queues-${count}`,
+    async measure(program) {
+      const flags = `--workload many-queues --messages 200000 --queues ${count}`;
+      const result = await bench(program, flags);
+      return {
+        "messages per second": result.messagesPerSecond,
+        "node CPU per message, µs": result.nodes.cpuSecondsPerMillion,
+      };
+    },
+  };
+}
+
+const publishConsume: Row = {
   name: "publish-consume",
   async measure(program) {
     const result = await bench(program, "--workload publish-consume --messages 1000000 --limit");
@@ -29,4 +44,6 @@ export const rows: readonly Row[] = [{
       "rate relative to the bare pipeline": result.limitRatio,
     };
   },
-}];
+};
+
+export const rows: readonly Row[] = [publishConsume, ...[10, 1_000, 10_000].map(manyQueues)];
