@@ -190,7 +190,7 @@ function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): 
 }
 
 function pendingPublish(command: Uint8Array): PendingPublish {
-  return {
+  const publish = {
     sessionId: publishSessionId(command),
     partitionId: commandPartitionId(command),
     baseSequence: publishBaseSequence(command),
@@ -198,8 +198,9 @@ function pendingPublish(command: Uint8Array): PendingPublish {
     partitionCount: publishPartitionCount(command),
     details: publishDetails(command),
     failsWhenFull: failsWhenFull(command),
-    ...hasBatchMembers(command) && { batchMembers: new BatchMemberLabels(command) },
   };
+  if (!hasBatchMembers(command)) return publish;
+  return { ...publish, batchMembers: new BatchMemberLabels(command) };
 }
 
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {

@@ -60,6 +60,7 @@ export class Cluster {
   readonly #onPush: PushListener;
   readonly #eventLoop: EventLoop;
   readonly #closing = new AbortController();
+  #isClosed = false;
   /** The configured servers, plus the addresses that nodes have advertised. */
   readonly #addresses = new Map<string, Address>();
   /** The advertised client address of each node. */
@@ -145,6 +146,11 @@ export class Cluster {
   /** The broker's size limit for a message: key, headers and body together. */
   get messageBytesMax(): number {
     return this.#messageBytesMax;
+  }
+
+  /** Checked for every message, for which `closed.aborted` is too slow. */
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** A signal that is aborted when the client closes. */
@@ -316,7 +322,8 @@ export class Cluster {
 
   /** Closes all connections. */
   close(): void {
-    if (this.#closing.signal.aborted) return;
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     const reason = new ClientClosedError();
     this.#closing.abort(reason);
     for (const connection of [...this.#connections.values(), ...this.#threads.list()]) {

@@ -107,7 +107,7 @@ export class ClientCore {
   }
 
   get isClosed(): boolean {
-    return this.cluster.closed.aborted;
+    return this.cluster.isClosed;
   }
 
   /**

@@ -21,7 +21,12 @@ export interface MessagePlace {
  * @returns For example `orders/0/17`.
  */
 export function formatMessageId({ queue, partition, offset }: MessagePlace): string {
-  return `${queue}/${partition}/${offset}`;
+  return messageIdPrefix(queue, partition) + offset;
+}
+
+/** The part that the message ids of a partition share, such as `orders/0/`. */
+export function messageIdPrefix(queue: string, partition: number): string {
+  return `${queue}/${partition}/`;
 }
 
 /**

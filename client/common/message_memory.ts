@@ -17,6 +17,8 @@ const copyBytes = 32_768;
 
 export class MessageMemory {
   #copy = emptyBytes;
+  /** The buffer of the copy, once a view has needed it. */
+  #buffer: ArrayBuffer | undefined;
   /** The offset of the copy in `records`. */
   #start = 0;
 
@@ -32,9 +34,12 @@ export class MessageMemory {
     // buffer.
     if (length === 0 || start < this.#start || end > this.#start + length) {
       this.#copy = this.records.slice(start, Math.max(end, start + copyBytes));
+      this.#buffer = undefined;
       this.#start = start;
+      if (this.#copy.length === end - start) return this.#copy;
     }
-    return this.#copy.subarray(start - this.#start, end - this.#start);
+    // Faster than `subarray()`.
+    return new Uint8Array(this.#buffer ??= this.#copy.buffer, start - this.#start, end - start);
   }
 }
 

@@ -402,11 +402,8 @@ export class Consumer<Value = unknown>
 
   #received(delivery: Delivery): void {
     this.#core.parts.wake(this.#part);
-    const waiter = this.#waiters.shift();
-    if (waiter === undefined) {
-      this.#buffer.push(delivery);
-      return;
-    }
+    if (this.#waiters.length === 0) return this.#buffer.push(delivery);
+    const waiter = this.#waiters.shift()!;
     waiter.taker.current = delivery;
     waiter.resolve({ done: false, value: delivery });
   }

@@ -159,9 +159,10 @@ export class SettleBatch extends SettleList {
     const { offsets, deliveryCounts } = this;
     const { term, index } = settled;
     const statuses = this.statusesOf(settled.statuses, this.attemptsInDoubt > 1);
-    const isSettled = (status: number) => status === SettleStatus.ok;
+    let isComplete = true;
+    for (let i = 0; i < statuses.length; i++) isComplete &&= statuses[i] === SettleStatus.ok;
     const errorOf = (position: number) => {
-      if (isSettled(statuses[position]!)) return undefined;
+      if (statuses[position] === SettleStatus.ok) return undefined;
       const offset = offsets[position]!;
       if (statuses[position] === SettleStatus.canceled) {
         return new JobCanceledError(formatMessageId({ queue, partition: number, offset }));
@@ -174,7 +175,7 @@ export class SettleBatch extends SettleList {
       if (error !== undefined) throw error;
       return { partition: number, offset: offsets[position]!, term, index };
     };
-    this.#outcome.resolve({ isComplete: statuses.every(isSettled), errorOf, resultOf });
+    this.#outcome.resolve({ isComplete, errorOf, resultOf });
   }
 
   /** Resolves this batch with the outcomes of `batches`, which each retry one of its messages. */

@@ -8,7 +8,7 @@ import type { Published } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import type { PartitionLocation } from "../cluster/partitions.ts";
 import { asFlowMQError, type FlowMQError, withMaybeApplied } from "../common/errors.ts";
-import { formatMessageId } from "../common/message_id.ts";
+import { messageIdPrefix } from "../common/message_id.ts";
 
 /** A partition as it appears in message ids. */
 export type PartitionName = Pick<PartitionLocation, "queue" | "number">;
@@ -75,7 +75,8 @@ export class SingleCompletion implements Completion {
   }
 
   confirmed(partition: PartitionName, offset: number, published: Published): void {
-    this.#resolve(makeReceipt(partition, offset, published));
+    const { queue, number } = partition;
+    this.#resolve(makeReceipt(messageIdPrefix(queue, number), number, offset, published));
   }
 
   failed(error: unknown): void {
@@ -93,6 +94,9 @@ export class ReceiptCollector implements Completion {
   #error: FlowMQError | undefined;
   /** Whether any message is stored, or may be. */
   #maybeApplied = false;
+  /** The partition of the last receipt, and the prefix of its ids. */
+  #partition: PartitionName | undefined;
+  #idPrefix = "";
 
   /** @param order The position of the first message. The others follow consecutively. */
   constructor(
@@ -111,7 +115,10 @@ export class ReceiptCollector implements Completion {
   }
 
   confirmed(partition: PartitionName, offset: number, published: Published, order: number): void {
-    this.#receipts[order - this.order] = makeReceipt(partition, offset, published);
+    const { queue, number } = partition;
+    if (this.#partition !== partition) this.#idPrefix = messageIdPrefix(queue, number);
+    this.#partition = partition;
+    this.#receipts[order - this.order] = makeReceipt(this.#idPrefix, number, offset, published);
     this.#maybeApplied = true;
     this.#ended();
   }
@@ -185,11 +192,10 @@ export class AbortableCompletion implements Completion {
 }
 
 function makeReceipt(
-  { queue, number: partition }: PartitionName,
+  idPrefix: string,
+  partition: number,
   offset: number,
-  published: Published,
+  { term, index, duplicate }: Published,
 ): Receipt {
-  const { term, index, duplicate } = published;
-  const id = formatMessageId({ queue, partition, offset });
-  return { id, partition, offset, term, index, duplicate };
+  return { id: idPrefix + offset, partition, offset, term, index, duplicate };
 }

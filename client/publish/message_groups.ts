@@ -25,11 +25,12 @@ export function groupMessages(
   batchCountMax: number,
 ): Iterable<readonly MessageGroup[]> {
   const groups = new Map<number, MessageGroup[]>();
+  let parts: MessageGroup[] | undefined;
   for (let position = 0; position < messages.length; position++) {
     const message = messages[position]!;
     const { place } = message;
     const partition = place === undefined ? unkeyed : partitionOfKey(place, partitionCount);
-    let parts = groups.get(partition);
+    if (parts?.[0]?.partition !== partition) parts = groups.get(partition);
     if (parts === undefined) {
       groups.set(partition, parts = [{ partition, positions: [], bytes: 0 }]);
     }

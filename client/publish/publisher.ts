@@ -247,15 +247,17 @@ export class Publisher implements ProducerEvents, ClientPart {
       this.#checkCall(options);
       checkOptionNames("publish a batch", options, publishOptionNames);
       const timeoutMs = this.#timeoutOf(options);
-      const checked = messages.map((message) => {
+      const checked: CheckedMessage[] = [];
+      let hasTimed = false;
+      let needsTopic = false;
+      for (const message of messages) {
         checkFieldNames("publish a message", message, messageNames);
-        return checkMessage(this.#core, message.body, message);
-      });
-      if (messages.some(isTimed)) {
-        resolve = withExpiryWarning(this.#core, this.#queue, messages, resolve);
+        checked.push(checkMessage(this.#core, message.body, message));
+        hasTimed ||= isTimed(message);
+        needsTopic ||= isForTopic(this.#queue, message);
       }
+      if (hasTimed) resolve = withExpiryWarning(this.#core, this.#queue, messages, resolve);
       let { create = true } = options;
-      const needsTopic = messages.some((message) => isForTopic(this.#queue, message));
       if (needsTopic) [create, reject] = [false, withTopicError(reject)];
       const fails = options.failWhenFull === true;
       if (fails) checked.forEach(checkFailWhenFull);

@@ -116,7 +116,7 @@ export function decodePublished(payload: Uint8Array): Published {
   ) {
     throw new MalformedFrameError(`Cannot read a publish reply of ${payload.length} bytes`);
   }
-  return {
+  const published = {
     partitionId: readU32(payload, 0),
     count: readU32(payload, 4),
     firstOffset: readU64(payload, 8),
@@ -124,8 +124,8 @@ export function decodePublished(payload: Uint8Array): Published {
     index: readU64(payload, 24),
     duplicate: payload[32] !== 0,
     publishedAtMs: readU64(payload, 40),
-    ...(isLong ? { repeats: readDuplicates(payload) } : {}),
   };
+  return isLong ? { ...published, repeats: readDuplicates(payload) } : published;
 }
 
 function writeDuplicates(frame: Uint8Array, repeats: readonly Duplicate[]): void {
