@@ -32,11 +32,12 @@ const semiSpaceMiBMax = 16;
  * V8 reads these flags only at process start, so `deno task start` repeats them. `--expose-gc` lets a
  * node near its memory limit collect garbage. `--no-incremental-marking-task` keeps the marking of a
  * full collection off the event loop: Deno runs V8's tasks until none is left, and each marking task
- * posts the next.
+ * posts the next. Pretenuring is off, because one burst of waiting requests would make V8 allocate
+ * all later ones in old space, where they retain what they refer to until a full collection.
  */
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
   `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +
-  "--no-incremental-marking-task";
+  "--no-incremental-marking-task,--no-allocation-site-pretenuring";
 
 /** The size of the block to free. It must stay below 32 MiB, or the C library ignores it. */
 const keptBytesMax = 24 << 20;
