@@ -63,6 +63,13 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     const respondWith = (answer: CommandResponse) => {
       link.send(encodeCommandReply(frame.correlationId, answer));
     };
+    if (command.kind === "updatePartition" || command.kind === "createPartition") {
+      return shard.deadlines.afterBulkChange(
+        command.partitionId,
+        () => respondWith(responseOf(outcome.reply)),
+        () => rejectOutcome(link, frame, { kind: "leadershipLost" }),
+      );
+    }
     if (command.kind === "deletePartition") {
       const endOffset = shard.machine.endOffsetOf(command.partitionId);
       if (endOffset > 0) return respondWith({ endOffset });

@@ -8,7 +8,7 @@ import { type CommandOf, hasFeature } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import type { sessionRequests } from "../../wire/messages/session_messages.ts";
 import { messageOf } from "../../runtime/thrown.ts";
-import { type Applied, rejectConflict } from "../clients/responses.ts";
+import { type Applied, rejectConflict, rejectOutcome } from "../clients/responses.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
@@ -118,7 +118,7 @@ function closeSession(call: ShardCall, request: RequestOf<"closeSession">): void
   const { link, shard: { clients } } = call;
   const { sessionId } = request;
   clients.moved.closeSession(sessionId, link, () => {
-    call.propose(request, (done) => {
+    proposeClose(call, request, (done) => {
       clients.bindings.release(sessionId);
       call.respondDone(done);
     });
@@ -197,8 +197,25 @@ function proposeControl(call: ShardCall, request: RequestOf<"controlConsumer">):
 
 /** If that deletes the queue (`autoDelete`), responds once its name no longer refers to it. */
 function detachConsumer(call: ShardCall, request: RequestOf<"detachConsumer">): void {
-  call.propose(request, (done) => {
+  proposeClose(call, request, (done) => {
     const { retirements } = call.shard.reconcilers;
     retirements.whenInCatalog(request.partitionId, () => call.respondDone(done));
+  });
+}
+
+/** Proposes the end of a session or a consumer, after releasing a large number of leases in slices. */
+function proposeClose(
+  call: ShardCall,
+  command: CommandOf<"closeSession" | "detachConsumer">,
+  applied: (done: Applied) => void,
+  slices = call.shard.machine.releasesBefore(command),
+): void {
+  const { value: slice } = slices.next();
+  if (slice === undefined) return call.propose(command, applied);
+  // A rejected release is harmless, because `command` releases the remaining leases.
+  for (const one of slice.slice(0, -1)) call.shard.proposeCommand(one);
+  call.shard.proposeCommand(slice.at(-1)!, (outcome) => {
+    if (outcome.kind === "applied") proposeClose(call, command, applied, slices);
+    else rejectOutcome(call.link, call.frame, outcome);
   });
 }

@@ -13,6 +13,8 @@ export class Deadlines {
   readonly #shard: RunningShard;
   /** Set while a proposed tick has no outcome yet, so that only one is in flight at a time. */
   #isProposed = false;
+  /** Called with the outcome of the next tick. */
+  readonly #waiters: ((isApplied: boolean) => void)[] = [];
 
   constructor(shard: RunningShard) {
     this.#shard = shard;
@@ -27,10 +29,28 @@ export class Deadlines {
   /** Proposes a tick if a deadline has passed. */
   check(): void {
     if (this.#isProposed || !this.#shard.hasBegunTerm) return;
-    if (this.nextMs(this.#shard.nowMs) === undefined) return;
+    if (this.nextMs(this.#shard.nowMs) !== undefined) this.#tick();
+  }
+
+  /**
+   * Calls `done` once a partition has no bulk change (`queue/partition/bulk_change.ts`), so that a
+   * response never precedes its effect.
+   *
+   * @param lost Called instead if this node stops leading. The next leader finishes the change.
+   */
+  afterBulkChange(partitionId: number, done: () => void, lost: () => void): void {
+    if (!this.#shard.machine.hasBulkChange(partitionId)) return done();
+    this.#waiters.push((isApplied) =>
+      isApplied ? this.afterBulkChange(partitionId, done, lost) : lost()
+    );
+    if (!this.#isProposed) this.#tick();
+  }
+
+  #tick(): void {
     this.#isProposed = true;
     this.#shard.proposeOwn({ kind: "tick" }, ({ kind }) => {
       this.#isProposed = false;
+      for (const waiter of this.#waiters.splice(0)) waiter(kind === "applied");
       // A tick does a bounded amount of work, so more may be due.
       if (kind === "applied") this.check();
     });

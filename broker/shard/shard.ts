@@ -136,6 +136,7 @@ export class Shard implements RunningShard {
   readonly reconcilers: ShardReconcilers;
   /** Records cluster-wide facts in the log. */
   readonly clusterFacts: ClusterFacts;
+  readonly deadlines: Deadlines;
   readonly repair: SegmentRepair;
   readonly scrubber: Scrubber;
   /** Repairs the corrupt replica that this one replaces, until this one has joined. */
@@ -145,7 +146,6 @@ export class Shard implements RunningShard {
   readonly #raft: Raft;
   readonly #snapshots: SnapshotManager;
   readonly #time: LogTime;
-  readonly #deadlines: Deadlines;
   readonly #proposals: Proposals;
   readonly #commitDelay: CommitDelay;
   readonly #reads = new PendingReads();
@@ -178,7 +178,7 @@ export class Shard implements RunningShard {
     const { clock, observer } = host;
     const fail = (error: unknown) => this.#fail(error);
     this.#time = new LogTime(clock, host.clusterClock);
-    this.#deadlines = new Deadlines(this);
+    this.deadlines = new Deadlines(this);
     this.#machine = openMachine(id, store.readState(), limits.machine);
     loadLiveSet(this, clock)?.then(() => this.#reclaim(), fail);
     this.#proposals = new Proposals(limits.proposalBytesMax);
@@ -372,7 +372,7 @@ export class Shard implements RunningShard {
       const { leader, term } = this.#raft;
       this.raftClock.tick();
       if (leader !== 0 && this.#raft.role === "preCandidate") this.leaderSearch.leaderSilent(term);
-      this.#deadlines.check();
+      this.deadlines.check();
       if (this.#raft.isQuiesced) this.flow.skipIdleTime();
       else if (this.#leading) this.flow.check(this.#machine);
       this.clients.retryDetaches();
@@ -393,7 +393,7 @@ export class Shard implements RunningShard {
     if (this.#failedEntry !== undefined) return Infinity;
     if (!this.#proposals.isEmpty || this.#leading && !this.#hasBegunTerm) return 0;
     const { nowMs, raftClock: { idleMs } } = this;
-    const deadlineMs = this.#deadlines.nextMs(nowMs + idleMs) ?? Infinity;
+    const deadlineMs = this.deadlines.nextMs(nowMs + idleMs) ?? Infinity;
     return Math.max(0, Math.min(idleMs, deadlineMs - nowMs));
   }
 

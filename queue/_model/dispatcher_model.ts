@@ -21,6 +21,7 @@ interface OwnerModel {
   readonly paused: boolean;
   readonly growingFrom: number | undefined;
   readonly isHolding: boolean;
+  readonly bulk: object | undefined;
   readonly hasAllWindows: boolean;
   readonly messages: ModelMessage[];
   readonly keys: KeyModel;
@@ -90,7 +91,8 @@ export class DispatcherModel {
 
   /** Returns the next deliverable message, if any, and ends its turn. */
   #next(): ModelMessage | undefined {
-    const { isHolding, messages, keys } = this.#partition;
+    const { isHolding, messages, keys, bulk } = this.#partition;
+    if (bulk !== undefined) return undefined;
     const ready = messages.filter(({ state }) => state === "ready");
     const isHeldBack = ({ key, isInOrder }: ModelMessage) =>
       isHolding && (key !== undefined || isInOrder);

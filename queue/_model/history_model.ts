@@ -66,8 +66,11 @@ export class HistoryModel {
     this.trim(historyShare, clientNames);
   }
 
-  forget(nowMs: number): void {
-    this.events = this.events.filter(({ atMs }) => this.#endMs(atMs) > nowMs);
+  /** Evicts up to `countMax` expired events, and returns their number. */
+  forget(nowMs: number, countMax: number): number {
+    const { length } = this.events;
+    this.events = this.events.filter(({ atMs }, at) => this.#endMs(atMs) > nowMs || at >= countMax);
+    return length - this.events.length;
   }
 
   trim(share: number, names: ReadonlyMap<number, string>): void {

@@ -61,6 +61,8 @@ export class Model implements ModelShard {
   /** The ids of the retired partitions. */
   readonly retired = new Set<number>();
   #deleted = new Set<number>();
+  /** The messages published since a full slice, while due work is left over. */
+  #sinceSlice = Infinity;
 
   constructor(readonly limits: ModelLimits) {
     this.outbox = new OutboxModel(
@@ -80,7 +82,12 @@ export class Model implements ModelShard {
       for (const { consumers } of this.partitions) consumers.renewAll();
       for (const { cancellations } of this.partitions) cancellations.renew(this.nowMs);
     }
-    this.#advanceTime();
+    if (command.kind === "tick") this.#sinceSlice = Infinity;
+    if (command.kind === "publish" || command.kind === "transfer") {
+      this.#sinceSlice += command.count;
+    }
+    const isDeferred = this.#sinceSlice < this.limits.dueAtOnce;
+    if (!isDeferred) this.#sinceSlice = this.#advanceTime() ? 0 : Infinity;
     for (const { jobBatches } of this.partitions) jobBatches.observe();
     const acking = "results" in command ? this.#partition(command.partitionId)?.jobs : undefined;
     if (acking !== undefined) acking.hasResults = true;
@@ -91,6 +98,8 @@ export class Model implements ModelShard {
     for (const partition of byId(this.partitions)) partition.dispatch();
     for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const { consumers } of byId(this.partitions)) consumers.reportDrained();
+    const isBehind = this.level >= 4 && this.nextDeadlineMs()! <= this.nowMs;
+    if (!isBehind) this.#sinceSlice = Infinity;
     return reply;
   }
 
@@ -174,15 +183,17 @@ export class Model implements ModelShard {
     return this.sessions.find(sessionId)?.state === "attached";
   }
 
-  #advanceTime(): void {
-    for (let left = this.limits.dueAtOnce; left > 0;) {
+  /** Returns whether it did as much as one command may. */
+  #advanceTime(): boolean {
+    let left = this.limits.dueAtOnce;
+    while (left > 0) {
       const partition = this.partitions
         .filter(({ firstDeadlineMs }) => firstDeadlineMs <= this.nowMs)
         .sort((a, b) => a.firstDeadlineMs - b.firstDeadlineMs || a.id - b.id)[0];
       if (partition === undefined) break;
       left -= partition.advanceTime(left);
     }
-    this.sessions.advanceTime();
+    return this.sessions.advanceTime() || left <= 0;
   }
 
   #execute(meta: CommandMeta, command: Command): ModelReply {

@@ -137,15 +137,19 @@ export class OutcomesModel {
         : outbox.takesDeadLetter(this.#deadLetterQueue, canWait));
   }
 
-  /** Sends parked messages while the outbox has capacity. */
-  sendParked(): void {
+  /** Sends parked messages while the outbox has capacity, and returns their number. */
+  sendParked(discardedMax: number): number {
+    let count = 0;
     for (const { cause, messages } of this.#parked) {
       for (const message of messages.filter(isParked).sort((a, b) => a.offset - b.offset)) {
-        if (!this.#canSend()) return;
+        const isSliceFull = this.#owner.settings.discardDeadLetters && count >= discardedMax;
+        if (isSliceFull || !this.#canSend()) return count;
         this.takeOut(message);
         this.#send(message, message.deliveryCount, cause);
+        count++;
       }
     }
+    return count;
   }
 
   wakeKey({ key }: ModelMessage): void {

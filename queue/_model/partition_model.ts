@@ -80,6 +80,10 @@ export class PartitionModel {
   readonly number: number;
   settings: QueueSettings;
   paused: boolean;
+  /** Set during a bulk change. `purges` selects the messages that a purge has yet to visit. */
+  bulk:
+    | { dropsReady?: true; purges?: { from: number; end: number; leasedEnd: number } }
+    | undefined;
   revision: number;
   growingFrom: number | undefined;
   readonly messages: ModelMessage[] = [];
@@ -174,13 +178,21 @@ export class PartitionModel {
   /** Delivers messages, and then enforces the limits on ready messages. */
   dispatch(): void {
     this.dispatcher.dispatch();
-    const { overflow, maxReady, maxReadyBytes } = this.settings;
-    if (overflow === "reject" || maxReady < 0 && maxReadyBytes < 0) return;
-    for (const message of this.#ready) {
-      const { count, bytes } = this.#freeForReady;
-      if (count < 0 || bytes < 0) this.#outcomes.overflow(message);
-    }
+    if (this.bulk !== undefined || !this.#hasExcessReady) return;
+    this.#dropWhile(() => this.#hasExcessReady, this.#slice);
+    if (this.#hasExcessReady) this.bulk = { dropsReady: true };
     this.dispatcher.dispatch();
+  }
+
+  get #hasExcessReady(): boolean {
+    const { count, bytes } = this.#freeForReady;
+    return this.settings.overflow !== "reject" && this.#ready.length > 0 &&
+      (count < 0 || bytes < 0);
+  }
+
+  /** The number of messages that one command may process in a bulk change. */
+  get #slice(): number {
+    return this.#shard.level < 4 ? Infinity : this.#shard.limits.dueAtOnce;
   }
 
   /** Applies `autoDelete` after a consumer has left or stopped. */
@@ -248,6 +260,7 @@ export class PartitionModel {
   /** The next deadline: a lease expires, or a message is due or expires. */
   get firstDeadlineMs(): number {
     return Math.min(
+      this.bulk === undefined ? Infinity : this.#shard.nowMs,
       this.history.firstDeadlineMs(),
       ...this.consumers.leased.map(({ deadlineMs }) => deadlineMs),
       ...this.messages.filter(({ state }) => state === "delayed").map(({ dueMs }) => dueMs),
@@ -266,6 +279,43 @@ export class PartitionModel {
    * records processed.
    */
   advanceTime(countMax: number): number {
+    const { bulk } = this;
+    if (bulk === undefined) return this.#advanceDue(countMax);
+    let count = this.#continuePurge(bulk, countMax);
+    if (this.settings.discardDeadLetters) count += this.#outcomes.sendParked(countMax - count);
+    this.jobBatches.observe();
+    count += this.#advanceDue(countMax - count);
+    count += this.#dropWhile(() => this.#isOverfull, countMax - count);
+    if (bulk.dropsReady) count += this.#dropWhile(() => this.#hasExcessReady, countMax - count);
+    if (count < countMax) this.bulk = undefined;
+    return count;
+  }
+
+  #continuePurge(bulk: NonNullable<PartitionModel["bulk"]>, countMax: number): number {
+    const { purges } = bulk;
+    if (purges === undefined) return 0;
+    const visited = this.messages.slice(purges.from, purges.end).filter(isLive).slice(0, countMax);
+    for (const message of visited) {
+      const { offset } = message;
+      purges.from = offset + 1;
+      if (isWaiting(message)) {
+        this.#outcomes.takeOut(message);
+        message.state = "purged";
+        this.note(HistoryEventKind.purged, { offset });
+      } else if (offset < purges.leasedEnd) this.#revoke(message);
+    }
+    if (visited.length < countMax) delete bulk.purges;
+    return visited.length;
+  }
+
+  #revoke(message: ModelMessage): void {
+    const consumer = message.holder!;
+    this.#outcomes.takeOut(message);
+    this.remove(message);
+    this.consumers.updateTurn(consumer);
+  }
+
+  #advanceDue(countMax: number): number {
     let count = this.#advanceHistory(countMax);
     this.cancellations.dropExpired(this.#shard.nowMs);
     count += this.#texts.dropExpired(countMax - count);
@@ -277,7 +327,8 @@ export class PartitionModel {
     count += this.jobBatches.advanceTime(countMax - count);
     const { nowMs, outbox } = this.#shard;
     const { history } = this;
-    history.forget(nowMs);
+    if (this.#shard.level < 4) history.forget(nowMs, Infinity);
+    else count += Math.floor(history.forget(nowMs, 8 * (countMax - count)) / 8);
     if (history.feedMs > nowMs) return count;
     const target = { queue: this.queueName, partition: this.number };
     const fed = history.replaying.slice(0, Math.max(0, countMax - count));
@@ -379,7 +430,10 @@ export class PartitionModel {
       this.jobBatches.join(stored, command.batchMembers, command.kind === "transfer", repeats);
     }
     if (labels !== undefined) this.#copy(this.messages.slice(firstOffset), labels);
-    this.#dropOldest();
+    if (this.bulk?.dropsReady && command !== undefined) {
+      this.#dropWhile(() => this.#hasExcessReady, count);
+    }
+    this.#dropOldest(count);
     const receipt = { firstOffset, count, index, term, publishedAtMs, duplicate: false };
     return { kind: "published", ...receipt, ...(repeats.length === 0 ? {} : { repeats }) };
   }
@@ -669,18 +723,24 @@ export class PartitionModel {
   /** Removes all unleased messages, or with `leased` all messages. */
   purge(leased = false): number {
     const waiting = this.messages.filter(isWaiting);
+    const { length: leases } = this.consumers.leased;
+    const slice = this.#slice;
+    const dropsTable = leases <= 8 * slice && (!this.jobs.isEnabled || waiting.length <= slice);
+    if (!dropsTable || leased && leases > slice) {
+      if (dropsTable) this.purge();
+      if (this.settings.purgeDeduplication) this.#texts.clear();
+      const end = this.messages.length;
+      const leasedEnd = leased ? end : this.bulk?.purges?.leasedEnd ?? 0;
+      this.bulk = { ...this.bulk, purges: { from: 0, end, leasedEnd } };
+      return waiting.length + (leased ? leases : 0);
+    }
     const low = this.messages.findIndex(isLive);
     for (const message of waiting) message.state = "purged";
     this.keys.purge();
     const count = this.messages.length - low;
     if (waiting.length > 0) this.note(HistoryEventKind.purged, { offset: low, count });
     const held = leased ? this.consumers.leased : [];
-    for (const message of held) {
-      const consumer = message.holder!;
-      this.#outcomes.takeOut(message);
-      this.remove(message);
-      this.consumers.updateTurn(consumer);
-    }
+    for (const message of held) this.#revoke(message);
     if (this.settings.purgeDeduplication) this.#texts.clear();
     return waiting.length + held.length;
   }
@@ -788,13 +848,16 @@ export class PartitionModel {
     if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
       this.#changeDelay(settings.delayMs - before.delayMs);
     }
-    if (changesDestination(before, settings)) this.#outcomes.sendParked();
-    if (movingTo === undefined) this.#dropOldest();
+    if (changesDestination(before, settings)) {
+      this.#outcomes.sendParked(this.#slice);
+      if (settings.discardDeadLetters && this.messages.some(isParked)) this.bulk ??= {};
+    }
+    if (movingTo === undefined) this.#dropOldest(0);
   }
 
   /** Sends parked dead letters and pending copies while the outbox has capacity. */
   sendPending(freed: readonly string[] = []): void {
-    this.#outcomes.sendParked();
+    this.#outcomes.sendParked(this.#slice);
     this.copies.flush(this.#shard.outbox, freed);
   }
 
@@ -810,13 +873,18 @@ export class PartitionModel {
       }
       for (const message of messages) message.expiresAtMs = range.expiresAtMs;
     }
+    const isDue = this.#pendingRanges.some(({ expiresAtMs }) => expiresAtMs <= this.#shard.nowMs);
+    if (isDue && this.#size.live > this.#slice) this.bulk ??= {};
   }
 
   #changeDelay(laterMs: number): void {
     const delayed = this.messages.filter(({ state }) => state === "delayed");
     for (const one of delayed) if (one.deliveryCount === 0 && !one.isDated) one.dueMs += laterMs;
     const due = delayed.filter(({ dueMs }) => dueMs <= this.#shard.nowMs);
-    for (const one of due.sort((a, b) => a.dueMs - b.dueMs)) this.#outcomes.return(one);
+    for (const one of due.sort((a, b) => a.dueMs - b.dueMs).slice(0, this.#slice)) {
+      this.#outcomes.return(one);
+    }
+    if (due.length > this.#slice) this.bulk ??= {};
   }
 
   /** Applies a move from another shard. */
@@ -850,14 +918,18 @@ export class PartitionModel {
 
   endConsumer(consumer: ModelConsumer, failure?: "sessionTimedOut"): void {
     this.consumers.remove(consumer);
+    this.releaseHeld(consumer, failure, Infinity);
+    if (!consumer.stopped) this.retireIfAbandoned();
+  }
+
+  releaseHeld(consumer: ModelConsumer, failure: "sessionTimedOut" | undefined, countMax: number) {
     const pending = this.consumers.held(consumer).find(({ isPending }) => isPending);
     if (pending !== undefined) this.#outcomes.withdraw(pending);
-    for (const message of this.consumers.held(consumer)) {
+    for (const message of this.consumers.held(consumer).slice(0, countMax)) {
       this.noteLease(HistoryEventKind[failure ?? "returned"], message);
       if (failure === undefined) this.#release(message);
       else this.#outcomes.failLease(message, failure, 0);
     }
-    if (!consumer.stopped) this.retireIfAbandoned();
   }
 
   /** Releases a message without counting a failure. */
@@ -960,16 +1032,26 @@ export class PartitionModel {
     return ended.length;
   }
 
-  #dropOldest(): void {
-    if (this.settings.overflow === "reject") return;
-    const { maxMessages, maxBytes } = this.settings;
-    for (const message of this.messages.filter(({ state }) => state === "ready")) {
-      const { live, bytes } = this.#size;
-      const isTooMany = live > this.#shareOf(maxMessages);
-      const isTooLarge = bytes > this.#shareOf(maxBytes) && live > 1;
-      if (!isTooMany && !isTooLarge) continue;
+  #dropOldest(added: number): void {
+    this.#dropWhile(() => this.#isOverfull, added + (this.bulk === undefined ? this.#slice : 0));
+    if (this.#isOverfull && this.#ready.length > 0) this.bulk ??= {};
+  }
+
+  get #isOverfull(): boolean {
+    const { overflow, maxMessages, maxBytes } = this.settings;
+    const { live, bytes } = this.#size;
+    return overflow !== "reject" &&
+      (live > this.#shareOf(maxMessages) || bytes > this.#shareOf(maxBytes) && live > 1);
+  }
+
+  #dropWhile(isExceeded: () => boolean, countMax: number): number {
+    let count = 0;
+    for (const message of this.#ready) {
+      if (count >= countMax || !isExceeded()) break;
       this.#outcomes.overflow(message);
+      count++;
     }
+    return count;
   }
 }
 

@@ -141,22 +141,23 @@ export class SessionListModel {
     for (const session of this.all) session.published.delete(partitionId);
   }
 
-  advanceTime(): void {
+  advanceTime(): boolean {
     const late = this.all.filter(({ state, deadlineMs }) =>
       state !== "attached" && deadlineMs <= this.#shard.nowMs
     );
     const { level, limits: { dueAtOnce } } = this.#shard;
     let left = level === 0 ? Infinity : dueAtOnce;
     for (const session of late.sort((a, b) => a.deadlineMs - b.deadlineMs || a.id - b.id)) {
-      if (left <= 0) return;
+      if (left <= 0) return true;
       left -= 1 + this.#endConsumers(session, "sessionTimedOut", left);
-      if (this.#consumersOf(session).length > 0) return;
+      if (this.#consumersOf(session).length > 0) return true;
       if (session.state === "ended") this.#forget(session);
       else {
         this.#end(session);
         this.#shard.effects.sessionsEnded.push({ sessionId: session.id });
       }
     }
+    return left <= 0;
   }
 
   info(session: ModelSession): SessionInfo {
@@ -211,7 +212,13 @@ export class SessionListModel {
     for (const [partition, consumer] of this.#consumersOf(session)) {
       if (held >= heldMax) break;
       if (!this.#partitions.includes(partition)) continue;
-      held += partition.consumers.held(consumer).length;
+      const { length } = partition.consumers.held(consumer);
+      const { level, limits: { dueAtOnce } } = this.#shard;
+      held += length;
+      if (failure !== undefined && level >= 4 && length > dueAtOnce) {
+        partition.releaseHeld(consumer, failure, dueAtOnce);
+        break;
+      }
       partition.endConsumer(consumer, failure);
     }
     return held;

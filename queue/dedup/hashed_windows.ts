@@ -12,6 +12,7 @@
 import { jobOrigin } from "../format/job_record.ts";
 import type { FingerprintSnapshot } from "../format/machine_snapshot.ts";
 import { invariant } from "../structures/invariant.ts";
+import { countStep } from "../structures/work.ts";
 import { appendTo, type ExpiryList, listFor, listIndexOf } from "./expiry_lists.ts";
 import type { Fingerprint } from "./fingerprint.ts";
 import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "./window_index.ts";
@@ -107,6 +108,7 @@ export class HashedWindows {
   dropExpired(nowMs: number, countMax: number): number {
     let count = 0;
     for (; count < countMax && this.firstDeadlineMs <= nowMs; count++) {
+      countStep();
       const chunk = this.#lists[0]!.items[0]!;
       while (isRemoved(chunk.removed, chunk.start)) chunk.start++;
       const row = chunk.start++;

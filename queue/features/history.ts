@@ -38,10 +38,12 @@ import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { JobBudget } from "./job_budget.ts";
+import { countStep } from "../structures/work.ts";
 import type { JobShard } from "./job_table.ts";
 
 /** The shard state that a partition and its history depend on. */
 export interface PartitionShard extends TopicShard {
+  readonly limits: TopicShard["limits"] & { readonly dueAtOnce: number };
   /** The log index of the command that is being applied. */
   readonly appliedIndex: number;
   /** Log time. */
@@ -69,6 +71,9 @@ export interface PartitionShard extends TopicShard {
     readonly canceled: { push(delivery: CanceledDelivery): unknown };
   };
 }
+
+/** This many evictions take about as long as one step of other due work. */
+const EVICTIONS_PER_STEP = 8;
 
 /** A stub shard, for tests of a single partition. */
 export const NO_SHARD: PartitionShard = {
@@ -233,14 +238,21 @@ export class History {
     this.#add(kind, offset, count, sessionId, 0, 0, undefined);
   }
 
-  /** Evicts the events that have left the window. */
-  evictExpired(): void {
-    const { nowMs } = this.#shard;
-    for (;;) {
+  /**
+   * Evicts the events that have left the window, in up to `stepsMax` steps, and returns their
+   * number. Below feature level 4, it evicts all of them, and counts no steps.
+   */
+  evictExpired(stepsMax: number): number {
+    const { nowMs, level } = this.#shard;
+    const isSliced = hasFeature(level, "bulkChanges");
+    let count = 0;
+    for (; !isSliced || count < stepsMax * EVICTIONS_PER_STEP; count++) {
       const { firstMs } = this.#events;
-      if (firstMs === undefined || this.#endMs(firstMs) > nowMs) return;
+      if (firstMs === undefined || this.#endMs(firstMs) > nowMs) break;
+      if (count % EVICTIONS_PER_STEP === 0) countStep();
       this.#evictOldest();
     }
+    return isSliced ? Math.floor(count / EVICTIONS_PER_STEP) : 0;
   }
 
   /** Evicts the oldest events until the history fits its share of the memory budget. */

@@ -49,8 +49,8 @@ export const HISTORY: PartitionFeature<History, Part> = {
       _,
       countMax,
     ) {
-      history.evictExpired();
-      return history.drainReplay(Math.max(0, countMax), (offset) => {
+      const count = history.evictExpired(countMax);
+      return count + history.drainReplay(Math.max(0, countMax - count), (offset) => {
         const { entryIndex, position } = ranges.locate(offset);
         return shard.outbox.replay(
           { queue, partition },

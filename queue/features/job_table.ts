@@ -27,6 +27,7 @@ import type { MessageLabels } from "../format/feeds.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
+import { countStep } from "../structures/work.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import { CustomIds, type CustomIdsCapture, partsOfCustomIds } from "./custom_ids.ts";
@@ -238,13 +239,12 @@ export class JobTable implements RecordObserver {
       deliveryCountOf(offset: number): number;
     },
   ): void {
-    const end = (offset: number) => this.end(offset, "removed", messages.deliveryCountOf(offset));
-    for (const offset of messages.offsets()) if (messages.isWaiting(offset) && !end(offset)) break;
-    for (const offset of [...this.#notes.keys()].sort((a, b) => a - b)) {
-      if (messages.isWaiting(offset)) end(offset);
-    }
-    for (const offset of this.#customIds.offsets()) {
-      if (messages.isWaiting(offset) && !this.#records.has(offset)) this.#customIds.delete(offset);
+    let isFull = false;
+    for (const offset of messages.offsets()) {
+      if (isFull && this.#notes.size + this.#customIds.size === 0) break;
+      if (!messages.isWaiting(offset)) continue;
+      if (isFull && !this.#notes.has(offset)) this.#customIds.delete(offset);
+      else if (!this.end(offset, "removed", messages.deliveryCountOf(offset))) isFull = true;
     }
     this.wake(ANY_JOB);
   }
@@ -283,6 +283,7 @@ export class JobTable implements RecordObserver {
   dropExpired(countMax: number): number {
     let count = 0;
     for (; count < countMax && this.firstDeadlineMs <= this.#shard.nowMs; count++) {
+      countStep();
       this.#records.shift();
     }
     return count;

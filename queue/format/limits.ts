@@ -42,7 +42,8 @@ export interface MachineLimits {
   readonly namedProducerRetentionMs: number;
   /**
    * The approximate number of due or expired messages that one command processes. Also bounds
-   * expiring leases, and expiring sessions with their leased messages. @default {10_000}
+   * expiring leases, and expiring sessions with their leased messages. From feature level 4, a
+   * command processes at most 2,048 (`bulk_change.ts`). @default {10_000}
    */
   readonly dueAtOnce: number;
   /**

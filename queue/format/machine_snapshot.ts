@@ -187,6 +187,8 @@ export interface ShardPart {
   readonly lastBackups?: LastBackups;
   /** The last index of each recent Raft term, oldest first. From feature level 3. */
   readonly terms?: readonly TermEnd[];
+  /** While due work is left over from a full slice: the messages published since. From feature level 4. */
+  readonly sinceSlice?: number;
   /** From feature level 3; absent if there are none. */
   readonly retired?: readonly RetiredPartition[];
 }
@@ -412,6 +414,8 @@ export interface PartitionPart extends PartitionIdentity {
   /** The most recently expired range of messages: its expiry time and first offset. */
   readonly expiredToMs?: number;
   readonly expiredToOffset?: number;
+  /** Set while a bulk change is in progress. From feature level 4. */
+  readonly bulk?: BulkChangeSnapshot;
   /** Bytes of waiting and leased messages. Only for queues with a byte limit. */
   readonly bytesHeld?: number;
   /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
@@ -593,4 +597,12 @@ export interface HistoryEventsSnapshot {
   readonly deliveryCount: Uint32Array;
   /** Details, by event position. */
   readonly details?: readonly (readonly [at: number, text: string])[];
+}
+
+/** What a bulk change has left to do, besides due work and the size limits: see `bulk_change.ts`. */
+export interface BulkChangeSnapshot {
+  /** The offsets `[from, end)` are yet to be purged, and leased messages only below `leasedEnd`. */
+  readonly purge?: { readonly from: number; readonly end: number; readonly leasedEnd: number };
+  /** Set if it drops the ready messages above `maxReady` or `maxReadyBytes`. */
+  readonly dropsReady?: true;
 }

@@ -18,7 +18,7 @@ import { copyUsers, removeUser, restoreUsers, setUser } from "./access_commands.
 import { earlyRejection, isNewBatch, type PendingPublish } from "./admission.ts";
 import { raiseLevel, setCalendar } from "./cluster_clock.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import type { Command, CommandMeta } from "../format/commands.ts";
+import type { Command, CommandMeta, CommandOf } from "../format/commands.ts";
 import { partsToMove } from "../moves/departures.ts";
 import type { Effects } from "../messages/effects.ts";
 import { invariant, unreachable } from "../structures/invariant.ts";
@@ -110,6 +110,8 @@ import { applyJobBatchCommand } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
 import { applyTopicCommand, deleteUnusedTopics, topicInfo } from "./topic_commands.ts";
 import type { TopicInfo } from "../format/topic.ts";
+import { stepCount, stepsSince } from "../structures/work.ts";
+import { releasesBefore, type ReleaseSlice } from "../partition/lease_releases.ts";
 import type { MemoryLedger } from "../memory/memory_ledger.ts";
 
 /** A pending move of a partition to another shard. */
@@ -185,6 +187,7 @@ export class ShardMachine {
   readonly shard: number;
 
   #tables: ShardTables;
+  #steps = 0;
 
   /** Creates the machine for an empty log. Throws a `RangeError` if an option is out of range. */
   constructor(options: MachineOptions) {
@@ -200,6 +203,11 @@ export class ShardMachine {
   /** The effects of the last `apply`. The next call reuses the arrays. */
   get effects(): Effects {
     return this.#tables.effects;
+  }
+
+  /** The work of the last `apply`: see `work.ts`. */
+  get steps(): number {
+    return this.#steps;
   }
 
   /** The index of the last command applied, 0 before the first. */
@@ -227,8 +235,8 @@ export class ShardMachine {
   }
 
   /**
-   * Applies one command. Everything due at its timestamp happens first. Afterward, ready messages
-   * are delivered to consumers with credit.
+   * Applies one command. A slice of the work that is due at its timestamp happens first. Afterward,
+   * ready messages are delivered to consumers with credit.
    *
    * @param hasClients Whether the effects will be performed. If not, they omit the deliveries.
    */
@@ -236,6 +244,7 @@ export class ShardMachine {
     const tables = this.#tables;
     invariant(meta.index > tables.appliedIndex, "Commands are applied in log order");
     tables.activePartitionId = 0;
+    const stepsBefore = stepCount();
     tables.effects.clear();
     tables.effects.hasClients = hasClients;
     tables.appliedIndex = meta.index;
@@ -243,15 +252,16 @@ export class ShardMachine {
     // Restarts session timeouts and leases before any can expire, because no client could meet its
     // deadline while there was no leader.
     if (command.kind === "beginTerm") beginTerm(tables);
-    tables.advanceTime();
-    expireSessions(tables);
+    const isSliceFull = tables.defersDueWork(command) || this.#processDue();
     tables.activePartitionId = 0;
     const reply = this.#execute(meta, command);
     if (tables.catalog?.topics.unused.size) deleteUnusedTopics(tables, tables.catalog);
     tables.dispatch();
+    if (isSliceFull) tables.checkBehind();
     if (hasFeature(tables.level, "termHistory")) {
       tables.terms.applied(meta, hasFeature(tables.level, "replicaChecks"));
     }
+    this.#steps = stepsSince(stepsBefore);
     return reply;
   }
 
@@ -351,6 +361,18 @@ export class ShardMachine {
   /** The number of messages in a partition that `receive` can lease. */
   available(id: number): number {
     return this.#tables.partitions.findBusy(id)?.dispatcher.available ?? 0;
+  }
+
+  /** Whether a purge or a change of settings is still in progress in a partition. */
+  hasBulkChange(id: number): boolean {
+    return this.#tables.partitions.findBusy(id)?.hasBulkChange ?? false;
+  }
+
+  /** See {@linkcode releasesBefore}. */
+  releasesBefore(
+    close: CommandOf<"closeSession" | "detachConsumer">,
+  ): Generator<ReleaseSlice, undefined> {
+    return releasesBefore(this.#tables, close);
   }
 
   /** The counters of each partition, except those that never had a message. */
@@ -648,6 +670,13 @@ export class ShardMachine {
   /** Checks all invariants that hold between commands. */
   checkInvariants(): void {
     this.#tables.checkInvariants();
+  }
+
+  /** Does a slice of the due work, and returns whether it was a full one. */
+  #processDue(): boolean {
+    this.#tables.sinceSlice = undefined;
+    const isFull = this.#tables.advanceTime();
+    return expireSessions(this.#tables) || isFull;
   }
 
   #execute(meta: CommandMeta, command: Command): Reply {

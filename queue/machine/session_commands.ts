@@ -16,6 +16,7 @@ import type { CommandMeta, CommandOf } from "../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import type { Failure } from "../features/feature.ts";
+import { sliceOf } from "../partition/bulk_change.ts";
 import type { Partition } from "../partition/partition.ts";
 import { limitReached, OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import type { Session } from "../sessions/session_table.ts";
@@ -257,23 +258,24 @@ export function beginTerm(tables: ShardTables): void {
 
 /**
  * Ends timed-out sessions, and deletes ended ones whose retention has passed, up to the limit per
- * command. The rest stay due. Feature level 0 has no limit.
+ * command. The rest stay due. Feature level 0 has no limit. Returns whether it reached the limit.
  */
-export function expireSessions(tables: ShardTables): void {
-  const countMax = hasFeature(tables.level, "boundedExpiry") ? tables.limits.dueAtOnce : Infinity;
+export function expireSessions(tables: ShardTables): boolean {
+  const countMax = hasFeature(tables.level, "boundedExpiry") ? tables.dueAtOnce : Infinity;
   for (let left = countMax; left > 0; left--) {
     const session = tables.sessions.due(tables.nowMs);
-    if (session === undefined) return;
+    if (session === undefined) return false;
     if (session.state === "ended") {
       deleteSession(tables, session);
       continue;
     }
     left -= endConsumers(tables, session, "sessionTimedOut", left);
-    if (session.consumerCount > 0) return;
+    if (session.consumerCount > 0) return true;
     tables.catalog?.deleteOwnedBy(session.id);
     tables.sessions.end(session, tables.nowMs);
     tables.effects.sessionsEnded.push({ sessionId: session.id });
   }
+  return true;
 }
 
 function detach(tables: ShardTables, session: Session): void {
@@ -299,7 +301,8 @@ export function deleteSession(tables: ShardTables, session: Session): void {
 
 /**
  * Ends a session's consumers (see `Partition.detach`), stopping once `heldMax` messages have been
- * released. Returns the number released.
+ * released. A lost consumer with more than a slice releases one, and stays. Returns the number that
+ * the visited consumers held.
  */
 function endConsumers(
   tables: ShardTables,
@@ -315,6 +318,12 @@ function endConsumers(
     // `autoDelete` removes the stopped consumers along with their partition.
     if (tables.retired.has(consumer.partitionId)) continue;
     held += consumer.held;
+    if (failure !== undefined && consumer.held > sliceOf(tables)) {
+      const partition = tables.partition(consumer.partitionId)!;
+      partition.releaseSlice(consumer, failure, tables.nowMs);
+      tables.touch(partition);
+      break;
+    }
     endConsumer(tables, session, consumer, failure);
   }
   return held;

@@ -17,6 +17,7 @@ import { EffectBuffer } from "../messages/effects.ts";
 import { TopicCopies } from "../fanout/topic_copies.ts";
 import { HistoryBudget } from "../features/history_budget.ts";
 import { invariant } from "../structures/invariant.ts";
+import type { Command } from "../format/commands.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { MachineCapture } from "./machine_capture.ts";
 import {
@@ -29,6 +30,7 @@ import {
 } from "../format/machine_snapshot.ts";
 import { MemberTable } from "../tables/member_table.ts";
 import { Outbox } from "../tables/outbox.ts";
+import { sliceOf } from "../partition/bulk_change.ts";
 import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";
@@ -114,6 +116,8 @@ export class ShardTables {
   calendarAheadMs = 0;
   /** When the last full and partial backups were completed. Only in shard 0. */
   lastBackups: LastBackups | undefined;
+  /** Set while due work is left over from a full slice: the messages published since that slice. */
+  sinceSlice: number | undefined;
   /** The partition that is being processed, or 0. Not replicated: it only locates an exception. */
   activePartitionId = 0;
 
@@ -356,15 +360,39 @@ export class ShardTables {
     while (touched.length > 0) touched.pop();
   }
 
-  /** Processes due partition deadlines, up to the limit per command. */
-  advanceTime(): void {
-    for (let left = this.limits.dueAtOnce; left > 0;) {
+  /** The approximate number of due messages that one command processes. */
+  get dueAtOnce(): number {
+    return Math.min(this.limits.dueAtOnce, sliceOf(this));
+  }
+
+  /**
+   * Whether a command leaves the due work to a later one. If each did a slice, the many commands of
+   * one event loop turn would together block it. Ticks continue the work, one per commit, and so
+   * does each slice of new messages, so that publishers cannot outrun it.
+   */
+  defersDueWork(command: Command): boolean {
+    if (this.sinceSlice === undefined || command.kind === "tick") return false;
+    if (command.kind === "publish" || command.kind === "transfer") this.sinceSlice += command.count;
+    return this.sinceSlice < this.dueAtOnce;
+  }
+
+  /** Records whether work is still due after a command that did a full slice, or deferred it. */
+  checkBehind(): void {
+    const isBehind = hasFeature(this.level, "bulkChanges") &&
+      this.nextDeadlineMs(this.nowMs) !== undefined;
+    this.sinceSlice = isBehind ? this.sinceSlice ?? 0 : undefined;
+  }
+
+  /** Processes due partition deadlines, and returns whether it reached the limit per command. */
+  advanceTime(): boolean {
+    for (let left = this.dueAtOnce; left > 0;) {
       const partition = this.#watch.due(this.nowMs);
-      if (partition === undefined) return;
+      if (partition === undefined) return false;
       this.activePartitionId = partition.identity.id;
       left -= partition.advanceTime(this.nowMs, left, hasFeature(this.level, "boundedExpiry"));
       this.touch(partition);
     }
+    return true;
   }
 
   /** See {@linkcode ShardMachine.nextDeadlineMs}. */
@@ -393,6 +421,7 @@ export class ShardTables {
       ...(members === undefined ? {} : { members }),
       ...(this.lastBackups === undefined ? {} : { lastBackups: this.lastBackups }),
       ...(hasFeature(this.level, "termHistory") ? { terms: this.terms.capture() } : {}),
+      ...(this.sinceSlice === undefined ? {} : { sinceSlice: this.sinceSlice }),
       ...(this.retired.size === 0 ? {} : { retired: [...this.retired.values()] }),
     };
     return new MachineCapture([
@@ -420,6 +449,7 @@ export class ShardTables {
     this.level = part.level ?? 0;
     this.calendarAheadMs = part.calendarAheadMs ?? 0;
     this.lastBackups = part.lastBackups;
+    this.sinceSlice = part.sinceSlice;
     this.terms.restore(part.terms ?? []);
     for (const one of part.retired ?? []) this.retired.set(one.partitionId, one);
     this.tombstones.restore(part);

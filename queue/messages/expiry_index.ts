@@ -26,7 +26,7 @@ import {
 import { RankHeap } from "../structures/rank_heap.ts";
 
 /** The maximum range length, which bounds the work of expiring one range in a single command. */
-const RANGE_MAX = 4_096;
+export const RANGE_MAX = 4_096;
 
 /** The heap is rebuilt only when its size exceeds twice the number of ranges by this margin. */
 const STALE_MIN = 4_096;

@@ -156,7 +156,15 @@ export class LeaseTable {
 
   /** The offsets that a consumer holds, sorted so that every replica gets the same order. */
   heldBy(consumer: Consumer): number[] {
-    return this.#slotsOf(consumer).map((slot) => this.offsetAt(slot));
+    const offsets: number[] = [];
+    let isSorted = true;
+    for (let slot = this.oldestOf(consumer), last = -1; offsets.length < consumer.held;) {
+      const offset = this.offsetAt(slot);
+      isSorted &&= last < offset;
+      offsets.push(last = offset);
+      if (offsets.length < consumer.held) slot = this.#slots.next(slot, Chain.holder);
+    }
+    return isSorted ? offsets : Array.from(Float64Array.from(offsets).sort());
   }
 
   /** Yields all leased offsets, unordered. */
@@ -241,7 +249,7 @@ export class LeaseTable {
   extendAll(nowMs: number): void {
     this.#storeLone();
     for (const { leaseMs, leases } of this.#lanes) {
-      for (const slot of this.#slots.slotsIn(leases, Chain.lane)) {
+      for (let slot = leases.first; slot !== NO_SLOT; slot = this.#slots.next(slot, Chain.lane)) {
         this.#slots.setDeadline(slot, nowMs + leaseMs);
       }
     }

@@ -56,6 +56,7 @@ import { ReadyLists } from "./ready_lists.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { countStep } from "../structures/work.ts";
 import { afterGap, skippedTo } from "../structures/offset_gaps.ts";
 
 /** The number of offsets to scan linearly before looking up the next message in the table. */
@@ -344,10 +345,11 @@ export class Messages {
     const hasFresh = state === undefined || state === MessageState.ready;
     let fresh = hasFresh ? this.#fresh.next(from, end) : Infinity;
     for (const offset of this.#table.offsets(from, end, state)) {
-      for (; fresh < offset; fresh = this.#fresh.next(fresh + 1, end)) yield fresh;
+      for (; fresh < offset; fresh = this.#freshAfter(fresh, end)) yield fresh;
+      countStep();
       yield offset;
     }
-    for (; fresh < Infinity; fresh = this.#fresh.next(fresh + 1, end)) yield fresh;
+    for (; fresh < Infinity; fresh = this.#freshAfter(fresh, end)) yield fresh;
   }
 
   /** Yields the offsets of the leased and delayed messages, in no defined order. */
@@ -724,8 +726,14 @@ export class Messages {
     return this.#fresh.size + this.#lines.size;
   }
 
+  #freshAfter(offset: number, end: number): number {
+    countStep();
+    return this.#fresh.next(offset + 1, end);
+  }
+
   /** Removes a message from its list. The caller must then set its new state. */
   #leave(offset: number): void {
+    countStep();
     const table = this.#table;
     const state = table.stateOf(offset);
     if (state === MessageState.none) return this.#fresh.pass(offset);

@@ -90,8 +90,8 @@ Deno.test("a session with very many leases ends consumer by consumer, unless its
       machine.partition(1)!.stats().ready,
     ];
     assertEquals(seen(), ["detached", [3, 4, 5], 16]);
+    shard.pass(0);
     if (isBack) shard.apply({ kind: "attachSession", sessionId });
-    else shard.pass(0);
     assertEquals(seen(), [isBack ? "attached" : "detached", [5], 32]);
     shard.pass(0);
     assertEquals(seen(), isBack ? ["attached", [5], 32] : ["ended", [], 40]);

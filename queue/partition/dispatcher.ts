@@ -41,6 +41,7 @@ import type { Tally } from "../messages/tally.ts";
 /** The partition whose messages are delivered. */
 interface Owner extends LimitedPartition {
   readonly tally: Tally;
+  readonly hasBulkChange: boolean;
 }
 
 /** The options of a sessionless receive. */
@@ -171,7 +172,7 @@ export class Dispatcher {
   get available(): number {
     const isThrottled = this.rate.restsUntilMs < Infinity;
     const { paused, settings } = this.#partition.identity;
-    if (isThrottled || paused) return 0;
+    if (isThrottled || paused || this.#partition.hasBulkChange) return 0;
     const { available, leases } = this.#messages;
     if (settings.maxConcurrency === 0) return available;
     return Math.max(0, Math.min(available, this.concurrencyShare - leases.size));
@@ -231,7 +232,8 @@ export class Dispatcher {
     const { paused } = this.#partition.identity;
     invariant(
       !this.#messages.hasTurns || this.#consumers.ring.head === undefined || paused ||
-        this.rate.restsUntilMs < Infinity || this.isAtConcurrencyLimit,
+        this.rate.restsUntilMs < Infinity || this.isAtConcurrencyLimit ||
+        this.#partition.hasBulkChange,
       "No message is deliverable while a consumer has credit",
     );
   }
@@ -297,9 +299,9 @@ export class Dispatcher {
     return this.#limitsAllow(nowMs) ? this.#messages.next(starvationLimit, nowMs) : undefined;
   }
 
-  /** Whether the queue's concurrency limit and rate limit allow a delivery. */
+  /** Whether the queue's concurrency limit and rate limit allow a delivery, and no bulk change is in progress. */
   #limitsAllow(nowMs: number): boolean {
-    if (this.isAtConcurrencyLimit) return false;
+    if (this.isAtConcurrencyLimit || this.#partition.hasBulkChange) return false;
     return !this.rate.isLimited || this.rate.allows(nowMs);
   }
 

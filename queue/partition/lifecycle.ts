@@ -56,6 +56,7 @@ import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
 import { invariant } from "../structures/invariant.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
+import { type BulkChange, sliceOf } from "./bulk_change.ts";
 import { Features } from "./features.ts";
 import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
 
@@ -428,10 +429,15 @@ export class Lifecycle implements FeatureHost {
     return true;
   }
 
-  /** Requeues all messages of a consumer that leaves. `failure` is `undefined` if it closed. */
-  releaseAll(consumer: Consumer, failure: Failure | undefined, nowMs: number): void {
+  /** Requeues the messages of a consumer that leaves, oldest first. `failure` is `undefined` if it closed. */
+  releaseHeldBy(
+    consumer: Consumer,
+    failure: Failure | undefined,
+    nowMs: number,
+    countMax = Infinity,
+  ): void {
     if (consumer.isCandidatePending) this.withdraw(consumer.poisonCandidate, nowMs);
-    for (const offset of this.messages.leases.heldBy(consumer)) {
+    for (const offset of this.messages.leases.heldBy(consumer).slice(0, countMax)) {
       if (failure === undefined) this.#release(offset, consumer, nowMs);
       // No backoff, because the consumer was lost and the message may be fine.
       else this.loseLease(offset, consumer, nowMs, failure, 0);
@@ -594,14 +600,19 @@ export class Lifecycle implements FeatureHost {
     if (!isSent) this.#end(offset, ENDINGS.overflowed);
   }
 
-  /** Moves parked messages to the outbox while it has capacity. */
-  sendParked(nowMs: number): void {
+  /** Moves parked messages to the outbox while it has capacity, and returns their number. */
+  sendParked(nowMs: number, discardedMax = sliceOf(this.shard)): number {
+    // The outbox limits all others.
+    const countMax = this.identity.settings.discardDeadLetters ? discardedMax : Infinity;
+    let count = 0;
     for (const { cause, offsets } of this.features.get(PARKING)?.groups ?? []) {
-      while (offsets.size > 0) {
+      for (; offsets.size > 0; count++) {
         const offset = offsets.lowest;
-        if (!this.#send(offset, this.messages.deliveryCountOf(offset), cause, nowMs)) return;
+        if (count >= countMax) return count;
+        if (!this.#send(offset, this.messages.deliveryCountOf(offset), cause, nowMs)) return count;
       }
     }
+    return count;
   }
 
   /**
@@ -751,6 +762,31 @@ export class Lifecycle implements FeatureHost {
     for (const offset of held) this.#revoke(offset, ENDINGS.removed);
     this.freeEnded();
     return waiting + held.length;
+  }
+
+  /**
+   * Starts a purge that takes several commands, or extends the one in progress. Returns the
+   * offsets for {@linkcode purgeSlice}.
+   */
+  beginPurge(leased: boolean, before: BulkChange["purge"]): NonNullable<BulkChange["purge"]> {
+    const dedup = this.features.get(DEDUPLICATION);
+    if (dedup !== undefined) DEDUPLICATION.purging?.(dedup, this, ENDINGS.purged);
+    this.freeEnded();
+    const { lowOffset: from, nextOffset: end } = this.messages;
+    return { from, end, leasedEnd: leased ? end : before?.leasedEnd ?? 0 };
+  }
+
+  /** Continues a purge with up to `countMax` live messages, and returns their offsets. */
+  purgeSlice(
+    { from, end, leasedEnd }: NonNullable<BulkChange["purge"]>,
+    countMax: number,
+  ): number[] {
+    const offsets = this.messages.offsets(from, end).take(countMax).toArray();
+    for (const offset of offsets) {
+      if (this.messages.isWaiting(offset)) this.#end(offset, ENDINGS.purged);
+      else if (offset < leasedEnd) this.#revoke(offset, ENDINGS.removed);
+    }
+    return offsets;
   }
 
   // Ending

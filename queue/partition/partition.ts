@@ -18,6 +18,7 @@ import type { Failure, NewMessages, PublishedBatch } from "../features/feature.t
 import { NO_SHARD, type PartitionShard } from "../features/history.ts";
 import type { JobTable } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
+import { PARKING } from "../features/parked_messages.ts";
 import type { MessageDetails, PublishDetails } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import type { MessageLabels } from "../format/feeds.ts";
@@ -33,6 +34,7 @@ import { Messages } from "../messages/messages.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { changesDestination } from "../routing/dead_letter_route.ts";
 import { invariant } from "../structures/invariant.ts";
+import { type BulkChange, sliceOf } from "./bulk_change.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { Features } from "./features.ts";
 import { Lifecycle } from "./lifecycle.ts";
@@ -59,6 +61,9 @@ export type QueueState = Pick<
 const PARTITION_BYTES = 1_500;
 const CONSUMER_BYTES = 400;
 
+/** A purge copies this many leases in about the time of one step of due work. */
+const LEASE_COPIES_PER_STEP = 8;
+
 export class Partition {
   #identity: PartitionIdentity;
   /** Owned by `ShardTables`: set while a dispatch is pending. */
@@ -81,6 +86,7 @@ export class Partition {
   /** Set once its queue has had a size limit. */
   #limits: PartitionLimits | undefined;
   #growth: PartitionGrowth | undefined;
+  #bulk: BulkChange | undefined;
 
   constructor(identity: PartitionIdentity, shard: PartitionShard = NO_SHARD) {
     this.#identity = identity;
@@ -143,6 +149,11 @@ export class Partition {
   /** Set while partitions are being added to its queue. */
   get growth(): PartitionGrowth | undefined {
     return this.#growth;
+  }
+
+  /** Whether a bulk change is in progress: see `bulk_change.ts`. */
+  get hasBulkChange(): boolean {
+    return this.#bulk !== undefined;
   }
 
   get nextOffset(): number {
@@ -232,7 +243,9 @@ export class Partition {
    * dispatch, so that a message for which a consumer has credit never counts.
    */
   dropUndelivered(): boolean {
-    if (!this.#limits?.dropExcessReady(this.lifecycle, this.#shard.nowMs)) return false;
+    if (this.#bulk !== undefined || !this.#limits?.hasExcessReady) return false;
+    this.#dropExcessReady(sliceOf(this.#shard));
+    if (this.#limits.hasExcessReady) this.#bulk = { dropsReady: true };
     this.lifecycle.freeEnded();
     return true;
   }
@@ -258,6 +271,7 @@ export class Partition {
       this.#messages.firstDeadlineMs,
       this.features.firstDeadlineMs,
       this.dispatcher.rate.restsUntilMs,
+      this.#bulk === undefined ? Infinity : this.#shard.nowMs,
     );
     return first === Infinity ? undefined : first;
   }
@@ -265,7 +279,11 @@ export class Partition {
   /** Appends a batch, and drops the oldest messages if the partition then overflows. */
   publish(messages: NewMessages, nowMs: number): PublishedBatch {
     const batch = this.lifecycle.publish(messages, nowMs);
-    if (this.#limits?.isOverfull) this.#dropOldest();
+    // A batch pays for its own messages, so that publishers cannot outrun a bulk change.
+    if (this.#bulk?.dropsReady && this.#dropExcessReady(messages.count) > 0) {
+      this.lifecycle.freeEnded();
+    }
+    if (this.#limits?.isOverfull) this.#enforceLimits(messages.count);
     // A deduplicated or replaced message may have had the lowest offset.
     else if ((batch.repeats ?? batch.replacements) !== undefined) this.lifecycle.freeEnded();
     return batch;
@@ -274,7 +292,7 @@ export class Partition {
   /** Appends the completion job of a batch, and returns its offset. */
   publishHeld(bytes: number, entryIndex: number, options: MessageDetails): number {
     const offset = this.lifecycle.publishHeld(bytes, entryIndex, options);
-    if (this.#limits?.isOverfull) this.#dropOldest();
+    if (this.#limits?.isOverfull) this.#enforceLimits(1);
     return offset;
   }
 
@@ -298,9 +316,25 @@ export class Partition {
       // The old dead-letter queue may have been the only obstacle.
       this.lifecycle.sendParked(nowMs);
       this.lifecycle.freeEnded();
+      if (state.settings.discardDeadLetters && this.features.get(PARKING)) this.#bulk ??= {};
     }
     // The update that starts a move must not drop messages. The next publish drops the excess.
-    if (this.#limits?.isOverfull && state.movingTo === undefined) this.#dropOldest();
+    if (this.#limits?.isOverfull && state.movingTo === undefined) this.#enforceLimits(0);
+  }
+
+  /** Removes all unleased messages, or with `leased` all messages, and returns their number. */
+  purge(leased: boolean): number {
+    const { ready, delayed, leases } = this.#messages;
+    const { size: leaseCount } = leases;
+    const slice = sliceOf(this.#shard);
+    // Waiting messages without job records are dropped with their table, from which the leased
+    // ones are copied.
+    const dropsTable = leaseCount <= LEASE_COPIES_PER_STEP * slice &&
+      (this.jobs === undefined || ready + delayed <= slice);
+    if (dropsTable && (!leased || leaseCount <= slice)) return this.lifecycle.purge(leased);
+    if (dropsTable) this.lifecycle.purge();
+    this.#bulk = { ...this.#bulk, purge: this.lifecycle.beginPurge(leased, this.#bulk?.purge) };
+    return ready + delayed + (leased ? leaseCount : 0);
   }
 
   attach(consumer: Consumer, nowMs: number): void {
@@ -321,8 +355,15 @@ export class Partition {
    */
   detach(consumer: Consumer, failure: Failure | undefined, nowMs: number): void {
     this.#consumers.remove(consumer);
-    this.lifecycle.releaseAll(consumer, failure, nowMs);
+    this.lifecycle.releaseHeldBy(consumer, failure, nowMs);
     this.#messages.leases.removeConsumer(consumer);
+    this.lifecycle.freeEnded();
+  }
+
+  /** Releases a slice of the messages of a consumer that has too many to detach it at once. */
+  releaseSlice(consumer: Consumer, failure: Failure | undefined, nowMs: number): void {
+    this.lifecycle.releaseHeldBy(consumer, failure, nowMs, sliceOf(this.#shard));
+    this.refresh(consumer);
     this.lifecycle.freeEnded();
   }
 
@@ -353,7 +394,8 @@ export class Partition {
   /** Does about `countMax` steps of due work: see {@linkcode Lifecycle.advanceTime}. */
   advanceTime(nowMs: number, countMax: number, countsLeases = false): number {
     this.dispatcher.rate.advanceTime(nowMs);
-    return this.lifecycle.advanceTime(nowMs, countMax, countsLeases);
+    if (this.#bulk === undefined) return this.lifecycle.advanceTime(nowMs, countMax, countsLeases);
+    return this.#continueBulkChange(this.#bulk, nowMs, countMax);
   }
 
   /** Restarts the leases of all consumers. Sessionless leases keep their deadlines. */
@@ -440,7 +482,7 @@ export class Partition {
     if (this.#messages.count > 0 || this.consumers.size > 0) return undefined;
     const { growingFrom, movingTo } = this.#identity;
     if (growingFrom !== undefined || movingTo !== undefined) return undefined;
-    if (!this.features.isIdle) return undefined;
+    if (this.#bulk !== undefined || !this.features.isIdle) return undefined;
     const parts = partsOfPartition(this.capture(this.#shard.nowMs));
     const part = parts.next().value as PartitionPart;
     return parts.next().done ? part : undefined;
@@ -454,6 +496,7 @@ export class Partition {
     const flag = part.isTopic && { isTopic: part.isTopic };
     const partition = new Partition({ ...identity, ...flag, ...extrasOf(part) }, shard);
     partition.#growth?.restore(part);
+    partition.#bulk = part.bulk;
     partition.#messages.restore(part);
     partition.dispatcher.restore(part);
     partition.lifecycle.restore(part);
@@ -494,6 +537,7 @@ export class Partition {
       dispatcher: this.dispatcher,
       lifecycle: this.lifecycle,
       growth: this.#growth,
+      bulk: this.#bulk,
     };
   }
 
@@ -513,16 +557,42 @@ export class Partition {
   /** Applies a changed TTL or delay to existing messages, if the settings enable that. */
   #applyRetroactively(before: QueueSettings, nowMs: number): void {
     const { ttlMs, delayMs, retroactiveTtl, retroactiveDelay } = this.#identity.settings;
+    const messages = this.#messages;
+    const slice = sliceOf(this.#shard);
     if (retroactiveTtl && ttlMs !== before.ttlMs) {
-      this.#messages.changeTtl({ fromMs: before.ttlMs, toMs: ttlMs }, nowMs);
+      messages.changeTtl({ fromMs: before.ttlMs, toMs: ttlMs }, nowMs);
+      // The next command expires the messages of a small backlog.
+      const isDue = (this.#ranges.expiries.firstDueMs() ?? Infinity) <= nowMs;
+      if (isDue && messages.count > slice) this.#bulk ??= {};
     }
     if (retroactiveDelay && before.delayMs > 0 && delayMs !== before.delayMs) {
-      this.#messages.changeDelay({ fromMs: before.delayMs, toMs: delayMs });
-      // Make all due messages ready in this command: a new message would overtake any of its key
-      // that were left for a later one.
-      this.lifecycle.releaseDue(nowMs, Infinity);
+      messages.changeDelay({ fromMs: before.delayMs, toMs: delayMs });
+      // All due messages are ready before the next delivery: a new message would overtake any of
+      // its key that were still delayed.
+      this.lifecycle.releaseDue(nowMs, slice);
       this.lifecycle.freeEnded();
+      if (messages.due(nowMs) !== undefined) this.#bulk ??= {};
     }
+  }
+
+  /** Does about `countMax` steps of a bulk change and of due work. It ends when fewer are left. */
+  #continueBulkChange({ purge, ...rest }: BulkChange, nowMs: number, countMax: number): number {
+    const { lifecycle } = this;
+    const offsets = purge === undefined ? [] : lifecycle.purgeSlice(purge, countMax);
+    let count = offsets.length;
+    this.#bulk = purge === undefined || count < countMax
+      ? rest
+      : { ...rest, purge: { ...purge, from: offsets.at(-1)! + 1 } };
+    if (this.#identity.settings.discardDeadLetters) {
+      count += lifecycle.sendParked(nowMs, countMax - count);
+    }
+    lifecycle.freeEnded();
+    count += lifecycle.advanceTime(nowMs, countMax - count, true);
+    count += this.#dropOldest(countMax - count);
+    if (rest.dropsReady) count += this.#dropExcessReady(countMax - count);
+    lifecycle.freeEnded();
+    if (count < countMax) this.#bulk = undefined;
+    return count;
   }
 
   #applySettings(): void {
@@ -540,12 +610,28 @@ export class Partition {
     this.lifecycle.dropUnneeded();
   }
 
-  /** Drops the oldest ready messages until the partition is within its limits. */
-  #dropOldest(): void {
+  /** Drops the oldest ready messages, after `added` new ones, until the partition is within its limits. */
+  #enforceLimits(added: number): void {
+    this.#dropOldest(added + (this.#bulk === undefined ? sliceOf(this.#shard) : 0));
+    this.lifecycle.freeEnded();
+    if (this.ready > 0 && this.#limits!.isOverfull) this.#bulk ??= {};
+  }
+
+  #dropOldest(countMax: number): number {
+    return this.#dropWhile("isOverfull", countMax);
+  }
+
+  #dropExcessReady(countMax: number): number {
+    return this.#dropWhile("hasExcessReady", countMax);
+  }
+
+  /** Drops up to `countMax` of the oldest ready messages while a limit is exceeded, and returns their number. */
+  #dropWhile(excess: "isOverfull" | "hasExcessReady", countMax: number): number {
     const messages = this.#messages;
-    while (messages.ready > 0 && this.#limits?.isOverfull) {
+    let count = 0;
+    for (; count < countMax && messages.ready > 0 && this.#limits?.[excess]; count++) {
       this.lifecycle.overflow(messages.oldestReady, this.#shard.nowMs);
     }
-    this.lifecycle.freeEnded();
+    return count;
   }
 }

@@ -26,6 +26,7 @@ import {
 import { type MessageRanges, NO_ROWS, type RangesState } from "../messages/message_ranges.ts";
 import type { MessageTable } from "../messages/message_table.ts";
 import { type Messages, type MessagesState, NO_MESSAGES } from "../messages/messages.ts";
+import type { BulkChange } from "./bulk_change.ts";
 import type { FeaturesCapture } from "./features.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
@@ -40,6 +41,7 @@ export interface PartitionTables {
   readonly dispatcher: Dispatcher;
   readonly lifecycle: Lifecycle;
   readonly growth: PartitionGrowth | undefined;
+  readonly bulk: BulkChange | undefined;
 }
 
 /** A captured partition. Immutable. */
@@ -53,7 +55,7 @@ export interface PartitionState {
 }
 
 export function capturePartition(tables: PartitionTables, nowMs: number): PartitionState {
-  const { identity, messages, dispatcher, lifecycle, growth } = tables;
+  const { identity, messages, dispatcher, lifecycle, growth, bulk } = tables;
   const features = lifecycle.features.capture();
   const { nextOffset, freshOffset, bytesPublished, ...rest } = messages.part;
   const { consumers, ring } = tables.consumers.capture();
@@ -69,6 +71,7 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
       ...rest,
       ...lifecycle.part,
       ...features.header,
+      ...bulk && { bulk },
     },
     consumers,
     ring,

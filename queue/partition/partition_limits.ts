@@ -8,7 +8,6 @@ import { hasFeature } from "../format/feature_level.ts";
 import type { HeldBytes } from "../messages/held_bytes.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_LIMITS, TokenBucket } from "../keys/key_limits.ts";
-import type { Lifecycle } from "./lifecycle.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { hasByteLimit, type QueueSettings } from "../format/settings.ts";
 
@@ -89,21 +88,13 @@ export class PartitionLimits {
     return Math.min(count, credit + Math.max(0, free));
   }
 
-  /**
-   * Drops the oldest ready messages while the limits on ready messages are exceeded.
-   * Returns whether it did.
-   */
-  dropExcessReady(lifecycle: Pick<Lifecycle, "overflow">, nowMs: number): boolean {
+  /** Whether ready messages must be dropped for the limits on ready messages. */
+  get hasExcessReady(): boolean {
     const max = this.#ready;
-    const messages = this.#messages;
-    const { ready: before } = messages;
-    if (max === undefined || !max.drops || before === 0) return false;
-    while (
-      messages.ready > max.count || this.#held.bytes > max.bytes && this.#readyBytes > max.bytes
-    ) {
-      lifecycle.overflow(messages.oldestReady, nowMs);
-    }
-    return messages.ready < before;
+    if (max === undefined || !max.drops) return false;
+    const { ready } = this.#messages;
+    return ready > max.count ||
+      ready > 0 && this.#held.bytes > max.bytes && this.#readyBytes > max.bytes;
   }
 
   /** With a limit of 0, publishers wait only while a message is ready, or none could ever be stored. */

@@ -104,8 +104,9 @@ Deno.test("a retroactive delay moves delayed messages, but not those with a date
   rig.publish(3_000, {}, 20_000);
   rig.publish(3_000, { atMs: 9_000 });
   rig.edit(3_000, { delayMs: 0 });
-  assertEquals(rig.partition.ready, 20_002, "no later message can overtake them");
+  assertEquals(rig.partition.dispatcher.available, 0, "no later message can overtake them");
   assertEquals([8_999, 9_000].map((ms) => rig.readyAt(ms)), [20_002, 20_003]);
+  assertEquals(rig.partition.dispatcher.available, 20_003);
 });
 
 Deno.test("a purge ends deduplication windows only with purgeDeduplication", () => {

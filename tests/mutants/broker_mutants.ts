@@ -323,8 +323,8 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     breaks: "leases, delays and timeouts expire on time while a shard is quiesced",
     edits: [{
       file: "broker/shard/shard.ts",
-      find: "      this.#deadlines.check();\n",
-      replace: "      if (!this.#raft.isQuiesced) this.#deadlines.check();\n",
+      find: "      this.deadlines.check();\n",
+      replace: "      if (!this.#raft.isQuiesced) this.deadlines.check();\n",
     }],
     foundBy: {
       file: "tests/simulation/scenarios/quiescence_test.ts",

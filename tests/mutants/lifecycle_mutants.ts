@@ -9,6 +9,17 @@ import { MODEL_TEST, type Mutant } from "./mutant.ts";
 
 export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
+    name: "drops-a-backlog-in-one-command",
+    breaks: "the work of a command is bounded",
+    edits: [{
+      file: "queue/partition/partition.ts",
+      find: "added + (this.#bulk === undefined ? sliceOf(this.#shard) : 0)",
+      replace: "Infinity",
+    }],
+    foundBy: { file: "tests/simulation/scenarios/backlog_test.ts", name: "lower limit" },
+    why: "random runs have no backlog that exceeds the bound",
+  },
+  {
     name: "delivers-before-it-is-due",
     breaks: "a delayed message is delivered when log time reaches its due time, and not before",
     edits: [{

@@ -265,7 +265,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a closed consumer's messages are requeued at once",
     edits: [{
       file: "queue/partition/lifecycle.ts",
-      find: "of this.messages.leases.heldBy(consumer)) {",
+      find: "of this.messages.leases.heldBy(consumer).slice(0, countMax)) {",
       replace: "of [] as number[]) {",
     }],
     foundBy: MODEL_TEST,

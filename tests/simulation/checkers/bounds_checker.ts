@@ -1,12 +1,15 @@
 /**
  * Checks that nothing grows without bound: a leader's uncommitted and in-flight entries, after
- * every Raft step, and the length of the log since the last snapshot, at the end of the run.
+ * every Raft step; the work of every command; and the length of the log since the last snapshot, at
+ * the end of the run.
  *
  * @module
  */
 
 import { type NodeConfig, type ShardLimits, shardLimits } from "../../../broker/common/config.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
+import { RANGE_MAX } from "../../../queue/messages/expiry_index.ts";
+import { sliceOf } from "../../../queue/partition/bulk_change.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
 import type { World } from "../world/world.ts";
 
@@ -15,6 +18,12 @@ import type { World } from "../world/world.ts";
  * `broker/snapshots/snapshot_manager.ts`.
  */
 const LOG_PER_STATE = 4;
+
+/**
+ * A command may do a slice each for due messages, for sessions and for its own change, and may
+ * both scan and change each message.
+ */
+const STEPS_PER_SLICE = 6;
 
 /** Watches all shards of a cluster. */
 export class BoundsChecker {
@@ -61,8 +70,14 @@ export class BoundsChecker {
     return undefined;
   }
 
-  /** Records an entry the first time any node applies it. */
-  applied({ id }: Shard, { index, data }: Entry): void {
+  /** Records an entry the first time any node applies it, and checks its work. */
+  applied({ id, machine }: Shard, { index, data }: Entry): void {
+    // Work in proportion to the entry's own messages is allowed, and a range expires as a whole.
+    const stepsMax = STEPS_PER_SLICE * sliceOf(machine) + RANGE_MAX + data.length;
+    if (machine.steps > stepsMax) {
+      const what = `shard ${id}, entry ${index}: ${machine.steps} steps, of at most ${stepsMax}`;
+      throw this.#world.violated("the work of a command is bounded", what);
+    }
     let bytesTo = this.#bytesTo.get(id);
     if (bytesTo === undefined) this.#bytesTo.set(id, bytesTo = [0]);
     bytesTo[index] = bytesTo[index - 1]! + data.length;

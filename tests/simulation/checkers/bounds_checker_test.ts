@@ -40,7 +40,7 @@ Deno.test("BoundsChecker detects a leader with too much in flight, but allows on
 Deno.test("BoundsChecker detects when a snapshot is due", () => {
   const checker = new BoundsChecker(new World(1), { limits, shards: 1 });
   const replica = (storedSnapshot?: { index: number; bytes: number }) =>
-    ({ id: 0, store: { storedSnapshot } }) as unknown as Shard;
+    ({ id: 0, machine: { level: 0 }, store: { storedSnapshot } }) as unknown as Shard;
   assertEquals(checker.logsAreShort([replica()]), true, "nothing was ever applied");
   checker.applied(replica(), entry(1, 600));
   assertEquals(checker.logsAreShort([replica()]), true);
@@ -50,4 +50,15 @@ Deno.test("BoundsChecker detects when a snapshot is due", () => {
   checker.applied(replica(), entry(3, 1_000));
   assertEquals(checker.logsAreShort([replica({ index: 1, bytes: 350 })]), false);
   assertEquals(checker.logsAreShort([replica({ index: 1, bytes: 351 })]), true);
+});
+
+Deno.test("BoundsChecker detects a command with too much work, once bulk changes are sliced", () => {
+  const checker = new BoundsChecker(new World(1), { limits, shards: 1 });
+  const apply = (level: number, steps: number, bytes: number) => {
+    const machine = { level, steps, limits: { dueAtOnce: 100 } };
+    checker.applied({ id: 0, machine } as unknown as Shard, entry(1, bytes));
+  };
+  apply(3, 5_000, 20);
+  apply(4, 5_000, 1_000);
+  assertThrows(() => apply(4, 5_000, 20), Error, "5000 steps, of at most 4716");
 });

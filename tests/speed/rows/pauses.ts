@@ -17,6 +17,7 @@ const MESSAGES = 1_000_000;
 const BATCH = 1_000;
 const BATCHES_IN_FLIGHT = 4;
 const BODY = new Uint8Array(16);
+const CONSUMERS = 16;
 const HOUR_MS = 3_600_000;
 const POLL_MS = 20;
 
@@ -27,6 +28,8 @@ interface Operation {
   readonly since040?: true;
   /** The properties of the message with a number. */
   readonly message?: (number: number) => MessageProperties;
+  /** Runs between the publishing and the measurement. */
+  prepare?(client: Client): Promise<unknown>;
   /** Resolves when the operation has had its whole effect. */
   run(client: Client): Promise<unknown>;
 }
@@ -86,6 +89,18 @@ const OPERATIONS: readonly Operation[] = [{
   settings: { order: "key" },
   message: keyed,
   run: (client) => client.deleteQueue(QUEUE),
+}, {
+  name: "close",
+  settings: { leaseMs: HOUR_MS },
+  async prepare(client) {
+    const queue = client.queue(QUEUE);
+    const options = { prefetch: MESSAGES / CONSUMERS };
+    for (let count = 0; count < CONSUMERS; count++) {
+      await (await queue.consume(options).next()).value!.ack();
+    }
+    while ((await queue.info()).ready > 0) await sleep(POLL_MS);
+  },
+  run: (client) => client.close(),
 }];
 
 async function fill(client: Client, { message }: Operation): Promise<void> {
@@ -106,6 +121,7 @@ export const rows: readonly Row[] = OPERATIONS.map((operation) => ({
     await using client = await connect(cluster.servers);
     await client.createQueue(QUEUE, { ...operation.settings, partitions: 1 });
     await fill(client, operation);
+    await operation.prepare?.(client);
     let durationMs = 0;
     const blockMs = await longestBlockMs(cluster.servers, async () => {
       const startMs = performance.now();
