@@ -28,7 +28,7 @@ import { PendingSettles } from "./pending_settles.ts";
 import { QueuePoller } from "./queue_poller.ts";
 import { ACK, QueueReader, REJECT, type Settlement } from "./queue_reader.ts";
 import { RecentLookup } from "./recent_lookup.ts";
-import { UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
+import { type UnackedMessage, UnackedMessages } from "./unacked_messages.ts";
 
 /** The most consumers that a channel may have. */
 export const CONSUMERS_MAX = 10_000;
@@ -282,8 +282,9 @@ export class ChannelConsumers {
       return false;
     }
     const { offset, deliveryCount } = delivery;
+    const { epoch } = partition;
     this.#unacked.add(
-      noAck ? undefined : new UnackedMessage(queue, partition, route, offset, deliveryCount),
+      noAck ? undefined : { queue, partition, route, epoch, offset, deliveryCount },
     );
     if (noAck) partition.settle(ACK.operation, offset, deliveryCount, ACK.options);
     return true;

@@ -10,10 +10,8 @@ import type { ChannelContext } from "../common/context.ts";
 export class Confirms {
   readonly #channel: Pick<ChannelContext, "send">;
   #lastTag = 0;
-  /** The highest tag with an outcome. */
-  #highestEnded = 0;
-  /** The unconfirmed tags below it, in ascending order. Outcomes usually come in order. */
-  readonly #overtaken = new Set<number>();
+  /** In ascending order. */
+  readonly #unconfirmed = new Set<number>();
   /** The acks that wait for `flush()`. */
   readonly #acked: number[] = [];
 
@@ -23,23 +21,24 @@ export class Confirms {
 
   /** Returns the delivery tag of the next publish. */
   add(): number {
-    return ++this.#lastTag;
+    this.#unconfirmed.add(++this.#lastTag);
+    return this.#lastTag;
   }
 
   ack(tag: number): void {
-    this.#end(tag);
+    this.#unconfirmed.delete(tag);
     this.#acked.push(tag);
   }
 
   /** Sends the nack at once, so that it precedes any `multiple` ack that covers its tag. */
   nack(tag: number): void {
-    this.#end(tag);
+    this.#unconfirmed.delete(tag);
     this.#channel.send({ kind: "basic.nack", deliveryTag: tag, multiple: false, requeue: false });
   }
 
   /** Sends one ack for all tags below the oldest unconfirmed one, and one for each other tag. */
   flush(): void {
-    const [oldest = Infinity] = this.#overtaken;
+    const [oldest = Infinity] = this.#unconfirmed;
     let count = 0;
     let highest = 0;
     for (const tag of this.#acked) {
@@ -52,11 +51,6 @@ export class Confirms {
       for (const tag of this.#acked) if (tag > oldest) this.#sendAck(tag, false);
     }
     this.#acked.length = 0;
-  }
-
-  #end(tag: number): void {
-    if (tag <= this.#highestEnded) return void this.#overtaken.delete(tag);
-    while (++this.#highestEnded < tag) this.#overtaken.add(this.#highestEnded);
   }
 
   #sendAck(deliveryTag: number, multiple: boolean): void {

@@ -49,8 +49,8 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
     breaks: "basic.ack with multiple settles no message after its tag",
     edits: [{
       file: "amqp/consume/unacked_messages.ts",
-      find: "const last = isAll ? messages.length - 1 : row;",
-      replace: "const last = multiple ? messages.length - 1 : row;",
+      find: "const last = isAll ? this.#lastTag : tag;",
+      replace: "const last = multiple ? this.#lastTag : tag;",
     }],
     foundBy: "amqp",
   },
