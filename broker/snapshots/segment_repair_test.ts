@@ -259,6 +259,9 @@ Deno.test("corrupt copies in transit hold up no earlier copy, and can be purged 
 
   assertStringIncludes((await run("queue", "purge", "jobs", "--corrupt")).text, "purged 1 corrupt");
   await untilHealthy(cluster);
+  await cluster.advanceUntil("the later arrive", async () => {
+    return (await jobs.info()).ready === texts.length;
+  });
   const received = await cluster.advanceDuring(drain(client, "jobs"));
   assertEquals(received, ["first", ...texts.toSpliced(20, 1)]);
 });
