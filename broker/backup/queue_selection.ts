@@ -151,6 +151,7 @@ function selectedPortion(
     // source shard.
     case "departure":
     case "arrival":
+    case "copiedRecords":
     case "carried":
       return undefined;
     case "queues":

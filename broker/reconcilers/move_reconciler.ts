@@ -1,10 +1,10 @@
 /**
  * Moves partitions to other shards (`docs/design/moving.md`).
  *
- * While a partition is in use, the reconciler copies its messages and job results to the new shard
- * until few are left. It then closes the partition, and copies those and the rest of its state.
- * From then on the new shard owns the partition, and the reconciler records that in the catalog and
- * in this shard.
+ * While a partition is in use, the reconciler copies its messages, job results and job records to
+ * the new shard until few are left. It then closes the partition, and copies those and the rest of
+ * its state. From then on the new shard owns the partition, and the reconciler records that in the
+ * catalog and in this shard.
  *
  * Every step is idempotent. A new leader requests the progress from the new shard, and resumes.
  *
@@ -18,11 +18,17 @@
  * @module
  */
 
-import type { PartitionMove, PartitionView, TransferLane } from "../../queue/mod.ts";
+import {
+  type CommandOf,
+  hasFeature,
+  type PartitionMove,
+  type PartitionView,
+  type TransferLane,
+} from "../../queue/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
-import { encodeArriveState, type MoveProgress } from "../../wire/mod.ts";
-import type { ClusterClient } from "../cluster/internal_client.ts";
+import { encodeArriveState, encodeCommand, type MoveProgress } from "../../wire/mod.ts";
+import type { ArrivalProgress, ClusterClient } from "../cluster/internal_client.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
@@ -32,6 +38,12 @@ import { arrivalRefusal } from "../cluster/backpressure.ts";
 
 /** The maximum number of messages per round of copying. */
 const ROUND_COUNT_MAX = 4_096;
+
+/** Rounds grow by this count, because the first ones run before V8 has optimized the code. */
+const ROUND_COUNT_STEP = 256;
+
+/** A round has this many bytes of job records for each message that it may have. */
+const JOB_RECORD_BYTES = 32;
 
 /** The approximate disk overhead per message. */
 const RECORD_BYTES = 32;
@@ -97,9 +109,9 @@ export class MoveReconciler extends Reconciler<number> {
    */
   #checkCapacity(partitionId: number): void {
     let [bytes, memoryBytes] = [0, 0];
-    for (const [id, { leftBytes }] of this.#moves) {
+    for (const [id, { leftBytes, copiedMemoryBytes }] of this.#moves) {
       bytes += leftBytes;
-      memoryBytes += this.shard.machine.memory.bytesOf(id);
+      memoryBytes += this.shard.machine.memory.bytesOf(id) - copiedMemoryBytes;
       if (id === partitionId) break;
     }
     const refusal = arrivalRefusal(this.host, memoryBytes);
@@ -140,8 +152,12 @@ class Move {
   #copiedTo = 0;
   /** The same for job results, as an entry index, and about how many bytes of them were copied. */
   #results = { copiedTo: 0, bytes: 0 };
+  /** The same for job records (`RecordRange`), and whether they lag behind the copied results. */
+  #records = { copiedTo: 0, hasMore: false };
   /** The revision of the move that the progress refers to. */
   #revision = 0;
+  /** The size limit of the current round, in messages. */
+  #roundCount = 0;
 
   constructor(
     partitionId: number,
@@ -181,6 +197,14 @@ class Move {
         (RECORD_BYTES + bytesPublished / Math.max(1, published));
   }
 
+  /** About how much memory the job records already take in the new shard. */
+  get copiedMemoryBytes(): number {
+    const jobs = this.#partition?.results;
+    if (jobs === undefined) return 0;
+    const { ackedBytes, otherBytes } = jobs.bytes;
+    return jobs.records.fractionUpTo(this.#records.copiedTo) * (ackedBytes + otherBytes);
+  }
+
   /** The fraction of the messages that have been copied to the new shard. */
   get #copiedFraction(): number {
     const partition = this.#partition;
@@ -205,6 +229,7 @@ class Move {
       // Find the stuck outbox lanes now, so that they do not delay the move while the partition is
       // closed.
       await this.#awaitOutbox();
+      await this.#findCopiedRecords();
       do this.#checkCapacity(); while (!await this.#copy());
       // An empty partition has copied nothing, so check that the new shard accepts it before
       // closing it.
@@ -249,17 +274,76 @@ class Move {
   #resetProgress(): void {
     this.#copiedTo = 0;
     this.#results = { copiedTo: 0, bytes: 0 };
+    this.#records = { copiedTo: 0, hasMore: false };
   }
 
-  /** Copies the next messages and results. Returns whether none are left. */
+  /** Copies the next messages, results and records. Returns whether none are left. */
   async #copy(): Promise<boolean> {
     const move = this.#move;
     // The move may have been canceled and another one started. Start over: the new shard's response
     // gives the actual progress.
     if (move.revision !== this.#revision) this.#resetProgress();
     this.#revision = move.revision;
+    this.#roundCount = Math.min(this.#roundCount + ROUND_COUNT_STEP, ROUND_COUNT_MAX);
     const hasAllMessages = await this.#copyMessages(move);
-    return await this.#copyResults(move) && hasAllMessages;
+    // The results wait for the records, because each round of records sums up the results ahead.
+    const hasAllResults = !this.#records.hasMore && await this.#copyResults(move);
+    return await this.#copyRecords(move) && hasAllResults && hasAllMessages;
+  }
+
+  /** `undefined` if the records are copied with the state, as below feature level 4. */
+  get #jobRecords(): NonNullable<PartitionView["results"]>["records"] | undefined {
+    const isEnabled = hasFeature(this.#shard.machine.level, "copiedRecords");
+    return isEnabled ? this.#partition?.results?.records : undefined;
+  }
+
+  /** Requests the progress of earlier attempts, whose records already take memory. */
+  async #findCopiedRecords(): Promise<void> {
+    if (this.#jobRecords?.range === undefined) return;
+    const move = this.#move;
+    const none = { firstOffset: 0, storedBytes: 0, records: new Uint8Array() };
+    const { copiedTo } = await this.#sendRecords(move, none);
+    this.#records = { copiedTo, hasMore: false };
+    this.#revision = move.revision;
+  }
+
+  async #copyRecords(move: PartitionMove): Promise<boolean> {
+    const after = this.#records.copiedTo;
+    const resultsEnd = this.#results.copiedTo;
+    // Records that this replica has not applied yet would be missing from `storedBytes`.
+    if (resultsEnd > this.#shard.machine.appliedIndex + 1) {
+      throw new Error("A newer leader has continued the move");
+    }
+    const run = this.#jobRecords?.runAfter(after, resultsEnd, this.#roundCount * JOB_RECORD_BYTES);
+    this.#records.hasMore = false;
+    if (run === undefined) return true;
+    const { isThere, copiedTo } = await this.#sendRecords(move, run);
+    if (isThere) return true;
+    if (copiedTo === after) throw new Error("The target shard lacks the results of job records");
+    const isStored = copiedTo === run.copiedTo;
+    this.#records = { copiedTo, hasMore: isStored && run.hasMore };
+    this.#onProgress();
+    return isStored && !run.hasMore;
+  }
+
+  #sendRecords(
+    { shard, revision }: PartitionMove,
+    { firstOffset, storedBytes, records }: Pick<
+      CommandOf<"arriveRecords">,
+      "firstOffset" | "storedBytes" | "records"
+    >,
+  ): Promise<ArrivalProgress> {
+    const command = encodeCommand({
+      kind: "arriveRecords",
+      partitionId: this.partitionId,
+      revision,
+      after: this.#records.copiedTo,
+      firstOffset,
+      resultsEnd: this.#results.copiedTo,
+      storedBytes,
+      records,
+    });
+    return this.#client.arrive(shard, command);
   }
 
   async #copyResults({ shard, revision }: PartitionMove): Promise<boolean> {
@@ -278,7 +362,7 @@ class Move {
   async #copyMessages({ shard, revision }: PartitionMove): Promise<boolean> {
     const after = this.#copiedTo;
     // The progress of an earlier leader is unknown, so probe with a single message.
-    const countMax = after === 0 ? 1 : ROUND_COUNT_MAX;
+    const countMax = after === 0 ? 1 : this.#roundCount;
     const places = this.#partition!.needed(after, countMax);
     const target = { partitionId: this.partitionId, revision, after };
     const { commands, count, end } = packMessages(this.#shard, places, target);
@@ -317,7 +401,8 @@ class Move {
     const { closedMs, calendarAheadMs } = departure;
     const where = { partitionId: this.partitionId, revision, from: this.#shard.id };
     const head = { ...where, closedMs, calendarAheadMs };
-    for (const { command, end } of packState(departure.parts().drop(from), head, from)) {
+    const parts = departure.uncopiedParts().drop(from);
+    for (const { command, end } of packState(parts, head, from)) {
       const response = await this.#client.arrive(shard, command);
       if (response.isThere) return Infinity;
       // The new shard has a different number of parts, from an earlier leader's attempt. Resume

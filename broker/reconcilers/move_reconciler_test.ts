@@ -5,6 +5,7 @@ import {
   type Command,
   type CommandOf,
   FEATURE_LEVEL,
+  type QueueSettings,
   queueSettings,
   type Reply,
   SettleOperation,
@@ -45,10 +46,12 @@ class Rig {
   readonly room = new ClusterCapacity();
   reconciler!: MoveReconciler;
   readonly #entries = new Map<number, Entry>();
+  readonly #settings: QueueSettings;
   #index = 0;
   #targetIndex = 100;
 
-  constructor(bodies: readonly string[]) {
+  constructor(bodies: readonly string[], resultTtlMs = 0) {
+    this.#settings = queueSettings({ resultTtlMs });
     for (const machine of [this.machine, this.target]) {
       machine.apply({ index: 1, term: 1, timestampMs: 1 }, {
         kind: "raiseLevel",
@@ -57,7 +60,7 @@ class Rig {
     }
     this.#index = 1;
     const identity = { partitionId: P, queueId: 1, queueName: "jobs", partitionNumber: 0 };
-    this.apply({ kind: "createPartition", ...identity, settings: queueSettings() });
+    this.apply({ kind: "createPartition", ...identity, settings: this.#settings });
     this.apply({ kind: "openSession", timeoutMs: 1_000_000, clientName: "" });
     for (const [baseSequence, body] of bodies.entries()) {
       const head = { partitionId: P, sessionId: 3, baseSequence };
@@ -79,7 +82,7 @@ class Rig {
 
   /** Applies the catalog's command to move the partition. */
   send(revision = 1): void {
-    this.apply(moveCommand(NEW, revision));
+    this.apply(moveCommand(NEW, revision, this.#settings));
     this.reconciler.check();
   }
 
@@ -134,8 +137,7 @@ class Rig {
 }
 
 /** The catalog's command to move a partition. */
-function moveCommand(movingTo: number, revision: number): Command {
-  const settings = queueSettings();
+function moveCommand(movingTo: number, revision: number, settings = queueSettings()): Command {
   return {
     kind: "updatePartition",
     partitionId: P,
@@ -169,6 +171,27 @@ Deno.test("MoveReconciler moves a partition, and records that in the catalog and
   assertEquals(rig.reconciler.progressOf(P), undefined);
 });
 
+Deno.test("MoveReconciler copies job records before it closes the partition, also across a failover", async () => {
+  const rig = new Rig([], 60_000);
+  const count = 1_000;
+  const consumer = { sessionId: 3, consumerId: 1, partitionId: P };
+  rig.apply({ kind: "attachConsumer", ...consumer, prefetch: count, drain: false });
+  rig.apply({ kind: "publish", partitionId: P, sessionId: 3, baseSequence: 0, count, bytes: 0 });
+  const offsets = Array.from({ length: count }, (_, offset) => offset);
+  const acks = { operation: SettleOperation.ack, offsets, deliveryCounts: offsets.map(() => 1) };
+  rig.apply({ kind: "settle", ...consumer, ...acks });
+  rig.send();
+  while (rig.actions.length < 2) await Promise.resolve();
+  rig.replaceLeader();
+  await rig.clock.advance(0);
+  const closedAt = rig.actions.indexOf("closePartition in 1");
+  assertEquals(rig.actions.slice(closedAt), STEPS.slice(2));
+  // Each leader requests the progress, and the records take four rounds.
+  assertEquals(rig.actions.filter((action) => action === "arriveRecords in 2").length, 6);
+  assertEquals(rig.target.partition(P)!.results!.recordCount, count);
+  rig.target.checkInvariants();
+});
+
 Deno.test("MoveReconciler moves a partition that has never had a message", async () => {
   const rig = new Rig([]);
   rig.disk.writableBytes = 0;
@@ -182,11 +205,11 @@ Deno.test("MoveReconciler moves a partition that has never had a message", async
 });
 
 Deno.test("MoveReconciler.progressOf() reports the percentage that has arrived", async () => {
-  const rig = new Rig(Array.from({ length: 5_000 }, () => ""));
+  const rig = new Rig(Array.from({ length: 1_000 }, () => ""));
   rig.send();
   while (rig.reconciler.progressOf(P)?.percent === 0) await Promise.resolve();
   // The single probe message and one full round have been copied.
-  assertEquals(rig.reconciler.progressOf(P), { shard: NEW, percent: 81 });
+  assertEquals(rig.reconciler.progressOf(P), { shard: NEW, percent: 51 });
 });
 
 Deno.test("MoveReconciler retries with backoff, and reports the error", async () => {

@@ -30,6 +30,9 @@ const ROUND_COMMANDS_MAX = 64;
 const READ_BYTES_MAX = 4 << 20;
 const READ_ENTRIES_MAX = 1_024;
 
+/** A round of small results ends with the entry that reaches this count. */
+const ROUND_RESULTS_MAX = 4_096;
+
 /**
  * The messages in a command have consecutive offsets. A gap up to this size is padded with empty
  * records; a larger one starts a new command.
@@ -132,7 +135,8 @@ export function packResults(
   let isAll = true;
   for (const { entryIndex, position, length } of results) {
     if (entry?.index !== entryIndex) {
-      isAll = bytes < ROUND_BYTES_MAX && readBytes < READ_BYTES_MAX && entries++ < READ_ENTRIES_MAX;
+      isAll = bytes < ROUND_BYTES_MAX && pieces.length < ROUND_RESULTS_MAX &&
+        readBytes < READ_BYTES_MAX && entries++ < READ_ENTRIES_MAX;
       if (!isAll) break;
       const next = source.entry(entryIndex);
       // A large entry goes alone, so that no command is much larger than the acks that it copies.

@@ -62,7 +62,7 @@ export function machineAfterLoss(
   };
   let isArriving = false;
   for (const part of machine.capture().parts()) {
-    if (isArriving && part.kind === "carried") continue;
+    if (isArriving && (part.kind === "carried" || part.kind === "copiedRecords")) continue;
     isArriving = part.kind === "arrival" && part.sealed === undefined;
     if (part.kind === "arrival" && isArriving) {
       const { results: _, ...messages } = part;

@@ -437,6 +437,7 @@ export class Model implements ModelShard {
       case "leavePartition":
       case "arriveMessages":
       case "arriveResults":
+      case "arriveRecords":
       case "arriveState":
         throw new Error("A move is one step here: see `carried`");
       case "setUser":

@@ -6,6 +6,7 @@
  */
 
 import type { Command } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
 import type { ShardMachine } from "../machine/machine.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { Reply } from "../format/replies.ts";
@@ -19,6 +20,7 @@ export interface Port {
 /** The most consecutive offsets of unneeded messages that one `arriveMessages` command may span. */
 const GAP_MAX = 2;
 const PARTS_AT_ONCE = 3;
+const RECORD_BYTES_MAX = 200;
 
 /** Copies the messages of a partition that have not arrived yet. */
 export function copyMessages(from: Port, to: Port, partitionId: number, countMax = 5): void {
@@ -45,13 +47,39 @@ export function copyMessages(from: Port, to: Port, partitionId: number, countMax
   }
 }
 
-/** Copies the job results of a closed partition, in one command. */
-function copyResults(from: Port, to: Port, partitionId: number): void {
-  const { results } = from.machine.departure(partitionId)!.partition;
-  if (!results?.storedBytes) return;
+/** Copies the job results that have not arrived yet, and returns their progress. */
+export function copyResults(from: Port, to: Port, partitionId: number): number {
   const { revision } = moveOf(from, partitionId);
-  const [end, bytes] = [from.machine.appliedIndex + 1, results.storedBytes];
-  progressIn(to.apply({ kind: "arriveResults", partitionId, revision, after: 0, end, bytes }));
+  for (let after = 0;;) {
+    const results = [...jobsOf(from, partitionId)?.storedResults(after) ?? []];
+    if (results.length === 0) return after;
+    const end = results.at(-1)!.entryIndex + 1;
+    const bytes = results.reduce((sum, { length }) => sum + length, 0);
+    const reply = to.apply({ kind: "arriveResults", partitionId, revision, after, end, bytes });
+    after = progressIn(reply).copiedTo;
+    if (progressIn(reply).isThere) return after;
+  }
+}
+
+/** Copies the job results and records that have not arrived yet. */
+export function copyJobs(from: Port, to: Port, partitionId: number): void {
+  const resultsEnd = copyResults(from, to, partitionId);
+  if (!hasFeature(from.machine.level, "copiedRecords")) return;
+  const { revision } = moveOf(from, partitionId);
+  for (let after = 0;;) {
+    const run = jobsOf(from, partitionId)?.records.runAfter(after, resultsEnd, RECORD_BYTES_MAX);
+    if (run === undefined) return;
+    const { firstOffset, storedBytes, records } = run;
+    const fields = { partitionId, revision, after, firstOffset, resultsEnd, storedBytes, records };
+    const { isThere, copiedTo } = progressIn(to.apply({ kind: "arriveRecords", ...fields }));
+    if (isThere) return;
+    if (copiedTo === after) throw new Error("The job records do not arrive");
+    after = copiedTo;
+  }
+}
+
+function jobsOf({ machine }: Port, partitionId: number) {
+  return (machine.partition(partitionId) ?? machine.departure(partitionId)!.partition).results;
 }
 
 /** Closes a partition, and moves all of it to another shard. */
@@ -59,11 +87,11 @@ export function movePartition(from: Port, to: Port, partitionId: number): void {
   copyMessages(from, to, partitionId);
   from.apply({ kind: "closePartition", partitionId });
   copyMessages(from, to, partitionId);
-  copyResults(from, to, partitionId);
+  copyJobs(from, to, partitionId);
   const { revision } = moveOf(from, partitionId);
   for (let after = 0;;) {
-    const { closedMs, calendarAheadMs, parts } = from.machine.departure(partitionId)!;
-    const all = structuredClone([...parts()]) as SnapshotPart[];
+    const { closedMs, calendarAheadMs, uncopiedParts } = from.machine.departure(partitionId)!;
+    const all = structuredClone([...uncopiedParts()]) as SnapshotPart[];
     const reply = to.apply({
       kind: "arriveState",
       partitionId,

@@ -82,8 +82,12 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly retention: RetentionRules<State> | null;
   readonly checkInvariants: Hook<State>;
 
-  /** Captures the state as it is now. The parts are read later, once, while the state changes. */
-  readonly capture: [Part] extends [never] ? null : (state: State) => Iterable<Part>;
+  /**
+   * Captures the state as it is now. The parts are read later, once, while the state changes.
+   * `omitsCopied` leaves out what a move has copied in advance.
+   */
+  readonly capture: [Part] extends [never] ? null
+    : (state: State, omitsCopied: boolean) => Iterable<Part>;
   /** The rules for each kind of part that `capture` yields. */
   readonly parts: { readonly [Kind in Part["kind"]]: PartRules<State, Part & { kind: Kind }> };
   /** For state in the partition's snapshot header. New features use parts. */

@@ -14,10 +14,12 @@ import {
   JOB_ENDINGS,
   type JobRecord,
   locationBytes,
+  moveRecords,
   originAt,
   RECORD_HEAD_BYTES,
   recordBytesAt,
   RecordField,
+  type RecordRange,
   setStoredResult,
   STORED,
   STORED_WITH_ORIGIN,
@@ -54,6 +56,17 @@ interface Chunk {
   end: number;
   /** The log entry of its last stored result; 0 if it never had one. */
   lastEntryIndex: number;
+  /** Added to the end times in it. A move sets this instead of rewriting every record. */
+  shiftMs: number;
+}
+
+/** The next records for the new shard of a moving partition. */
+export interface RecordRun extends RecordRange {
+  readonly records: Uint8Array;
+  /** The size of the copied results from its first record on; 0 if it has no stored result. */
+  readonly storedBytes: number;
+  /** Whether more records could be copied now. */
+  readonly hasMore: boolean;
 }
 
 /** Observes each record that is added (`bytes` is positive) or dropped (negative). */
@@ -72,7 +85,7 @@ export interface RecordObserver {
 export const RECORD_BYTES = RECORD_HEAD_BYTES + INDEX_BYTES;
 
 export class JobRecords {
-  readonly #observer: RecordObserver;
+  #observer: RecordObserver;
   readonly #chunks: Chunk[] = [];
   /** Each page has the address of each offset's record, or 0, and then the number of records. */
   readonly #pages = new Map<number, number[]>();
@@ -80,6 +93,7 @@ export class JobRecords {
   #size = 0;
   #storedBytes = 0;
   #lastEntryIndex = 0;
+  #lastOffset = 0;
 
   constructor(observer: RecordObserver) {
     this.#observer = observer;
@@ -112,7 +126,77 @@ export class JobRecords {
   /** When the oldest job ended; `Infinity` if there is none. */
   get firstEndedMs(): number {
     const chunk = this.#chunks[0];
-    return chunk?.view.getFloat64(chunk.start + RecordField.endedMs, true) ?? Infinity;
+    if (chunk === undefined) return Infinity;
+    return chunk.view.getFloat64(chunk.start + RecordField.endedMs, true) + chunk.shiftMs;
+  }
+
+  get firstOffset(): number | undefined {
+    const chunk = this.#chunks[0];
+    return chunk?.view.getFloat64(chunk.start + RecordField.offset, true);
+  }
+
+  /** `undefined` if there is no record. */
+  get range(): RecordRange | undefined {
+    const { firstOffset } = this;
+    return firstOffset === undefined ? undefined : { firstOffset, copiedTo: this.#lastOffset + 1 };
+  }
+
+  /** The log entry of the last stored result; 0 if there never was one. */
+  get lastEntryIndex(): number {
+    return this.#lastEntryIndex;
+  }
+
+  /** About what fraction of the records is at or before `RecordRange.copiedTo`. */
+  fractionUpTo(copiedTo: number): number {
+    const address = this.#addressOf(copiedTo - 1);
+    if (address === 0) return 0;
+    const first = this.#chunks[0]!.address + this.#chunks[0]!.start;
+    return (address - first) / (this.#nextAddress - first);
+  }
+
+  /**
+   * The records that follow `copiedTo`, or the oldest ones if that record is gone. `undefined` if
+   * none follow.
+   *
+   * @param resultsEnd Results are copied up to this entry index. The run ends before a later one.
+   */
+  runAfter(copiedTo: number, resultsEnd: number, bytesMax: number): RecordRun | undefined {
+    const { firstOffset } = this;
+    if (firstOffset === undefined) return undefined;
+    const address = this.#addressOf(copiedTo - 1);
+    const first = address === 0 ? this.#chunks[0]! : this.#chunkAt(address);
+    const copiedAt = address - first.address;
+    const pieces: Uint8Array[] = [];
+    let [size, storedBytes, hasMore, isBlocked] = [0, 0, false, false];
+    for (const chunk of this.#chunks.values().drop(this.#chunks.indexOf(first))) {
+      const { view } = chunk;
+      const start = chunk === first && address !== 0
+        ? copiedAt + recordBytesAt(view, copiedAt)
+        : chunk.start;
+      let end = start;
+      for (let at = start; at < chunk.end; at += recordBytesAt(view, at)) {
+        const isStored = isStoredAt(view, at);
+        isBlocked = isStored && view.getFloat64(at + RecordField.entryIndex, true) >= resultsEnd;
+        if (isBlocked) break;
+        hasMore ||= size + at - start >= bytesMax;
+        if (hasMore && storedBytes === 0) break;
+        if (isStored) storedBytes += view.getUint32(at + RecordField.resultBytes, true);
+        if (hasMore) continue;
+        end = at + recordBytesAt(view, at);
+        copiedTo = view.getFloat64(at + RecordField.offset, true) + 1;
+      }
+      if (end > start) pieces.push(shifted(chunk.bytes.subarray(start, end), chunk.shiftMs));
+      size += end - start;
+      if (isBlocked || hasMore && storedBytes === 0) break;
+    }
+    if (size === 0) return undefined;
+    return { firstOffset, copiedTo, records: join(pieces, size), storedBytes, hasMore };
+  }
+
+  /** Reports to another observer from now on, and adds `shiftMs` to all end times. */
+  handOver(observer: RecordObserver, shiftMs: number): void {
+    this.#observer = observer;
+    for (const chunk of this.#chunks) chunk.shiftMs += shiftMs;
   }
 
   add(record: JobRecord): void {
@@ -162,7 +246,7 @@ export class JobRecords {
     const origin = originAt(view, at);
     return {
       offset,
-      endedMs: view.getFloat64(at + RecordField.endedMs, true),
+      endedMs: view.getFloat64(at + RecordField.endedMs, true) + chunk.shiftMs,
       ending: endingAt(view, at)!,
       attempts: view.getUint32(at + RecordField.attempts, true),
       origin: origin < 0 ? undefined : origin,
@@ -187,13 +271,17 @@ export class JobRecords {
   }
 
   /** The records as they are now, for {@linkcode groupRecords}. */
-  capture(): Uint8Array[] {
-    return this.#chunks.map(({ bytes, start, end }) => bytes.subarray(start, end));
+  capture(): Iterable<Uint8Array> {
+    return this.#chunks.map(({ bytes, start, end, shiftMs }) =>
+      [bytes.subarray(start, end), shiftMs] as const
+    )
+      .values().map(([records, shiftMs]) => shifted(records, shiftMs));
   }
 
   /** Appends the records of a snapshot part. */
   restore(records: Uint8Array): void {
     const view = viewOf(records);
+    let start = 0;
     for (let at = 0, size = 0; at < records.length; at += size) {
       size = recordBytesAt(view, at);
       const offset = view.getFloat64(at + RecordField.offset, true);
@@ -203,9 +291,12 @@ export class JobRecords {
           endingAt(view, at) !== undefined,
         "A job record in a snapshot is well-formed",
       );
-      const chunk = this.#chunkFor(size);
-      chunk.bytes.set(records.subarray(at, at + size), chunk.end);
-      this.#index(chunk);
+      const end = at + size;
+      if (end < records.length && end - start < CHUNK_BYTES_MAX) continue;
+      const chunk = this.#chunkFor(end - start);
+      chunk.bytes.set(records.subarray(start, end), chunk.end);
+      for (const chunkEnd = chunk.end + end - start; chunk.end < chunkEnd;) this.#index(chunk);
+      start = end;
     }
   }
 
@@ -236,6 +327,7 @@ export class JobRecords {
     invariant(page[offset % PAGE_OFFSETS] === 0, "A job has one record");
     page[offset % PAGE_OFFSETS] = this.#nextAddress;
     page[PAGE_OFFSETS]!++;
+    this.#lastOffset = offset;
     if (isStoredAt(chunk.view, chunk.end)) {
       const entryIndex = chunk.view.getFloat64(chunk.end + RecordField.entryIndex, true);
       invariant(entryIndex >= this.#lastEntryIndex, "Stored results are in log order");
@@ -268,7 +360,7 @@ export class JobRecords {
     const last = this.#chunks.at(-1);
     if (last !== undefined) {
       const free = last.bytes.length - last.end;
-      if (size <= free) return last;
+      if (size <= free && last.shiftMs === 0) return last;
       if (free > last.bytes.length / 16) {
         last.bytes = last.bytes.slice(0, last.end);
         last.view = viewOf(last.bytes);
@@ -278,7 +370,8 @@ export class JobRecords {
     const held = address - (this.#chunks[0]?.address ?? address);
     const wanted = Math.min(CHUNK_BYTES_MAX, Math.max(CHUNK_BYTES_MIN, Math.floor(held / 4)));
     const bytes = new Uint8Array(Math.max(size, wanted));
-    const chunk = { address, bytes, view: viewOf(bytes), start: 0, end: 0, lastEntryIndex: 0 };
+    const view = viewOf(bytes);
+    const chunk = { address, bytes, view, start: 0, end: 0, lastEntryIndex: 0, shiftMs: 0 };
     this.#chunks.push(chunk);
     return chunk;
   }
@@ -295,7 +388,7 @@ export class JobRecords {
 }
 
 /** Regroups captured records for snapshot parts, which must not depend on the chunk boundaries. */
-export function* groupRecords(chunks: readonly Uint8Array[]): Generator<Uint8Array> {
+export function* groupRecords(chunks: Iterable<Uint8Array>): Generator<Uint8Array> {
   let pieces: Uint8Array[] = [];
   let size = 0;
   for (const chunk of chunks) {
@@ -310,6 +403,12 @@ export function* groupRecords(chunks: readonly Uint8Array[]): Generator<Uint8Arr
     }
   }
   if (size > 0) yield join(pieces, size);
+}
+
+function shifted(records: Uint8Array, shiftMs: number): Uint8Array {
+  if (shiftMs === 0) return records;
+  const results = storedResultsIn(records);
+  return moveRecords(records, shiftMs, () => results.next().value!);
 }
 
 function join(pieces: readonly Uint8Array[], size: number): Uint8Array {

@@ -17,11 +17,13 @@ import {
   type JobRecord,
   type JobResult,
   placeOfId,
+  type RecordRange,
   type RecordsPause,
   type StoredResult,
   storedResultsIn,
 } from "../format/job_record.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import type { CopiedRecords } from "./copied_records.ts";
 import { JobBudget, JobBytes, type JobUse } from "./job_budget.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
@@ -71,7 +73,9 @@ export type JobPart = PartOf<"jobNotes" | "jobRecords" | "customIds">;
 /** A captured job table. */
 export interface JobsCapture {
   readonly notes: readonly (readonly [offset: number, note: JobNote])[];
-  readonly records: readonly Uint8Array[];
+  readonly records: Iterable<Uint8Array>;
+  /** Set instead of `records` if a move has copied them in advance. */
+  readonly copied: RecordRange | undefined;
   readonly storedBytes: number;
   readonly pause: RecordsPause | undefined;
   readonly customIds: CustomIdsCapture;
@@ -80,7 +84,7 @@ export interface JobsCapture {
 export class JobTable implements RecordObserver {
   readonly #partition: { readonly identity: PartitionIdentity };
   readonly #shard: JobShard;
-  readonly #records = new JobRecords(this);
+  #records = new JobRecords(this);
   readonly #notes = new Map<number, JobNote>();
   /** By origin: the redriven messages of that job that have a note or a record. */
   readonly #links = new Map<number, number[]>();
@@ -120,6 +124,11 @@ export class JobTable implements RecordObserver {
   /** Whether messages with a custom id are accepted. */
   get admitsCustomIds(): boolean {
     return this.#budget.admitsCustomIds(this.#bytes);
+  }
+
+  /** What a move reads to copy the records. */
+  get records(): Pick<JobRecords, "range" | "runAfter" | "fractionUpTo"> {
+    return this.#records;
   }
 
   get recordCount(): number {
@@ -312,11 +321,24 @@ export class JobTable implements RecordObserver {
     if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
   }
 
-  capture(): JobsCapture {
+  /** Takes over the records that a move has copied in advance. It must have none of its own. */
+  adopt({ records, bytes, origins }: CopiedRecords, shiftMs: number): void {
+    invariant(this.#records.isEmpty, "A job table adopts all of its records");
+    records.handOver(this, shiftMs);
+    this.#records = records;
+    this.#charge(true, bytes.ackedBytes);
+    this.#charge(false, bytes.otherBytes);
+    this.#bytes.detailBytes += bytes.detailBytes;
+    this.#budget.detailBytes += bytes.detailBytes;
+    for (const [offset, origin] of origins) this.#countLink(offset, origin, 1);
+  }
+
+  capture(omitsRecords: boolean): JobsCapture {
     const customIds = this.#customIds.capture();
     return {
       notes: [...this.#notes],
-      records: this.#records.capture(),
+      records: omitsRecords ? [] : this.#records.capture(),
+      copied: omitsRecords ? this.#records.range : undefined,
       storedBytes: this.storedBytes,
       pause: this.#activePause,
       customIds,
@@ -411,7 +433,7 @@ function bytesOf({ error = "", progress = "" }: JobNote): number {
 
 /** Generates the snapshot parts for a captured table. */
 export function* partsOfJobs(
-  { notes, records, storedBytes, pause, customIds }: JobsCapture,
+  { notes, records, copied, storedBytes, pause, customIds }: JobsCapture,
 ): Generator<JobPart> {
   const sorted = notes.toSorted(([a], [b]) => a - b);
   for (let at = 0; at < sorted.length; at += PART_ITEMS_MAX) {
@@ -425,6 +447,9 @@ export function* partsOfJobs(
         ...(note.ending === undefined ? {} : { ending: note.ending }),
       })),
     };
+  }
+  if (copied) {
+    yield { kind: "jobRecords", records: new Uint8Array(), ...pause && { pause }, copied };
   }
   for (const group of groupRecords(records)) {
     yield {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { moveRecords } from "../format/job_record.ts";
+import { moveRecords, resultLocator } from "../format/job_record.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import type { PartitionFeature } from "./feature.ts";
@@ -46,7 +46,7 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
   outbox: null,
   retention: null,
   checkInvariants: (jobs, { messages }) => jobs.checkInvariants(messages),
-  capture: (jobs) => jobs.isEmpty ? [] : partsOfJobs(jobs.capture()),
+  capture: (jobs, omitsCopied) => jobs.isEmpty ? [] : partsOfJobs(jobs.capture(omitsCopied)),
   parts: {
     jobNotes: {
       restore: (jobs, part) => jobs.restore(part),
@@ -61,12 +61,8 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
         const pause = backup
           ? { forMs: (part.pause?.forMs ?? 0) + backup.ageMs, untilMs: backup.restoredMs }
           : part.pause && { ...part.pause, untilMs: part.pause.untilMs + shiftMs };
-        let bytesLeft = part.storedBytes ?? 0;
-        const records = moveRecords(part.records, shiftMs - (backup?.ageMs ?? 0), (length) => {
-          const result = resultAt(bytesLeft, length);
-          bytesLeft -= length;
-          return result;
-        });
+        const locateNext = resultLocator(resultAt, part.storedBytes ?? 0);
+        const records = moveRecords(part.records, shiftMs - (backup?.ageMs ?? 0), locateNext);
         return { ...part, records, ...pause && { pause } };
       },
       restored: null,

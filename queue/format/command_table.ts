@@ -36,6 +36,7 @@ export interface FieldTypes {
   readonly boolean: boolean;
   readonly text: string;
   readonly texts: readonly string[];
+  readonly bytes: Uint8Array;
   /** A feature level that this version understands. */
   readonly level: number;
   readonly settings: QueueSettings;
@@ -577,6 +578,26 @@ export const COMMANDS = {
   },
   arriveMessages: { code: 53, from: ["client", "node"], level: FEATURES.queueMoves },
   arriveResults: { code: 170, from: ["client", "node"], level: FEATURES.storedResults },
+  /** Job records of a partition that is moving to this shard (`copied_records.ts`). */
+  arriveRecords: {
+    code: 174,
+    from: ["node"],
+    level: FEATURES.copiedRecords,
+    fields: {
+      partitionId: "uint",
+      revision: "uint",
+      /** The `RecordRange.copiedTo` of the records that have arrived; 0 for none. */
+      after: "uint",
+      /** The oldest record in the old shard. If `records` start with it, they replace all others. */
+      firstOffset: "uint",
+      /** The `end` of the last `arriveResults`. */
+      resultsEnd: "uint",
+      /** The size of the results from these records up to there; 0 if they have no stored result. */
+      storedBytes: "uint",
+      /** As in `job_record.ts`. Empty to request the progress. */
+      records: "bytes",
+    },
+  },
   arriveState: { code: 54, from: ["client", "node"], level: FEATURES.queueMoves },
 
   // The catalog, in shard 0.

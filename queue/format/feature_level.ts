@@ -166,6 +166,8 @@ export const FEATURES = {
   customJobIds: 4,
   /** Results stay in the log, acks never wait for memory, and partitions have shares (`job_budget.ts`). */
   storedResults: 4,
+  /** A move copies job records while the partition is still in use (`copied_records.ts`). */
+  copiedRecords: 4,
   /** Job records are limited by count (`maxResults`). */
   resultCounts: 4,
   /** SQS attributes and AMQP declarations are settings, not tags (`reserved_tags.ts`). */

@@ -91,6 +91,14 @@ export interface RecordsPause {
   readonly untilMs: number;
 }
 
+/** Consecutive records, in the order in which their jobs ended. */
+export interface RecordRange {
+  /** The offset of the oldest record. */
+  readonly firstOffset: number;
+  /** The offset of the newest record, plus 1. */
+  readonly copiedTo: number;
+}
+
 /** The header of a redriven message that holds the id of its job. */
 export const JOB_ID_HEADER = "flowmq-job-id";
 
@@ -236,6 +244,17 @@ export function* storedResultsIn(records: Uint8Array): Generator<StoredResult, u
   for (let at = 0; at < records.length; at += recordBytesAt(view, at)) {
     if (isStoredAt(view, at)) yield storedResultAt(view, at);
   }
+}
+
+/** Locates consecutive results, the first of which starts `bytesLeft` before the end of their stream. */
+export function resultLocator(
+  resultAt: (bytesLeft: number, length: number) => StoredResult,
+  bytesLeft: number,
+): (length: number) => StoredResult {
+  return (length) => {
+    bytesLeft -= length;
+    return resultAt(bytesLeft + length, length);
+  };
 }
 
 /**

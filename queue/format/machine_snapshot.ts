@@ -16,7 +16,7 @@
  * @module
  */
 
-import type { RecordsPause } from "./job_record.ts";
+import type { RecordRange, RecordsPause } from "./job_record.ts";
 import type { StoredUser } from "../format/users.ts";
 import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
@@ -76,6 +76,8 @@ export type SnapshotPart =
   | DeparturePart & { readonly kind: "departure" }
   /** A partition that is moving to this shard. */
   | ArrivalPart & { readonly kind: "arrival" }
+  /** The job records that the preceding `arrival` has received ahead of its state. */
+  | { readonly kind: "copiedRecords"; readonly records: Uint8Array }
   /**
    * Wraps one snapshot part of the partition that the preceding `departure` or `arrival` describes.
    */
@@ -141,6 +143,8 @@ export type PartitionContent =
     readonly pause?: RecordsPause;
     /** The size of the stored results in this and the later parts; absent if there are none. */
     readonly storedBytes?: number;
+    /** Only in a move: `records` is empty, because the new shard already has this range. */
+    readonly copied?: RecordRange;
   }
   /** The ids that publishers chose, of live jobs and of those with a record. Sorted by offset. */
   | { readonly kind: "customIds"; readonly offset: Float64Array; readonly id: readonly string[] }
@@ -341,6 +345,11 @@ export interface MovedPartitions {
 export interface DeparturePart {
   readonly closedMs: number;
   readonly calendarAheadMs: number;
+  /**
+   * Set if its job records are copied ahead of its state. This is decided when it is closed, so
+   * that an upgrade does not change the parts of a move in progress. From feature level 4.
+   */
+  readonly copiesRecords?: true;
 }
 
 /** See `arrival.ts`. */

@@ -50,6 +50,7 @@ import {
 } from "./outbox_commands.ts";
 import {
   arriveMessages,
+  arriveRecords,
   arriveResults,
   arriveState,
   closePartition,
@@ -134,6 +135,8 @@ export interface ClosedPartitionState {
   readonly calendarAheadMs: number;
   /** Generates the state as snapshot parts, which are the same on every call. */
   parts(): Generator<SnapshotPart>;
+  /** The same, without the job records if a move copies those in advance. */
+  uncopiedParts(): Generator<SnapshotPart>;
 }
 
 export interface MachineOptions {
@@ -573,12 +576,18 @@ export class ShardMachine {
     if (departure === undefined) return undefined;
     const { closedMs, calendarAheadMs } = departure;
     const partition = departure.partition.view();
-    return { partition, closedMs, calendarAheadMs, parts: () => partsToMove(departure) };
+    return {
+      partition,
+      closedMs,
+      calendarAheadMs,
+      parts: () => partsToMove(departure, false),
+      uncopiedParts: () => partsToMove(departure, departure.copiesRecords === true),
+    };
   }
 
   /** The state received so far for a partition that is moving to this shard, as snapshot parts. */
   arrived(partitionId: number): readonly SnapshotPart[] {
-    return this.#tables.arrivals.get(partitionId)?.capture() ?? [];
+    return [...this.#tables.arrivals.get(partitionId)?.capture() ?? []];
   }
 
   /** Whether any partition is frozen for a move, or has moved to another shard. */
@@ -755,6 +764,8 @@ export class ShardMachine {
         return leavePartition(tables, command);
       case "arriveMessages":
         return arriveMessages(tables, meta, command);
+      case "arriveRecords":
+        return arriveRecords(tables, command);
       case "arriveResults":
         return arriveResults(tables, meta, command);
       case "arriveState":

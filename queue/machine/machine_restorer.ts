@@ -148,6 +148,9 @@ export class TablesRestorer {
       case "departure":
       case "arrival":
         return this.#beginMove(tables, part);
+      case "copiedRecords":
+        if (this.#move instanceof Arrival) return this.#move.copied.records.restore(part.records);
+        throw new RangeError("Cannot restore a snapshot: a copiedRecords part has no arrival");
       case "carried":
         return this.#move?.take(part.part);
       default:

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { JOBS } from "../features/jobs.ts";
 import { Arrival } from "../moves/arrival.ts";
 import type { Departure } from "../moves/departures.ts";
 import { arrivingPart } from "../moves/arriving_parts.ts";
@@ -51,7 +52,15 @@ export function closePartition(tables: ShardTables, partitionId: number): Reply 
   tables.removePartition(partition);
   tables.effects.available.push(partitionId);
   const { nowMs: closedMs, calendarAheadMs } = tables;
-  tables.departures.add({ partition, otherParts, closedMs, calendarAheadMs });
+  const copiesRecords = hasFeature(tables.level, "copiedRecords") &&
+    (partition.features.get(JOBS)?.recordCount ?? 0) > 0;
+  tables.departures.add({
+    partition,
+    otherParts,
+    closedMs,
+    calendarAheadMs,
+    ...copiesRecords && { copiesRecords },
+  });
   return OK;
 }
 
@@ -156,6 +165,18 @@ export function arriveResults(
   return { kind: "arriving", copiedTo: results.copiedTo, parts: partCount, isThere: false };
 }
 
+/** Stores job records of a partition that is moving to this shard. The reply has their progress. */
+export function arriveRecords(tables: ShardTables, command: CommandOf<"arriveRecords">): Reply {
+  if (!hasFeature(tables.level, "copiedRecords")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
+  const arrival = arrivalOf(tables, command);
+  if (!(arrival instanceof Arrival)) return arrival;
+  arrival.addRecords(command);
+  const { recordsCopiedTo: copiedTo, partCount: parts } = arrival;
+  return { kind: "arriving", copiedTo, parts, isThere: false };
+}
+
 /**
  * Stores the next snapshot parts of a partition that is moving to this shard. The last part
  * activates it, except in an atomic restore, where it is sealed until the restore is committed.
@@ -168,6 +189,16 @@ export function arriveState(
   const arrival = arrivalOf(tables, command);
   if (!(arrival instanceof Arrival)) return arrival;
   if (command.after !== arrival.partCount) return progressOf(arrival);
+  // A late command of a deposed leader can restart the copy of the records.
+  if (
+    command.isLast && hasFeature(tables.level, "copiedRecords") &&
+    arrival.lacksRecords(command.parts)
+  ) {
+    return refused(
+      "invalidArgument",
+      `Partition ${command.partitionId} arrived without its job records`,
+    );
+  }
   // Log time differs between shards. The first command determines one shift for all timestamps, so
   // that the intervals between them are preserved.
   if (command.after === 0) arrival.shiftMs = tables.nowMs - command.closedMs;
@@ -222,6 +253,7 @@ function arrivalOf(
   { partitionId, revision, after }:
     | ArriveMessagesCommand
     | ArriveResultsCommand
+    | CommandOf<"arriveRecords">
     | ArriveStateCommand,
 ): Arrival | Reply {
   if (!hasFeature(tables.level, "queueMoves")) {

@@ -1,13 +1,25 @@
 /**
  * A partition that is moving into this shard (`docs/design/moving.md`).
  *
- * Its messages and job results are copied first, in order, while the partition is still active in its old
- * shard. After it is closed (frozen) there, the remaining messages follow, and then its state as
- * snapshot parts. The partition is not visible here until the last part has arrived.
+ * Its messages, job results and job records are copied first, in order, while the partition is
+ * still active in its old shard. After it is closed (frozen) there, the remaining messages follow,
+ * and then its state as snapshot parts. The partition is not visible here until the last part has
+ * arrived.
  *
  * @module
  */
 
+import { CopiedRecords } from "../features/copied_records.ts";
+import { groupRecords } from "../features/job_records.ts";
+import { JOBS } from "../features/jobs.ts";
+import type { CommandOf } from "../format/commands.ts";
+import {
+  moveRecords,
+  RecordField,
+  type RecordRange,
+  resultLocator,
+  viewOf,
+} from "../format/job_record.ts";
 import { BatchIndex } from "../structures/batch_index.ts";
 import { invariant } from "../structures/invariant.ts";
 import {
@@ -41,6 +53,7 @@ export class Arrival {
    */
   sealed: ArrivalPart["sealed"];
   results: ArrivedResults = new ArrivedResults();
+  copied: CopiedRecords = new CopiedRecords();
   readonly #shard: ArrivalShard;
   readonly #batches = new BatchIndex();
   /**
@@ -61,7 +74,7 @@ export class Arrival {
 
   /** Excludes the parts that it keeps. They use the memory that is reserved for a second copy. */
   get memoryBytes(): number {
-    return this.#batches.memoryBytes + this.results.memoryBytes +
+    return this.#batches.memoryBytes + this.results.memoryBytes + this.copied.memoryBytes +
       (this.#partition?.memoryBytes ?? 0);
   }
 
@@ -88,6 +101,34 @@ export class Arrival {
     this.#batches.append(firstOffset, index);
     if (this.#terms.at(-1) !== term) this.#terms.push(firstOffset, term);
     this.copiedTo = firstOffset + count;
+  }
+
+  /** See `RecordRange.copiedTo`; 0 if no record has arrived. */
+  get recordsCopiedTo(): number {
+    return this.copied.records.range?.copiedTo ?? 0;
+  }
+
+  /** Adds job records, unless they do not continue those that have arrived. */
+  addRecords(command: CommandOf<"arriveRecords">): void {
+    const { after, firstOffset, resultsEnd, storedBytes, records } = command;
+    if (after !== this.recordsCopiedTo || records.length === 0) return;
+    const isRestart = viewOf(records).getFloat64(RecordField.offset, true) === firstOffset;
+    const copied = isRestart ? new CopiedRecords() : this.copied;
+    const { results } = this;
+    // A deposed leader may send records whose results expired before they were copied.
+    const hasResults = storedBytes === 0 ||
+      resultsEnd === results.copiedTo && storedBytes <= results.bytes &&
+        results.locate(storedBytes, 1).entryIndex >= copied.records.lastEntryIndex;
+    if (!hasResults) return;
+    copied.dropBefore(firstOffset);
+    copied.records.restore(moveRecords(records, 0, resultLocator(results.locate, storedBytes)));
+    this.copied = copied;
+  }
+
+  /** Whether it lacks job records that its state, including the given next parts, omits. */
+  lacksRecords(next: readonly SnapshotPart[]): boolean {
+    const range = copiedRangeIn(this.#parts) ?? copiedRangeIn(next);
+    return range !== undefined && !this.copied.covers(range);
   }
 
   /** The Raft term of the log entry in which a message arrived. */
@@ -127,6 +168,11 @@ export class Arrival {
     for (const part of this.#parts) {
       if (LAST_KINDS.has(part.kind)) this.#restorer!.take(part as PartitionContent);
     }
+    const range = copiedRangeIn(this.#parts);
+    if (range !== undefined && this.copied.covers(range)) {
+      this.copied.dropBefore(range.firstOffset);
+      this.#partition.features.get(JOBS)?.adopt(this.copied, this.shiftMs);
+    }
     return this.#partition;
   }
 
@@ -136,7 +182,7 @@ export class Arrival {
   }
 
   /** Captures it as snapshot parts. */
-  capture(): SnapshotPart[] {
+  capture(): Iterable<SnapshotPart> {
     const { partitionId, revision, copiedTo, shiftMs, sealed } = this;
     const results = this.results.capture();
     const head: ArrivalPart = {
@@ -150,7 +196,10 @@ export class Arrival {
       ...results && { results },
     };
     const parts = this.#parts.map((part) => ({ kind: "carried", part }) as const);
-    return [{ kind: "arrival", ...head }, ...parts];
+    const records = groupRecords(this.copied.records.capture())
+      .map((records) => ({ kind: "copiedRecords", records }) as const);
+    const all: Iterable<SnapshotPart>[] = [[{ kind: "arrival", ...head }], records, parts];
+    return all.values().flatMap((some) => some);
   }
 
   /** Restores an arrival from a snapshot. Its parts follow through `take`. */
@@ -164,6 +213,10 @@ export class Arrival {
     for (const run of saved.batches) arrival.#batches.restoreRun(run);
     return arrival;
   }
+}
+
+function copiedRangeIn(parts: readonly SnapshotPart[]): RecordRange | undefined {
+  return parts.find((part) => part.kind === "jobRecords")?.copied;
 }
 
 /** Parts that need the consumers' sessions, which are created only at activation. */

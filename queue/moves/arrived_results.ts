@@ -28,6 +28,11 @@ export class ArrivedResults {
     return this.#entryIndexes[0];
   }
 
+  /** The size of the stream. */
+  get bytes(): number {
+    return this.#endBytes.at(-1) ?? 0;
+  }
+
   get memoryBytes(): number {
     return 16 * this.#entryIndexes.length;
   }

@@ -119,6 +119,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "moved":
     case "departure":
     case "arrival":
+    case "copiedRecords":
     case "carried":
     case "end":
       return part;

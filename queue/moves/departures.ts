@@ -147,21 +147,32 @@ export class Departures {
  * The snapshot parts to send to the new shard of a closed partition. Log locations are omitted,
  * because that shard has its own. So is the round-robin ring of consumers, which stays empty until
  * clients reattach.
+ *
+ * @param omitsCopied Leaves out the job records, which the new shard already has.
  */
-export function* partsToMove(departure: Departure): Generator<SnapshotPart> {
-  for (const part of partsOf(departure)) {
+export function* partsToMove(departure: Departure, omitsCopied: boolean): Generator<SnapshotPart> {
+  for (const part of partsOf(departure, omitsCopied)) {
     if (part.kind !== "batches" && part.kind !== "ring") yield part;
   }
 }
 
-function* partsOf({ otherParts, partition, closedMs }: Departure): Generator<SnapshotPart> {
+function* partsOf(
+  { otherParts, partition, closedMs }: Departure,
+  omitsCopied = false,
+): Generator<SnapshotPart> {
   yield* otherParts;
-  yield* partsOfPartition(partition.capture(closedMs));
+  const state = partition.capture(closedMs);
+  yield* partsOfPartition(
+    omitsCopied ? { ...state, features: partition.features.capture(true) } : state,
+  );
+}
+
+function headOf({ closedMs, calendarAheadMs, copiesRecords }: DeparturePart): DeparturePart {
+  return { closedMs, calendarAheadMs, ...copiesRecords && { copiesRecords } };
 }
 
 function* savedParts(departure: Departure): Generator<SnapshotPart> {
-  const { closedMs, calendarAheadMs } = departure;
-  yield { kind: "departure", closedMs, calendarAheadMs };
+  yield { kind: "departure", ...headOf(departure) };
   for (const part of partsOf(departure)) yield { kind: "carried", part };
 }
 
@@ -195,9 +206,8 @@ export class DepartureRestorer {
   }
 
   finish(): Departure {
-    const { closedMs, calendarAheadMs } = this.#head;
     invariant(this.#partition !== undefined, "A departure has a partition");
     this.#partition.features.notify("release");
-    return { partition: this.#partition, otherParts: this.#otherParts, closedMs, calendarAheadMs };
+    return { partition: this.#partition, otherParts: this.#otherParts, ...headOf(this.#head) };
   }
 }

@@ -193,13 +193,15 @@ export class Features implements FeatureStates {
     for (const { feature, state } of this.active) feature.outbox?.send(state, this.#host, freed);
   }
 
-  capture(): FeaturesCapture {
+  capture(omitsCopied = false): FeaturesCapture {
     if (this.active.length === 0) return NO_CAPTURE;
     const header = {};
     const [before, after]: [Iterable<SnapshotPart>[], Iterable<SnapshotPart>[]] = [[], []];
     for (const { feature, state, snapshot } of this.#sortedBy("snapshot")) {
       Object.assign(header, feature.header?.capture(state));
-      if (feature.capture !== null) (snapshot < 0 ? before : after).push(feature.capture(state));
+      if (feature.capture !== null) {
+        (snapshot < 0 ? before : after).push(feature.capture(state, omitsCopied));
+      }
     }
     return { header, before, after };
   }

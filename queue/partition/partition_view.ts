@@ -133,7 +133,9 @@ export class PartitionView {
   }
 
   /** The results that it keeps in the log; `undefined` without job records. */
-  get results(): Pick<JobTable, "recordCount" | "storedBytes" | "storedResults"> | undefined {
+  get results():
+    | Pick<JobTable, "recordCount" | "records" | "bytes" | "storedBytes" | "storedResults">
+    | undefined {
     return this.features.get(JOBS);
   }
 

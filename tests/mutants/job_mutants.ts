@@ -34,8 +34,8 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     breaks: "a result survives a restart from a snapshot",
     edits: [{
       file: "queue/features/job_records.ts",
-      find: "return this.#chunks.map(({ bytes, start, end })",
-      replace: "return this.#chunks.slice(0, -1).map(({ bytes, start, end })",
+      find: "return this.#chunks.map(({ bytes, start, end, shiftMs })",
+      replace: "return this.#chunks.slice(0, -1).map(({ bytes, start, end, shiftMs })",
     }],
     foundBy: "cluster",
     needs: ["jobResults", "shortLog"],

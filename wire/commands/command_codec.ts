@@ -29,6 +29,7 @@ import { deathReason, skippedDeadLetters } from "../messages/redrive_messages.ts
 import { newBytes } from "../format/new_bytes.ts";
 import {
   boolean,
+  bytes as byteString,
   type Fields,
   integer,
   type Reader,
@@ -154,6 +155,7 @@ const fieldReaders: { readonly [T in keyof FieldTypes]: Reader<FieldTypes[T]> } 
   boolean,
   text,
   texts: readerOf([text]),
+  bytes: byteString,
   level(value, field) {
     const level = uint(value, field);
     if (level <= FEATURE_LEVEL) return level;

@@ -573,6 +573,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "failRedrive":
       // The job checker compares the results that clients read.
       case "arriveResults":
+      case "arriveRecords":
         return;
       case "closePartition":
         return this.#moves.closed(command.partitionId);
