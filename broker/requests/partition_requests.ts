@@ -13,7 +13,7 @@ import {
   uniqueBytesMax,
 } from "../../wire/mod.ts";
 import type { queueRequests } from "../../wire/messages/queue_messages.ts";
-import { rejectOutcome, rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
+import { rejectTooMany, STATS_COUNT_MAX } from "../clients/responses.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { partitionStorage } from "../inspection/partition_storage.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -98,11 +98,7 @@ function queueStorage(call: ShardCall, { partitionIds }: RequestOf<"queueStorage
 function purge(call: ShardCall, command: CommandOf<"purgePartition">): void {
   call.propose(command, ({ reply, term, index }) => {
     if (reply.kind !== "purged") return call.rejectWithReply(reply);
-    call.shard.deadlines.afterBulkChange(
-      command.partitionId,
-      () => call.respond({ ...reply, term, index }),
-      () => rejectOutcome(call.link, call.frame, { kind: "leadershipLost" }),
-    );
+    call.respond({ ...reply, term, index });
   });
 }
 

@@ -80,10 +80,8 @@ export class PartitionModel {
   readonly number: number;
   settings: QueueSettings;
   paused: boolean;
-  /** Set during a bulk change. `purges` selects the messages that a purge has yet to visit. */
-  bulk:
-    | { dropsReady?: true; purges?: { from: number; end: number; leasedEnd: number } }
-    | undefined;
+  /** Set during a bulk change. */
+  bulk: { dropsReady?: true } | undefined;
   revision: number;
   growingFrom: number | undefined;
   readonly messages: ModelMessage[] = [];
@@ -281,7 +279,7 @@ export class PartitionModel {
   advanceTime(countMax: number): number {
     const { bulk } = this;
     if (bulk === undefined) return this.#advanceDue(countMax);
-    let count = this.#continuePurge(bulk, countMax);
+    let count = 0;
     if (this.settings.discardDeadLetters) count += this.#outcomes.sendParked(countMax - count);
     this.jobBatches.observe();
     count += this.#advanceDue(countMax - count);
@@ -289,23 +287,6 @@ export class PartitionModel {
     if (bulk.dropsReady) count += this.#dropWhile(() => this.#hasExcessReady, countMax - count);
     if (count < countMax) this.bulk = undefined;
     return count;
-  }
-
-  #continuePurge(bulk: NonNullable<PartitionModel["bulk"]>, countMax: number): number {
-    const { purges } = bulk;
-    if (purges === undefined) return 0;
-    const visited = this.messages.slice(purges.from, purges.end).filter(isLive).slice(0, countMax);
-    for (const message of visited) {
-      const { offset } = message;
-      purges.from = offset + 1;
-      if (isWaiting(message)) {
-        this.#outcomes.takeOut(message);
-        message.state = "purged";
-        this.note(HistoryEventKind.purged, { offset });
-      } else if (offset < purges.leasedEnd) this.#revoke(message);
-    }
-    if (visited.length < countMax) delete bulk.purges;
-    return visited.length;
   }
 
   #revoke(message: ModelMessage): void {
@@ -723,17 +704,6 @@ export class PartitionModel {
   /** Removes all unleased messages, or with `leased` all messages. */
   purge(leased = false): number {
     const waiting = this.messages.filter(isWaiting);
-    const { length: leases } = this.consumers.leased;
-    const slice = this.#slice;
-    const dropsTable = leases <= 8 * slice && (!this.jobs.isEnabled || waiting.length <= slice);
-    if (!dropsTable || leased && leases > slice) {
-      if (dropsTable) this.purge();
-      if (this.settings.purgeDeduplication) this.#texts.clear();
-      const end = this.messages.length;
-      const leasedEnd = leased ? end : this.bulk?.purges?.leasedEnd ?? 0;
-      this.bulk = { ...this.bulk, purges: { from: 0, end, leasedEnd } };
-      return waiting.length + (leased ? leases : 0);
-    }
     const low = this.messages.findIndex(isLive);
     for (const message of waiting) message.state = "purged";
     this.keys.purge();

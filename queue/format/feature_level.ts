@@ -196,7 +196,7 @@ export const FEATURES = {
   skippedPublishes: 4,
   /** Replicas check each other (`replica_notices.ts`), and the state records when terms began. */
   replicaChecks: 4,
-  /** Large purges, changes of settings and releases of leases run in slices (`bulk_change.ts`). */
+  /** Large changes of settings and releases of leases run in slices (`bulk_change.ts`). */
   bulkChanges: 4,
 } as const;
 

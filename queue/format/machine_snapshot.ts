@@ -610,8 +610,6 @@ export interface HistoryEventsSnapshot {
 
 /** What a bulk change has left to do, besides due work and the size limits: see `bulk_change.ts`. */
 export interface BulkChangeSnapshot {
-  /** The offsets `[from, end)` are yet to be purged, and leased messages only below `leasedEnd`. */
-  readonly purge?: { readonly from: number; readonly end: number; readonly leasedEnd: number };
   /** Set if it drops the ready messages above `maxReady` or `maxReadyBytes`. */
   readonly dropsReady?: true;
 }

@@ -366,7 +366,7 @@ export class ShardMachine {
     return this.#tables.partitions.findBusy(id)?.dispatcher.available ?? 0;
   }
 
-  /** Whether a purge or a change of settings is still in progress in a partition. */
+  /** Whether a change of settings is still in progress in a partition. */
   hasBulkChange(id: number): boolean {
     return this.#tables.partitions.findBusy(id)?.hasBulkChange ?? false;
   }

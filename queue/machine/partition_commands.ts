@@ -394,7 +394,7 @@ export function purgePartition(tables: ShardTables, command: CommandOf<"purgePar
   const { partitionId, leased = false } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
-  const count = partition.purge(leased);
+  const count = partition.lifecycle.purge(leased);
   tables.touch(partition);
   return { kind: "purged", count };
 }

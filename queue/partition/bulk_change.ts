@@ -1,5 +1,5 @@
 /**
- * A purge, or a change of settings, that affects more messages than one command may process. It
+ * A change of settings that affects more messages than one command may process. It
  * continues in slices, as due work (`Partition.advanceTime`).
  *
  * The partition delivers nothing meanwhile, so consumers never see a half-applied change. The

@@ -55,8 +55,8 @@ class Backlog extends TestShard {
     this.run({ kind: "updatePartition", ...PARTITION, ...state });
   }
 
-  purge(leased = false): void {
-    this.run({ kind: "purgePartition", ...PARTITION, leased });
+  purge(): void {
+    this.run({ kind: "purgePartition", ...PARTITION });
   }
 
   /** Closes a session or a consumer, as the leader does. */
@@ -74,8 +74,6 @@ class Backlog extends TestShard {
 }
 
 const OPERATIONS: Record<string, [Partial<QueueSettings>, (shard: Backlog) => void]> = {
-  "a purge with job records": [{ resultTtlMs: HOUR_MS }, (shard) => shard.purge()],
-  "a purge of leased messages": [{}, (shard) => (shard.consume(30), shard.purge(true))],
   "a removed delay": [
     { delayMs: HOUR_MS, retroactiveDelay: true },
     (shard) => shard.edit({ delayMs: 0 }),
@@ -113,14 +111,22 @@ for (const [name, [settings, operation]] of Object.entries(OPERATIONS)) {
   });
 }
 
-Deno.test("a bulk change delivers nothing, and spares the messages that follow it", () => {
-  const shard = new Backlog(4, { resultTtlMs: HOUR_MS });
-  shard.purge();
+Deno.test("a bulk change delivers nothing until it has finished", () => {
+  const shard = new Backlog(4, { overflow: "dropOldest" });
+  shard.edit({ maxMessages: 2 });
   shard.consume();
-  shard.publish(1);
   assertEquals([shard.machine.hasBulkChange(1), shard.stats.leased], [true, 0]);
   shard.finish();
-  assertEquals([shard.stats.purged, shard.stats.leased], [COUNT, 1]);
+  assertEquals([shard.stats.dropped, shard.stats.leased], [COUNT - 2, 2]);
+});
+
+Deno.test("a large purge of jobs spares leased messages that are released right after it", () => {
+  const shard = new Backlog(4, { resultTtlMs: HOUR_MS });
+  shard.consume(3 * SLICE);
+  shard.purge();
+  shard.run({ kind: "detachConsumer", sessionId: SESSION, consumerId: 1, ...PARTITION });
+  shard.finish();
+  assertEquals([shard.stats.purged, shard.stats.ready], [COUNT - 3 * SLICE, 3 * SLICE]);
 });
 
 Deno.test("a shorter retroactive TTL delivers none of the messages that it expires", () => {

@@ -56,7 +56,7 @@ import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
 import { invariant } from "../structures/invariant.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
-import { type BulkChange, sliceOf } from "./bulk_change.ts";
+import { sliceOf } from "./bulk_change.ts";
 import { Features } from "./features.ts";
 import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
 
@@ -762,31 +762,6 @@ export class Lifecycle implements FeatureHost {
     for (const offset of held) this.#revoke(offset, ENDINGS.removed);
     this.freeEnded();
     return waiting + held.length;
-  }
-
-  /**
-   * Starts a purge that takes several commands, or extends the one in progress. Returns the
-   * offsets for {@linkcode purgeSlice}.
-   */
-  beginPurge(leased: boolean, before: BulkChange["purge"]): NonNullable<BulkChange["purge"]> {
-    const dedup = this.features.get(DEDUPLICATION);
-    if (dedup !== undefined) DEDUPLICATION.purging?.(dedup, this, ENDINGS.purged);
-    this.freeEnded();
-    const { lowOffset: from, nextOffset: end } = this.messages;
-    return { from, end, leasedEnd: leased ? end : before?.leasedEnd ?? 0 };
-  }
-
-  /** Continues a purge with up to `countMax` live messages, and returns their offsets. */
-  purgeSlice(
-    { from, end, leasedEnd }: NonNullable<BulkChange["purge"]>,
-    countMax: number,
-  ): number[] {
-    const offsets = this.messages.offsets(from, end).take(countMax).toArray();
-    for (const offset of offsets) {
-      if (this.messages.isWaiting(offset)) this.#end(offset, ENDINGS.purged);
-      else if (offset < leasedEnd) this.#revoke(offset, ENDINGS.removed);
-    }
-    return offsets;
   }
 
   // Ending

@@ -61,9 +61,6 @@ export type QueueState = Pick<
 const PARTITION_BYTES = 1_500;
 const CONSUMER_BYTES = 400;
 
-/** A purge copies this many leases in about the time of one step of due work. */
-const LEASE_COPIES_PER_STEP = 8;
-
 export class Partition {
   #identity: PartitionIdentity;
   /** Owned by `ShardTables`: set while a dispatch is pending. */
@@ -322,21 +319,6 @@ export class Partition {
     if (this.#limits?.isOverfull && state.movingTo === undefined) this.#enforceLimits(0);
   }
 
-  /** Removes all unleased messages, or with `leased` all messages, and returns their number. */
-  purge(leased: boolean): number {
-    const { ready, delayed, leases } = this.#messages;
-    const { size: leaseCount } = leases;
-    const slice = sliceOf(this.#shard);
-    // Waiting messages without job records are dropped with their table, from which the leased
-    // ones are copied.
-    const dropsTable = leaseCount <= LEASE_COPIES_PER_STEP * slice &&
-      (this.jobs === undefined || ready + delayed <= slice);
-    if (dropsTable && (!leased || leaseCount <= slice)) return this.lifecycle.purge(leased);
-    if (dropsTable) this.lifecycle.purge();
-    this.#bulk = { ...this.#bulk, purge: this.lifecycle.beginPurge(leased, this.#bulk?.purge) };
-    return ready + delayed + (leased ? leaseCount : 0);
-  }
-
   attach(consumer: Consumer, nowMs: number): void {
     this.#consumers.add(consumer);
     this.setLease(consumer, consumer.leaseMs, nowMs);
@@ -576,20 +558,16 @@ export class Partition {
   }
 
   /** Does about `countMax` steps of a bulk change and of due work. It ends when fewer are left. */
-  #continueBulkChange({ purge, ...rest }: BulkChange, nowMs: number, countMax: number): number {
+  #continueBulkChange({ dropsReady }: BulkChange, nowMs: number, countMax: number): number {
     const { lifecycle } = this;
-    const offsets = purge === undefined ? [] : lifecycle.purgeSlice(purge, countMax);
-    let count = offsets.length;
-    this.#bulk = purge === undefined || count < countMax
-      ? rest
-      : { ...rest, purge: { ...purge, from: offsets.at(-1)! + 1 } };
+    let count = 0;
     if (this.#identity.settings.discardDeadLetters) {
       count += lifecycle.sendParked(nowMs, countMax - count);
     }
     lifecycle.freeEnded();
     count += lifecycle.advanceTime(nowMs, countMax - count, true);
     count += this.#dropOldest(countMax - count);
-    if (rest.dropsReady) count += this.#dropExcessReady(countMax - count);
+    if (dropsReady) count += this.#dropExcessReady(countMax - count);
     lifecycle.freeEnded();
     if (count < countMax) this.#bulk = undefined;
     return count;

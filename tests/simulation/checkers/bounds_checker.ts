@@ -11,6 +11,7 @@ import type { Shard } from "../../../broker/shard/shard.ts";
 import { RANGE_MAX } from "../../../queue/messages/expiry_index.ts";
 import { sliceOf } from "../../../queue/partition/bulk_change.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
+import { decodeCommand } from "../../../wire/mod.ts";
 import type { World } from "../world/world.ts";
 
 /**
@@ -74,7 +75,8 @@ export class BoundsChecker {
   applied({ id, machine }: Shard, { index, data }: Entry): void {
     // Work in proportion to the entry's own messages is allowed, and a range expires as a whole.
     const stepsMax = STEPS_PER_SLICE * sliceOf(machine) + RANGE_MAX + data.length;
-    if (machine.steps > stepsMax) {
+    // A purge is atomic, so it is not sliced.
+    if (machine.steps > stepsMax && decodeCommand(data).kind !== "purgePartition") {
       const what = `shard ${id}, entry ${index}: ${machine.steps} steps, of at most ${stepsMax}`;
       throw this.#world.violated("the work of a command is bounded", what);
     }

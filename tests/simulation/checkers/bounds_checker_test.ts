@@ -2,6 +2,7 @@ import { assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { DEFAULT_LIMITS } from "../../../broker/common/config.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
+import { encodeCommand } from "../../../wire/mod.ts";
 import { BoundsChecker } from "./bounds_checker.ts";
 import { World } from "../world/world.ts";
 
@@ -54,11 +55,17 @@ Deno.test("BoundsChecker detects when a snapshot is due", () => {
 
 Deno.test("BoundsChecker detects a command with too much work, once bulk changes are sliced", () => {
   const checker = new BoundsChecker(new World(1), { limits, shards: 1 });
-  const apply = (level: number, steps: number, bytes: number) => {
+  const apply = (
+    level: number,
+    steps: number,
+    command: Parameters<typeof encodeCommand>[0] = { kind: "tick" },
+  ) => {
     const machine = { level, steps, limits: { dueAtOnce: 100 } };
-    checker.applied({ id: 0, machine } as unknown as Shard, entry(1, bytes));
+    const applied = { ...entry(1, 0), data: encodeCommand(command) };
+    checker.applied({ id: 0, machine } as unknown as Shard, applied);
   };
-  apply(3, 5_000, 20);
-  apply(4, 5_000, 1_000);
-  assertThrows(() => apply(4, 5_000, 20), Error, "5000 steps, of at most 4716");
+  apply(3, 5_000);
+  apply(4, 4_000);
+  apply(4, 5_000, { kind: "purgePartition", partitionId: 1 });
+  assertThrows(() => apply(4, 5_000), Error, "5000 steps, of at most 47");
 });

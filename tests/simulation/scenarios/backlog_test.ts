@@ -42,13 +42,6 @@ Deno.test("an edit to a lower limit returns when the backlog is dropped", async 
   await end();
 });
 
-Deno.test("a purge of jobs returns when they are removed", async () => {
-  const { stage, queue, end } = await setUp(1, { resultTtlMs: HOUR_MS });
-  await stage.wait(queue.purge());
-  assertEquals((await stage.wait(queue.info())).purged, COUNT);
-  await end();
-});
-
 Deno.test("a consumer with many leases closes in slices", async () => {
   const { stage, queue, machine, end } = await setUp(1, {});
   const consumer = queue.consume({ prefetch: COUNT });
