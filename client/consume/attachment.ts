@@ -17,6 +17,7 @@ import type { Session, SessionMember } from "../cluster/session.ts";
 import {
   asFlowMQError,
   type FlowMQError,
+  hasCode,
   needsAttach,
   QueueNotFoundError,
   RequestTimeoutError,
@@ -277,8 +278,10 @@ export class Attachment {
 
   #attachFailed(connection: Connection, error: FlowMQError): void {
     if (needsAttach(error)) return this.session.reattach(connection, error);
-    // The cluster still counts a consumer that has lost its permission, and keeps its leases.
-    if (error.code === ErrorCode.permissionDenied && this.#owner.state !== "closed") {
+    // The cluster still counts a consumer that has lost its permission, and keeps its leases. A user
+    // with no permission left on the queue cannot see it, and gets `partitionNotFound`.
+    const mayBeRevoked = hasCode(error, ErrorCode.permissionDenied, ErrorCode.partitionNotFound);
+    if (mayBeRevoked && this.#owner.state !== "closed") {
       detachOrphan(this.session, this.consumerId, this.partition.partitionId);
     }
     this.#owner.fail(error);

@@ -4,7 +4,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import type { Options } from "npm:amqplib@2.4.4";
 import { connect, type QueueSettings } from "../../mod.ts";
-import { until } from "../waiting.ts";
+import { until, within } from "../waiting.ts";
 import { type AmqpChannel, AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
 
 const REPLY_TO = "amq.rabbitmq.reply-to";
@@ -301,6 +301,30 @@ Deno.test("AMQP consumers", async (t) => {
     await soon("basic.cancel arrives", () => inbox.isCanceled);
     await assertRejects(() => channel.get("secret"), Error, "403");
   });
+});
+
+Deno.test("AMQP and native consumers are detached when their user loses all access to the queue", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using open = await amqp.cluster.connect();
+  const root = await open.users.add("root", ["admin"]);
+  await using admin = await connect(amqp.cluster.server(), { token: root.token });
+  const { token } = await admin.users.add("worker", ["consume=jobs"]);
+  await admin.createQueue("jobs", { singleActiveConsumer: true });
+  const queue = admin.queue("jobs");
+  await queue.publish("a");
+  const channel = await (await amqp.connect(1, { password: token })).createChannel();
+  const revoked = await Inbox.of(channel.on("error", () => {}), "jobs");
+  await revoked.texts(1);
+  await using worker = await connect(amqp.cluster.server(), { token });
+  const nativeFailed = assertRejects(() => Array.fromAsync(worker.queue("jobs").consume()));
+  await until("both consumers are attached", async () => (await queue.info()).consumers === 2);
+
+  await admin.users.edit("worker", ["consume=other"]);
+  await until("basic.cancel arrives", () => revoked.isCanceled);
+  await within("the native consumer fails", nativeFailed);
+  await until("both consumers are detached", async () => (await queue.info()).consumers === 0);
+  const authorized = await (await amqp.connect(1, { password: root.token })).createChannel();
+  assertEquals(await (await Inbox.of(authorized, "jobs")).texts(1), "a*");
 });
 
 Deno.test("AMQP on three nodes: direct reply-to, and a failover that redelivers nothing", async () => {
