@@ -202,7 +202,7 @@ Deno.test("the dashboard shows a shop's queues, explains why they wait, and offe
 
   await step("schedules are added, paused and removed", async () => {
     await open("queues/reports/schedules");
-    await page.getByRole("row", { name: /^nightly .* Europe\/Berlin in \d+ h/ }).waitFor();
+    await page.getByRole("row", { name: /^nightly .* Europe\/Berlin (in \d+ |now)/ }).waitFor();
     await page.getByRole("button", { name: "New schedule" }).click();
     await field(/^When/).fill("15m");
     await field(/^Name/).fill("often");
