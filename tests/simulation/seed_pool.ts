@@ -7,8 +7,11 @@
 
 import type { SeedReport } from "./simulation.ts";
 
-/** A seed that runs longer than this, in real milliseconds, is considered stuck. */
-const SEED_MS_MAX = 300_000;
+/**
+ * A seed that runs longer than this, in real milliseconds, is considered stuck. CI runs seeds at the
+ * lowest priority, so one may get almost no CPU time for minutes.
+ */
+const SEED_MS_MAX = 1_200_000;
 
 /** A worker thread that runs one seed at a time. */
 class SeedThread {
