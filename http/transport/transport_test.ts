@@ -54,7 +54,7 @@ Deno.test("a head that arrives in parts is joined, and what follows it is kept",
   }
   assertEquals((await raw.readToEnd()).match(/^HTTP\/1.1 201/gm)?.length, 2);
   const { messages } = await node.json("GET /v1/queues/q/messages");
-  assertEquals(messages.map(({ body }: { body: string }) => body), ["a", "b"]);
+  assertEquals((messages as { body: string }[]).map(({ body }) => body), ["a", "b"]);
 });
 
 Deno.test("requests with ambiguous framing or a bad head are rejected, and store nothing", async () => {
