@@ -56,6 +56,7 @@ export abstract class Reconciler<T> {
   readonly #waiting = new Set<{ readonly isDone: () => boolean; readonly tell: Waiter }>();
   #running = 0;
   #leading = false;
+  #isStopped = false;
   #term = new AbortController();
   #timer: TimerId | undefined;
   /** When the timer fires, in monotonic time. */
@@ -118,9 +119,15 @@ export abstract class Reconciler<T> {
     for (const { tell: notify } of waiting) notify(false);
   }
 
+  /** Ends all work permanently, also for a reconciler that is active on followers. */
+  stop(): void {
+    this.#isStopped = true;
+    this.setLeading(false);
+  }
+
   /** Notifies waiters whose condition holds, and starts pending tasks. */
   check(): void {
-    if (!this.isActive) return;
+    if (this.#isStopped || !this.isActive) return;
     for (const one of this.#waiting) {
       if (one.isDone() && this.#waiting.delete(one)) one.tell(true);
     }
@@ -149,7 +156,7 @@ export abstract class Reconciler<T> {
   protected checkIn(ms: number): void {
     const { clock } = this.host;
     const atMs = clock.monotonic() + ms;
-    if (this.#checkAtMs <= atMs) return;
+    if (this.#isStopped || this.#checkAtMs <= atMs) return;
     this.#stopTimer();
     this.#checkAtMs = atMs;
     this.#timer = clock.setTimeout(() => {

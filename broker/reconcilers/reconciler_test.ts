@@ -110,3 +110,26 @@ Deno.test("waiters are notified on completion or on loss of leadership", async (
   await runMicrotasks();
   assertEquals([notified.slice(3), reconciler.clock.timerCount], [["b false"], 0]);
 });
+
+Deno.test("a stopped reconciler starts no task and no timer, even if its node then leads", async () => {
+  class EagerReconciler extends WordReconciler {
+    protected override get isActive() {
+      return true;
+    }
+
+    scheduleCheck() {
+      this.checkIn(1_000);
+      return this.isCheckScheduled;
+    }
+  }
+  const reconciler = new EagerReconciler();
+  reconciler.hard.add("a");
+  reconciler.ask("a");
+  await runMicrotasks();
+  reconciler.stop();
+  await runMicrotasks();
+  reconciler.setLeading(true);
+  reconciler.ask("b");
+  await runMicrotasks();
+  assertEquals([reconciler.tried, reconciler.scheduleCheck()], [["a"], false]);
+});

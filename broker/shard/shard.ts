@@ -499,9 +499,9 @@ export class Shard implements RunningShard {
     if (!this.#closed) this.#snapshots.reclaim().catch((error) => this.#fail(error));
   }
 
-  /** Stops all leader work and all snapshot transfers. */
+  /** Stops all reconcilers and snapshot transfers permanently. */
   stopWork(): void {
-    this.reconcilers.setLeading(false);
+    this.reconcilers.stop();
     this.peers.close();
   }
 

@@ -45,6 +45,7 @@ export class ShardReconcilers {
   readonly addShards: ShardCountReconciler | undefined;
   /** Aborts abandoned restores. Shard 0 only. */
   readonly restores: RestoreReconciler | undefined;
+  #isStopped = false;
 
   constructor(shard: Shard, host: ShardHost) {
     this.outbox = new OutboxReconciler(shard, host);
@@ -78,6 +79,13 @@ export class ShardReconcilers {
 
   /** Call when this node gains or loses leadership. */
   setLeading(leading: boolean): void {
+    // A shard runs until its log is closed, so it can still begin a term after `stop()`.
+    if (this.#isStopped) return;
     for (const reconciler of this.all) reconciler.setLeading(leading);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const reconciler of this.all) reconciler.stop();
   }
 }
