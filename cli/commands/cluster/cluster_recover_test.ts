@@ -309,7 +309,9 @@ Deno.test("status and recover prefer a corrupt replica's longer log to an intact
   const recover = (...words: string[]) => flowmq(["cluster", "recover", ...words]);
   assertMatch((await recover(machines.path(3))).stdout, /corrupt files[^]*may have a longer log/);
   const { stdout } = await recover(machines.path(3), machines.path(1), machines.path(2));
-  assertMatch(stdout, /run this command for node 1 alone/);
+  assertMatch(stdout, /^0 +1 .* chosen$/m);
+  // Another shard may have its newest entry, that of an election, on another node.
+  assertMatch(stdout, /run this command for nodes? 1\b.* alone/);
 });
 
 Deno.test("--discard-corrupt without --lost fails in a cluster, because it only prints the preview", async () => {
