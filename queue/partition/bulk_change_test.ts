@@ -15,6 +15,8 @@ const PARTITION = { partitionId: 1 };
 class Backlog extends TestShard {
   /** The most steps of any one command. */
   stepsMax = 0;
+  /** The offsets of all deliveries, in order. */
+  delivered: number[] = [];
   #published = 0;
 
   constructor(level: number, changes: Partial<QueueSettings>) {
@@ -34,6 +36,8 @@ class Backlog extends TestShard {
 
   run(command: Command): void {
     this.apply(command);
+    const { offset, count } = this.machine.effects.deliveries;
+    this.delivered.push(...offset.slice(0, count));
     this.stepsMax = Math.max(this.stepsMax, this.machine.steps);
     this.restart();
   }
@@ -118,6 +122,14 @@ Deno.test("a bulk change delivers nothing until it has finished", () => {
   assertEquals([shard.machine.hasBulkChange(1), shard.stats.leased], [true, 0]);
   shard.finish();
   assertEquals([shard.stats.dropped, shard.stats.leased], [COUNT - 2, 2]);
+});
+
+Deno.test("a standby gets the many leases of a closed consumer before any newer message", () => {
+  const shard = new Backlog(4, { singleActiveConsumer: true });
+  shard.consume(3 * SLICE, 1);
+  shard.consume(COUNT, 2);
+  shard.close({ kind: "detachConsumer", sessionId: SESSION, consumerId: 1, ...PARTITION });
+  assertEquals(shard.delivered.slice(3 * SLICE), [...Array(COUNT).keys()]);
 });
 
 Deno.test("a large purge of jobs spares leased messages that are released right after it", () => {

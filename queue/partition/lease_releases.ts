@@ -33,6 +33,8 @@ export function* releasesBefore(
   const consumers = isSession ? [...session.consumers()] : only ? [only] : [];
   const countMax = sliceOf(tables);
   if (consumers.reduce((sum, { held }) => sum + held, 0) <= countMax) return;
+  // A standby would take over between slices, and get newer messages before the released ones.
+  if (consumers.some(({ partitionId }) => hasStandbys(tables, partitionId))) return;
 
   // Deliveries stop first, or the released messages would return to the same consumers.
   const detach = { kind: "detachSession", sessionId, attachIndex: session.attachIndex } as const;
@@ -61,4 +63,8 @@ export function* releasesBefore(
       left = countMax;
     }
   }
+}
+
+function hasStandbys({ partitions }: ReleaseTables, partitionId: number): boolean {
+  return partitions.findBusy(partitionId)?.identity.settings.singleActiveConsumer === true;
 }
