@@ -137,6 +137,12 @@ export class ReadyRing {
     consumer.inRing = false;
   }
 
+  /** After a delivery to the head: moves it to the tail, or removes it if it has no credit left. */
+  endTurn(head: Consumer): void {
+    if (head.held < head.prefetch) this.rotate();
+    else this.leave(head);
+  }
+
   /** Moves the head to the tail. */
   rotate(): void {
     const head = this.#head;

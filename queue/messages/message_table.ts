@@ -222,6 +222,15 @@ export class MessageTable {
     return this.#is(offset, STATE, MessageState.leased) ? this.#slot : NO_SLOT;
   }
 
+  /** The slot of the lease for one delivery of a message; `NO_SLOT` if that is not in progress. */
+  leaseOfDelivery(offset: number, deliveryCount: number): number {
+    const row = this.#find(offset);
+    const word = row < 0 ? 0 : this.#page.words[row]!;
+    if ((word & STATE) !== MessageState.leased) return NO_SLOT;
+    const before = (word & DELIVERED) === 0 ? 0 : this.#read(Column.deliveryCount);
+    return deliveryCount === before + 1 ? this.#slot : NO_SLOT;
+  }
+
   /** The link of a ready message with a key: see `KeyLinks`. */
   linkOf(offset: number): number {
     return this.#is(offset, STATE | KEYED, MessageState.ready | KEYED) ? this.#slot : NO_SLOT;

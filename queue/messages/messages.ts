@@ -257,6 +257,13 @@ export class Messages {
     return this.ready > 0 && this.#keyed?.hasTurns !== false;
   }
 
+  /** The number of fresh messages, if `next` would return them one after the other; otherwise 0. */
+  get freshInLine(): number {
+    const { size, passedOver } = this.#lines;
+    const areOthersAhead = size + passedOver > 0 || this.#keyed !== undefined || this.#isHolding;
+    return areOthersAhead ? 0 : this.#fresh.size;
+  }
+
   /** An upper bound for the messages deliverable now, because keys may be rate-limited. */
   get available(): number {
     if (this.#isHolding) return this.#lines.size;
@@ -440,14 +447,13 @@ export class Messages {
    * sessionless lease.
    */
   lease(offset: number, consumer: Consumer, nowMs: number, sessionlessMs = 0): number {
+    if (offset === this.#fresh.firstOffset) {
+      this.leaseFresh(consumer, nowMs, sessionlessMs);
+      return 1;
+    }
     const endsAtMs = nowMs + (consumer.lane?.leaseMs ?? sessionlessMs);
     const table = this.#table;
     this.#ranges.held.countUnready(offset, 1);
-    if (offset === this.#fresh.firstOffset) {
-      this.#fresh.pass(offset);
-      table.addLeased(offset, this.leases.lease(offset, consumer, endsAtMs, sessionlessMs));
-      return 1;
-    }
     const before = table.deliveryCountOf(offset);
     const priority = table.priorityOf(offset);
     const link = table.linkOf(offset);
@@ -456,6 +462,39 @@ export class Messages {
     else this.#keyed!.lease(offset, link, nowMs);
     table.setPlace(offset, this.leases.lease(offset, consumer, endsAtMs, sessionlessMs));
     return before + 1;
+  }
+
+  /** Leases the oldest fresh message, and returns its offset. */
+  leaseFresh(consumer: Consumer, nowMs: number, sessionlessMs = 0): number {
+    const offset = this.#fresh.firstOffset;
+    const endsAtMs = nowMs + (consumer.lane?.leaseMs ?? sessionlessMs);
+    this.#ranges.held.countUnready(offset, 1);
+    this.#fresh.pass(offset);
+    this.#table.addLeased(offset, this.leases.lease(offset, consumer, endsAtMs, sessionlessMs));
+    return offset;
+  }
+
+  /**
+   * Ends the listed deliveries up to the first that the consumer does not hold, and returns their
+   * number. Ends none if there are keyed messages.
+   */
+  endLeases(consumer: Consumer, offsets: ArrayLike<number>, counts: ArrayLike<number>): number {
+    if (this.#keyed !== undefined) return 0;
+    const { leases, nextOffset } = this;
+    const { held } = this.#ranges;
+    const table = this.#table;
+    let at = 0;
+    for (; at < offsets.length; at++) {
+      const offset = offsets[at]!;
+      const slot = offset < nextOffset ? table.leaseOfDelivery(offset, counts[at]!) : NO_SLOT;
+      if (slot === NO_SLOT || leases.holderAt(slot) !== consumer) break;
+      countStep();
+      held.countUnready(offset, -1);
+      leases.release(slot);
+      table.delete(offset);
+      held.subtract(offset);
+    }
+    return at;
   }
 
   /** Makes a message ready, from any state. */

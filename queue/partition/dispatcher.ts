@@ -36,6 +36,7 @@ import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { PartitionRate, type RatePart } from "./partition_limits.ts";
 import type { ReceivedMessage } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
+import type { NumberRange } from "../structures/range_index.ts";
 import type { Tally } from "../messages/tally.ts";
 
 /** The partition whose messages are delivered. */
@@ -64,6 +65,8 @@ type DispatcherPart = Pick<PartitionPart, "redelivered" | "delivered"> & RatePar
  * command that grants it.
  */
 const INSTANT_LEASE_MS = 1;
+
+const NO_BATCH: NumberRange = { start: 0, end: 0 };
 
 // Shared, because most of the many partitions have no rate limit.
 const NO_RATE = new PartitionRate();
@@ -136,6 +139,7 @@ export class Dispatcher {
     const { ring } = this.#consumers;
     const messages = this.#messages;
     const { poisonCandidates } = this.#lifecycle;
+    if (ring.head !== undefined && this.#isUnrestricted) this.#deliverFresh(nowMs, effects);
     for (
       let consumer = ring.head;
       consumer !== undefined && messages.ready > 0 && !paused;
@@ -151,8 +155,31 @@ export class Dispatcher {
       }
       const deliveryCount = this.#lifecycle.deliver(offset, consumer, nowMs);
       this.#send(consumer, offset, deliveryCount, nowMs, effects);
-      if (consumer.held < consumer.prefetch) ring.rotate();
-      else ring.leave(consumer);
+      ring.endTurn(consumer);
+    }
+  }
+
+  /** Whether no pause, limit or feature is concerned with a delivery. */
+  get #isUnrestricted(): boolean {
+    const { paused, settings } = this.#partition.identity;
+    return !paused && settings.maxConcurrency === 0 && !this.rate.isLimited &&
+      !this.#partition.hasBulkChange && this.#lifecycle.features.active.length === 0;
+  }
+
+  /** Hot path: delivers a run of fresh messages, and looks up each published batch only once. */
+  #deliverFresh(nowMs: number, effects: EffectBuffer): void {
+    const { ring } = this.#consumers;
+    const { batches } = this.#ranges;
+    const messages = this.#messages;
+    let batch = NO_BATCH;
+    for (let left = messages.freshInLine; left > 0 && ring.head !== undefined; left--) {
+      const consumer = ring.head;
+      const offset = messages.leaseFresh(consumer, nowMs);
+      this.delivered++;
+      ring.endTurn(consumer);
+      if (!effects.hasClients) continue;
+      if (offset >= batch.end) batch = batches.rangeOf(offset, messages.nextOffset);
+      effects.deliver(consumer, offset, 1, batches.entryIndex, offset - batch.start);
     }
   }
 

@@ -361,7 +361,8 @@ export class Lifecycle implements FeatureHost {
     const claimant = isSessionless ? { sessionId: 0, consumerId } : consumer;
     const isFinal = operation === SettleOperation.ack || operation === SettleOperation.reject;
     let statuses: Uint8Array | undefined;
-    for (let at = 0; at < offsets.length; at++) {
+    const isAck = operation === SettleOperation.ack && consumer !== undefined;
+    for (let at = isAck ? this.#ackRun(consumer, request) : 0; at < offsets.length; at++) {
       const offset = offsets[at]!;
       const ownership = this.ownership(claimant, offset, deliveryCounts[at]!);
       if (ownership === "held" || (ownership === "expired" && isFinal)) {
@@ -379,6 +380,16 @@ export class Lifecycle implements FeatureHost {
     if (consumer !== undefined) this.#consumers.refresh(consumer);
     if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
     return statuses ?? allOk(offsets.length);
+  }
+
+  /** Hot path: acks a run of held deliveries if `#end` would only count them. Returns their number. */
+  #ackRun(consumer: Consumer, { offsets, deliveryCounts }: SettleRequest): number {
+    if (this.features.active.length + this.#releaseCounts.size + this.poisonCandidates.size > 0) {
+      return 0;
+    }
+    const count = this.messages.endLeases(consumer, offsets, deliveryCounts);
+    this.#partition.tally.acked += count;
+    return count;
   }
 
   #settleLease(
@@ -766,7 +777,7 @@ export class Lifecycle implements FeatureHost {
 
   // Ending
 
-  /** Ends a live message. Only `purge` ends messages in another way. */
+  /** Ends a live message. Only `purge` and `#ackRun` end messages in another way. */
   #end(offset: number, ending: Ending, details = NO_DETAILS): void {
     for (const { feature, state } of this.features.active) {
       feature.ending?.(state, this, offset, ending, details);
