@@ -37,7 +37,7 @@ import {
 } from "../flags/flags.ts";
 import { adoptCorrectedToken, joinCredential } from "../node/join_token.ts";
 import { bootstrapDelayMs, resolveAddressing } from "../node/node_addressing.ts";
-import { keepFreedMemory } from "../node/memory.ts";
+import { keepFreedMemory } from "../../runtime/platforms/deno_libc.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
 import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";

@@ -1,12 +1,8 @@
 /**
- * Allocator and V8 tuning that lets a node reuse freed memory, which saves CPU time.
+ * V8 tuning that saves a node CPU time and memory.
  *
- * A node's I/O uses single-use buffers of a few hundred kilobytes. The Linux C library maps each
- * such block from the kernel and unmaps it when it is freed, so every buffer costs a page fault per
- * 4 KiB, plus zeroing. Once it has unmapped a block, it serves all smaller ones from its reusable
- * heap instead: see {@linkcode keepFreedMemory}.
- *
- * V8 also tracks these buffers, and runs a full garbage collection after every 12 MiB of them.
+ * A node's I/O uses single-use buffers of a few hundred kilobytes. V8 tracks them, and runs a full
+ * garbage collection after every 12 MiB of them.
  * Under load that happens several times per second, and frees only buffers. {@linkcode v8Flags}
  * raises that threshold.
  *
@@ -38,14 +34,3 @@ const semiSpaceMiBMax = 16;
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
   `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +
   "--no-incremental-marking-task,--no-allocation-site-pretenuring";
-
-/** The size of the block to free. It must stay below 32 MiB, or the C library ignores it. */
-const keptBytesMax = 24 << 20;
-
-/**
- * Makes the C library retain freed buffers, by freeing one large block. The block is never written,
- * so it uses no physical memory. Has no effect outside Linux.
- */
-export function keepFreedMemory(): void {
-  new ArrayBuffer(keptBytesMax).transfer(0);
-}

@@ -35,6 +35,11 @@ const KEEP_ALIVE_PROBES = 8;
 /** `AF_INET` and `AF_INET6`. Both store the port at the same offset. */
 const internetFamilies = [2, 10];
 
+/** From mallopt(3). */
+const mallocOptions = { trimThreshold: -1, mmapThreshold: -3 } as const;
+/** The largest block that is reused. The C library ignores a threshold above 32 MiB. */
+const KEPT_BYTES_MAX = 24 << 20;
+
 /** Larger than the struct of 64-bit numbers that `statvfs()` fills in. */
 const statvfsBytes = 256;
 
@@ -56,6 +61,7 @@ const symbols = {
   __errno_location: { parameters: [], result: "pointer" },
   // Not available in musl.
   malloc_trim: { parameters: ["usize"], result: "i32", optional: true },
+  mallopt: { parameters: ["i32", "i32"], result: "i32", optional: true },
 } as const;
 
 let library: Deno.DynamicLibrary<typeof symbols>["symbols"] | undefined;
@@ -129,6 +135,16 @@ export function capacityOf(path: string): FileSystemCapacity {
     files: files!,
     freeFiles: freeFiles!,
   };
+}
+
+/**
+ * Makes the allocator reuse freed blocks. By default it maps each block of a few hundred kilobytes,
+ * such as an I/O buffer, from the kernel, which costs a page fault per 4 KiB.
+ */
+export function keepFreedMemory(): void {
+  if (!canCallLibc()) return;
+  libc().mallopt?.(mallocOptions.mmapThreshold, KEPT_BYTES_MAX);
+  libc().mallopt?.(mallocOptions.trimThreshold, 2 * KEPT_BYTES_MAX);
 }
 
 /**
