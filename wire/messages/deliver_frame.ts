@@ -28,6 +28,8 @@ const reservedBytesMax = 1 << 20;
 const noBytes = new Uint8Array(0);
 /** With fewer deliveries, creating a `DataView` takes longer than its faster stores save. */
 const viewCountMin = 8;
+/** Up to this length, a loop is faster than a view and `set()`. */
+const loopBytesMax = 48;
 const two32 = 0x1_0000_0000;
 
 /** The consumer that a deliver frame is for, and the leader that sends it. */
@@ -61,6 +63,9 @@ export class DeliverBuilder {
   #view: DataView | undefined;
   #length = frameHeaderBytes + deliverHeadBytes;
   #count = 0;
+  /** The last source, and its `buffer`, whose getter is slow. */
+  #source: Uint8Array = noBytes;
+  #sourceBuffer: ArrayBufferLike = noBytes.buffer;
 
   /**
    * Begins a frame.
@@ -118,8 +123,22 @@ export class DeliverBuilder {
       setU64(view, at + 24, index);
       setU64(view, at + 32, publishedAtMs);
     }
-    copyBytes(source, start, end, frame, at + deliveryHeadBytes);
+    this.#copy(source, start, end, at + deliveryHeadBytes);
     this.#count++;
+  }
+
+  #copy(source: Uint8Array, start: number, end: number, at: number): void {
+    const frame = this.#frame;
+    if (end - start <= loopBytesMax) {
+      for (let i = start, j = at; i < end; i++, j++) frame[j] = source[i]!;
+      return;
+    }
+    if (source !== this.#source) {
+      this.#source = source;
+      this.#sourceBuffer = source.buffer;
+    }
+    // Faster than `subarray()`.
+    frame.set(new Uint8Array(this.#sourceBuffer, source.byteOffset + start, end - start), at);
   }
 
   /** Completes the frame. The builder cannot be reused. */
@@ -143,23 +162,6 @@ export class DeliverBuilder {
     if (this.#count > 0) larger.set(this.#frame);
     this.#frame = larger;
     this.#view = this.#expectedCount < viewCountMin ? undefined : viewOf(larger);
-  }
-}
-
-/** Up to this length, a loop is faster than `subarray()` and `set()`. */
-const loopBytesMax = 48;
-
-function copyBytes(
-  source: Uint8Array,
-  start: number,
-  end: number,
-  target: Uint8Array,
-  at: number,
-): void {
-  if (end - start > loopBytesMax) {
-    target.set(source.subarray(start, end), at);
-  } else {
-    for (let i = start, j = at; i < end; i++, j++) target[j] = source[i]!;
   }
 }
 
