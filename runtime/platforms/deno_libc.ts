@@ -35,10 +35,8 @@ const KEEP_ALIVE_PROBES = 8;
 /** `AF_INET` and `AF_INET6`. Both store the port at the same offset. */
 const internetFamilies = [2, 10];
 
-/** From mallopt(3). */
-const mallocOptions = { trimThreshold: -1, mmapThreshold: -3 } as const;
-/** The largest block that is reused. The C library ignores a threshold above 32 MiB. */
-const KEPT_BYTES_MAX = 24 << 20;
+/** The largest block that is reused. It must stay below 32 MiB, or the C library ignores it. */
+const KEPT_BYTES_MAX = 24n << 20n;
 
 /** Larger than the struct of 64-bit numbers that `statvfs()` fills in. */
 const statvfsBytes = 256;
@@ -59,9 +57,10 @@ const symbols = {
   shutdown: { parameters: ["i32", "i32"], result: "i32" },
   setsockopt: { parameters: ["i32", "i32", "i32", "buffer", "u32"], result: "i32" },
   __errno_location: { parameters: [], result: "pointer" },
+  malloc: { parameters: ["usize"], result: "pointer" },
+  free: { parameters: ["pointer"], result: "void" },
   // Not available in musl.
   malloc_trim: { parameters: ["usize"], result: "i32", optional: true },
-  mallopt: { parameters: ["i32", "i32"], result: "i32", optional: true },
 } as const;
 
 let library: Deno.DynamicLibrary<typeof symbols>["symbols"] | undefined;
@@ -139,12 +138,13 @@ export function capacityOf(path: string): FileSystemCapacity {
 
 /**
  * Makes the allocator reuse freed blocks. By default it maps each block of a few hundred kilobytes,
- * such as an I/O buffer, from the kernel, which costs a page fault per 4 KiB.
+ * such as an I/O buffer, from the kernel, which costs a page fault per 4 KiB. Once it has
+ * unmapped a block, it serves all smaller ones from its heap.
+ *
+ * Detaching an `ArrayBuffer` would free a block too, but V8 then checks every typed array access.
  */
 export function keepFreedMemory(): void {
-  if (!canCallLibc()) return;
-  libc().mallopt?.(mallocOptions.mmapThreshold, KEPT_BYTES_MAX);
-  libc().mallopt?.(mallocOptions.trimThreshold, 2 * KEPT_BYTES_MAX);
+  if (canCallLibc()) libc().free(libc().malloc(KEPT_BYTES_MAX));
 }
 
 /**
