@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { type MessageDetails, SettleOperation } from "../format/commands.ts";
+import { type MessageDetails, SettleOperation, SettleStatus } from "../format/commands.ts";
 import { Consumer } from "../messages/consumer.ts";
 import { EffectBuffer } from "../messages/effects.ts";
 import { Partition } from "./partition.ts";
@@ -91,6 +91,20 @@ Deno.test("Partition.dispatch() delivers round-robin, one message at a time, unt
   bench.publish(9);
   assertEquals(bench.dispatch(0), "1:0 2:1 3:2 2:3 3:4 2:5");
   assertEquals(bench.partition.ready, 3);
+});
+
+Deno.test("a run of acks spares the leases of other consumers and other deliveries", () => {
+  const bench = new Bench();
+  const one = bench.consumer(1, 4);
+  bench.consumer(2, 4);
+  bench.publish(8);
+  bench.dispatch(0);
+  const { ok, leaseLost } = SettleStatus;
+  assertEquals(bench.settle(one, ack, [0], 2), [leaseLost]);
+  assertEquals(bench.settle(one, ack, [0, 1, 2]), [ok, leaseLost, ok]);
+  assertEquals(bench.settle(one, ack, [4, 4, 99, 6]), [ok, ok, leaseLost, ok]);
+  assertEquals([bench.partition.stats().acked, bench.partition.leased], [4, 4]);
+  bench.partition.checkInvariants();
 });
 
 Deno.test("Partition.dispatch() puts a consumer that regains credit at the end of the ring", () => {

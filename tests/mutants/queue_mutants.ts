@@ -276,10 +276,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "a message is leased to one consumer at a time",
     edits: [{
       file: "queue/partition/dispatcher.ts",
-      find: "      if (consumer.held < consumer.prefetch) ring.rotate();",
-      replace:
-        '      if (deliveryCount === 1) this.#lifecycle.loseLease(offset, consumer, nowMs, "leaseExpired", 0);\n' +
-        "      if (consumer.held < consumer.prefetch) ring.rotate();",
+      find: "      this.delivered++;\n      ring.endTurn(consumer);",
+      replace: '      this.#lifecycle.loseLease(offset, consumer, nowMs, "leaseExpired", 0);\n' +
+        "      this.delivered++;\n      ring.endTurn(consumer);",
     }],
     foundBy: "cluster",
   },
@@ -302,9 +301,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
       find: "return this.receiving && this.held < this.prefetch &&",
       replace: "return this.receiving && this.held <= this.prefetch &&",
     }, {
-      file: "queue/partition/dispatcher.ts",
-      find: "if (consumer.held < consumer.prefetch) ring.rotate();",
-      replace: "if (consumer.held <= consumer.prefetch) ring.rotate();",
+      file: "queue/messages/consumer.ts",
+      find: "if (head.held < head.prefetch) this.rotate();",
+      replace: "if (head.held <= head.prefetch) this.rotate();",
     }],
     foundBy: "cluster",
   },
@@ -409,9 +408,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "serves-one-consumer-until-it-is-full",
     breaks: "consumers are served round-robin, message by message",
     edits: [{
-      file: "queue/partition/dispatcher.ts",
-      find: "if (consumer.held < consumer.prefetch) ring.rotate();\n      else ring",
-      replace: "if (consumer.held >= consumer.prefetch) ring",
+      file: "queue/messages/consumer.ts",
+      find: "if (head.held < head.prefetch) this.rotate();\n    else this",
+      replace: "if (head.held >= head.prefetch) this",
     }],
     foundBy: MODEL_TEST,
     why: "its checker does not verify the round-robin order",
