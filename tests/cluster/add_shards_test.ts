@@ -56,7 +56,7 @@ Deno.test("new shards wait for an offline node, which then becomes a voter in th
     return await client.cluster.edit({ shards: 2, timeoutMs: 1_000 }).then(() => true, () => false);
   });
   await cluster.stopNode(away);
-  const growing = client.cluster.edit({ shards: 4 });
+  const growing = client.cluster.edit({ shards: 4, timeoutMs: 120_000 });
   await makeSpread(client, "early", 2);
   await use(client, "early");
   await cluster.startNode(away);
