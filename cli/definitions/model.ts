@@ -1,0 +1,89 @@
+/**
+ * Definitions as plain data: the queues, topics, subscriptions, schedules, policies and users that a
+ * file declares or a cluster has. Values have their stored form: milliseconds, bytes and hashes.
+ *
+ * @module
+ */
+
+import type { Policy } from "../../queue/format/queue_info.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
+import type { QueueSettings } from "../../queue/format/settings.ts";
+import type { Tags } from "../../queue/format/tags.ts";
+import type { Subscription, TopicOptions } from "../../queue/format/topic.ts";
+import type { StoredToken } from "../../queue/format/users.ts";
+
+/** The keys and indexes that lead to a value in a file, such as `["queues", 3]`. It yields a line. */
+export type Path = readonly (string | number)[];
+
+/** An item that may come from a file. */
+export interface Located {
+  readonly path?: Path;
+}
+
+/** A problem or a note about a place in a file. */
+export interface Finding extends Located {
+  readonly message: string;
+}
+
+export interface QueueDefinition extends Located {
+  readonly name: string;
+  /** An omitted setting has the value that a new queue would get, which policies may supply. */
+  readonly settings: Partial<QueueSettings>;
+  /** The names of those `settings` that a policy may replace, as in an AMQP declaration. */
+  readonly implied?: readonly string[];
+}
+
+export interface TopicDefinition extends Located {
+  /** Without the prefix `topic:`. */
+  readonly name: string;
+  readonly options: Omit<TopicOptions, "changeTags">;
+  /** For an AMQP exchange: its fields, without the prefix of their reserved tags. */
+  readonly amqpDeclaration?: Tags;
+}
+
+export interface SubscriptionDefinition extends Subscription, Located {}
+
+export interface ScheduleDefinition extends Located {
+  /** A queue name, or `topic:NAME`. */
+  readonly queue: string;
+  readonly id: string;
+  readonly timing: ScheduleTiming;
+  readonly message: ScheduledMessage;
+}
+
+export interface PolicyDefinition extends Policy, Located {}
+
+/** A token. `secret` is set for an SQS key whose secret is known. */
+export interface TokenDefinition
+  extends Pick<StoredToken, "hash" | "label" | "endsAtMs" | "secret">, Located {
+  /** Whether it is also a key for the SQS API. */
+  readonly sqs?: boolean;
+}
+
+export interface UserDefinition extends Located {
+  readonly name: string;
+  readonly allow: readonly string[];
+  /** If absent, the user's tokens are left alone, also when pruning. */
+  readonly tokens?: readonly TokenDefinition[];
+  /** A password in its stored form. If absent, the user's password is left alone. */
+  readonly passwordHash?: string;
+}
+
+/** An absent section is left alone, also when pruning. */
+export interface Definitions {
+  readonly policies?: readonly PolicyDefinition[];
+  readonly queues?: readonly QueueDefinition[];
+  readonly topics?: readonly TopicDefinition[];
+  readonly subscriptions?: readonly SubscriptionDefinition[];
+  readonly schedules?: readonly ScheduleDefinition[];
+  readonly users?: readonly UserDefinition[];
+}
+
+/** The result of reading or converting a file. */
+export interface ReadDefinitions {
+  readonly definitions: Definitions;
+  /** Errors. A file with any of them changes nothing. */
+  readonly problems: readonly Finding[];
+  /** Parts of another product's file that have no equivalent, or only an approximate one. */
+  readonly unmapped: readonly Finding[];
+}
