@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { OpenPort, PortOptions } from "../broker/listeners/ports.ts";
 import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
 import type { Renewable } from "../runtime/renewable.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../runtime/runtime.ts";
@@ -19,7 +20,10 @@ import { PortMemory } from "./connection/port_memory.ts";
 
 /** Settings of the port. */
 export interface AmqpOptions {
-  readonly listen: Address;
+  /** The address that uses `tls`, if there is any. */
+  readonly listen?: Address | undefined;
+  /** An address without TLS. It shares the limits and metrics of `listen`. */
+  readonly listenPlaintext?: Address | undefined;
   /** @default {that of the client port} */
   readonly tls?: Renewable<ServerTls> | undefined;
   readonly messageBytesMax?: number | undefined;
@@ -40,7 +44,9 @@ export interface AmqpMeasures extends Readonly<AmqpCounters> {
 
 /** A listening AMQP server. */
 export interface AmqpServer {
+  /** The bound address of `listen`, or without it that of `listenPlaintext`. */
   readonly address: Address;
+  readonly plaintextAddress: Address | undefined;
   measure(): AmqpMeasures;
   /** Stops listening, confirms pending publishes, and closes all connections with code 320. */
   close(): Promise<void>;
@@ -55,7 +61,7 @@ const UNSENT_BYTES_MAX = 256 * 1024;
 /**
  * Opens the AMQP port of a node that has started.
  *
- * @throws {ListenError} If the address cannot be bound.
+ * @throws {ListenError} If an address cannot be bound.
  */
 export function serveAmqp(
   node: RunningNode,
@@ -67,6 +73,7 @@ export function serveAmqp(
 
 class Server implements AmqpServer, ConnectionHost {
   readonly address: Address;
+  readonly plaintextAddress: Address | undefined;
   readonly node: RunningNode;
   readonly nodeId: number;
   readonly runtime: AmqpRuntime;
@@ -78,7 +85,7 @@ class Server implements AmqpServer, ConnectionHost {
   readonly memory: PortMemory;
   readonly scheduler: Scheduler;
   unavailable: AmqpError | undefined;
-  readonly #closePort: () => Promise<void>;
+  readonly #listeners: OpenPort[] = [];
   /** Open connections, each with a promise that resolves when it has ended. */
   readonly #connections = new Map<Connection, Promise<unknown>>();
   #timer: TimerId | undefined;
@@ -87,7 +94,7 @@ class Server implements AmqpServer, ConnectionHost {
   #isClosed = false;
 
   constructor(node: RunningNode, runtime: AmqpRuntime, options: AmqpOptions) {
-    const { listen, tls } = options;
+    const { listen, listenPlaintext, tls } = options;
     const { bufferBytes = Math.min(amqpLimits.bufferBytesDefault, node.buffers.bytesMax) } =
       options;
     this.node = node;
@@ -100,14 +107,16 @@ class Server implements AmqpServer, ConnectionHost {
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * this.messageBytesMax);
     this.memory = new PortMemory(node.buffers.forPort(bytesMax), this.clock);
     this.scheduler = new Scheduler(this.clock, options.afterTurn);
-    const port = node.listen("amqp", listen, (socket) => this.#serve(socket), {
-      tls,
-      unsentBytesMax: UNSENT_BYTES_MAX,
-      // Without heartbeats, a client whose host has died would keep its unacked messages forever.
-      keepAliveSeconds: amqpLimits.heartbeatSeconds,
-    });
-    this.address = port.address;
-    this.#closePort = () => port.close();
+    try {
+      const bound = listen && this.#listen(listen, tls);
+      this.plaintextAddress = listenPlaintext && this.#listen(listenPlaintext, "off");
+      const address = bound ?? this.plaintextAddress;
+      if (address === undefined) throw new TypeError("The AMQP port needs an address");
+      this.address = address;
+    } catch (error) {
+      void this.close();
+      throw error;
+    }
   }
 
   uniqueName(prefix: string): string {
@@ -125,11 +134,24 @@ class Server implements AmqpServer, ConnectionHost {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.unavailable = new AmqpError("CONNECTION_FORCED", `node ${this.nodeId} is shutting down`);
-    const closed = this.#closePort();
+    const closed = this.#listeners.map((listener) => listener.close());
     for (const connection of this.#connections.keys()) connection.fail(this.unavailable);
-    await Promise.all([closed, ...this.#connections.values()]);
+    await Promise.all([...closed, ...this.#connections.values()]);
     if (this.#timer !== undefined) this.clock.clearTimeout(this.#timer);
   }
+
+  #listen(address: Address, tls: PortOptions["tls"]): Address {
+    const listener = this.node.listen("amqp", address, this.#protocol, {
+      tls,
+      unsentBytesMax: UNSENT_BYTES_MAX,
+      // Without heartbeats, a client whose host has died would keep its unacked messages forever.
+      keepAliveSeconds: amqpLimits.heartbeatSeconds,
+    });
+    this.#listeners.push(listener);
+    return listener.address;
+  }
+
+  readonly #protocol = (socket: PortConnection): Promise<unknown> => this.#serve(socket);
 
   async #serve(socket: PortConnection): Promise<unknown> {
     if (this.#isClosed) return socket.stream.close();

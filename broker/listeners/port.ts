@@ -11,7 +11,7 @@
  */
 
 import { FairShare, type Holder } from "../../runtime/fair_share.ts";
-import type { AcceptedStream, Address, Clock, Listener } from "../../runtime/runtime.ts";
+import type { AcceptedStream, Clock, Listener } from "../../runtime/runtime.ts";
 import { TlsError } from "../../runtime/tls_failure.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { ANONYMOUS_LIMITS, CLIENTS_MAX } from "../common/config.ts";
@@ -93,26 +93,19 @@ export function hostOf(address: string): string {
   return address.replace(/:\d+$/, "");
 }
 
-/** A listener and its connections. */
+/** The connections of a protocol, from one or more listeners. */
 export class Port {
-  readonly address: Address;
-  readonly #listener: Listener;
+  readonly protocol: Protocol;
   readonly #host: PortHost;
-  readonly #protocol: Protocol;
   readonly #throttle: LogThrottle;
   readonly #anonymous = new FairShare<Connection>();
   readonly #loggedIn = new FairShare<Connection>();
   readonly #rejected = { anonymous: 0, loggedIn: 0 };
-  readonly #accepting: Promise<void>;
 
-  /** Starts to accept connections. */
-  constructor(listener: Listener, host: PortHost, protocol: Protocol) {
-    this.address = listener.address;
-    this.#listener = listener;
+  constructor(host: PortHost, protocol: Protocol) {
     this.#host = host;
-    this.#protocol = protocol;
+    this.protocol = protocol;
     this.#throttle = new LogThrottle(host.clock);
-    this.#accepting = this.#accept();
   }
 
   get connections(): number {
@@ -129,15 +122,10 @@ export class Port {
     };
   }
 
-  /** Stops accepting, and resolves when the address is free. Open connections belong to the protocol, and stay. */
-  close(): Promise<void> {
-    this.#listener.close();
-    return this.#accepting;
-  }
-
-  async #accept(): Promise<void> {
+  /** Accepts the connections of a listener until it is closed. */
+  async accept(listener: Listener): Promise<void> {
     const { clock, log, name } = this.#host;
-    for await (const { stream, rejection } of acceptAll(this.#listener, name, clock, log)) {
+    for await (const { stream, rejection } of acceptAll(listener, name, clock, log)) {
       void this.#serve(stream, rejection);
       const graceMs = this.#graceLeftMs();
       if (graceMs > 0) await sleep(clock, graceMs);
@@ -160,7 +148,7 @@ export class Port {
     };
     this.#makeSpace();
     this.#anonymous.set(connection, client, 1);
-    const failure = await this.#protocol(connection);
+    const failure = await this.protocol(connection);
     this.#forget(connection);
     if (failure instanceof TlsError) {
       this.#warn("TLS handshake with a client failed", client, failure.message);

@@ -28,13 +28,13 @@ export interface PortsHost extends Omit<PortHost, "name" | "capacity"> {
 /** How a port listens. */
 export interface PortOptions extends ListenOptions {
   /** @default {that of the client port} */
-  readonly tls?: Renewable<ServerTls> | undefined;
+  readonly tls?: Renewable<ServerTls> | "off" | undefined;
 }
 
 /** A port that accepts connections. */
 export interface OpenPort {
   readonly address: Address;
-  /** See `Port.close()`. */
+  /** Stops accepting, and resolves when the address is free. Open connections belong to the protocol, and stay. */
   close(): Promise<void>;
 }
 
@@ -47,13 +47,26 @@ export class Ports {
     this.#host = host;
   }
 
-  /** Serves the connections of a listener. */
+  /**
+   * Serves the connections of a listener. Listeners with the same name and protocol share one
+   * port's limits and metrics.
+   */
   open(name: string, listener: Listener, protocol: Protocol): OpenPort {
     const { nodeId, clock, log } = this.#host;
     const capacity = () => this.#capacityOf(name);
-    const port = new Port(listener, { name, nodeId, clock, log, capacity }, protocol);
-    this.#ports.set(name, port);
-    return port;
+    let port = this.#ports.get(name);
+    if (port?.protocol !== protocol) {
+      port = new Port({ name, nodeId, clock, log, capacity }, protocol);
+      this.#ports.set(name, port);
+    }
+    const accepting = port.accept(listener);
+    return {
+      address: listener.address,
+      close() {
+        listener.close();
+        return accepting;
+      },
+    };
   }
 
   measure(): PortMeasures[] {

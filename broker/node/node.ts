@@ -503,7 +503,8 @@ class Node implements RunningNode {
   }
 
   listen(name: string, address: Address, protocol: Protocol, options: PortOptions = {}): OpenPort {
-    const listener = listenOn(this.#runtime, address, options.tls ?? this.#config.tls, options);
+    const { tls = this.#config.tls } = options;
+    const listener = listenOn(this.#runtime, address, tls === "off" ? undefined : tls, options);
     return this.#thread.ports.open(name, listener, protocol);
   }
 

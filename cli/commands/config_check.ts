@@ -13,6 +13,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { formatMany } from "../terminal/format.ts";
 import { membersOf } from "../node/node_addressing.ts";
+import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { nodeSettings } from "./serve.ts";
 
 /** Reports a `node` setting that is not in the file's `cluster` setting. */
@@ -26,6 +27,14 @@ function membershipProblems({ settings }: ConfigFile): ConfigProblem[] {
     if (!(error instanceof UsageError)) throw error;
     return [{ line: node.line, name: "node", problem: error.message }];
   }
+}
+
+/** Whether the node has TLS is unknown here: its certificates can be in its data directory. */
+function amqpProblems({ settings }: ConfigFile): ConfigProblem[] {
+  const plaintext = settings.get("amqpPlaintext");
+  if (plaintext === undefined) return [];
+  const problem = plaintextAmqpProblem(resolveFlagValues(nodeSettings, settings));
+  return problem === undefined ? [] : [{ line: plaintext.line, name: "amqp-plaintext", problem }];
 }
 
 export const configCheck = defineCommand({
@@ -49,7 +58,7 @@ export const configCheck = defineCommand({
     }
     const file = readConfig(path, nodeSettings);
     const { settings } = file;
-    const problems = [...file.problems, ...membershipProblems(file)];
+    const problems = [...file.problems, ...membershipProblems(file), ...amqpProblems(file)];
     const warnings = unexpandedVariableWarnings(nodeSettings, settings);
     const verdict = (problems.length === 0 ? "no errors" : formatMany(problems.length, "error")) +
       (warnings.length === 0 ? "" : `, ${formatMany(warnings.length, "warning")}`);

@@ -283,6 +283,17 @@ Deno.test("flowmq config check reports all errors, or that there are none", asyn
     assertEquals([code, stdout], [ExitCode.ok, `${path}: 1 setting, no errors\n`]);
     assertMatch(stderr.join(), /each node its number with --node or FLOWMQ_NODE/);
   });
+  for (
+    const [other, problem] of [
+      ['amqp = "a:1"', /:2: --amqp and --amqp-plaintext are both a:1/],
+      ['tls-client-ca = "ca.crt"', /:2: --amqp-plaintext would admit clients without/],
+      ['amqp = "a:2"', /no errors/],
+    ] as const
+  ) {
+    await withFile(`${other}\namqp-plaintext = "a:1"`, async (path) => {
+      assertMatch((await flowmq(["config", "check", path])).stdout, problem);
+    });
+  }
   const missing = await flowmq(["config", "check", "/nowhere/flowmq.toml"]);
   assertEquals([missing.code, missing.stderr], [
     ExitCode.usage,

@@ -29,6 +29,7 @@ import type { Address } from "../../runtime/runtime.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted } from "../terminal/waiting.ts";
 import { SecureFile } from "../node/secure_folder.ts";
+import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { nodeSettings } from "./serve.ts";
 
 const flags = {
@@ -62,6 +63,9 @@ const flags = {
       "Serve AMQP 0-9-1 at this address on the first node, and at the next ports on the others. " +
       "Ports in use are skipped.",
   }),
+  amqpPlaintext: addressFlag({
+    help: "Like --amqp, but without TLS, also with --secure.",
+  }),
   config: pathFlag({
     help: "A flowmq serve config file to try out. Its sizes, limits and log settings apply " +
       "to every node. Its addresses, directories and cluster members are ignored.",
@@ -76,6 +80,7 @@ const managedSettings: readonly string[] = [
   "advertise",
   "peer",
   "amqp",
+  "amqpPlaintext",
   "node",
   "cluster",
   "shards",
@@ -144,19 +149,41 @@ function withHttp(settings: LocalNodeSettings): LocalNodeSettings {
 
 const HTTP_FLAG = "--http=";
 const AMQP_FLAG = "--amqp=";
+const AMQP_PLAINTEXT_FLAG = "--amqp-plaintext=";
 
 /** Where AMQP clients connect by default. It replaces the address in `--config`. */
 const AMQP_ADDRESS: Address = { hostname: "127.0.0.1", port: 5_672 };
 
-/** Returns a function that enables AMQP on the next free port. */
-function amqpEnabler(
-  { hostname, port }: Address,
-): (settings: LocalNodeSettings) => LocalNodeSettings {
-  return (settings) => {
-    while (!isPortFree(port)) port++;
-    const address = formatAddress({ hostname, port: port++ });
-    return { ...settings, serveArguments: [...settings.serveArguments, AMQP_FLAG + address] };
+/** Where they connect with TLS, if there is also a plaintext port. */
+const AMQPS_ADDRESS: Address = { ...AMQP_ADDRESS, port: 5_671 };
+
+type Adapter = (settings: LocalNodeSettings) => LocalNodeSettings;
+
+/**
+ * Returns the functions that give a node its AMQP addresses, each on the next free port.
+ *
+ * @throws {UsageError} If the nodes would reject the addresses.
+ */
+function amqpEnablers(values: FlagValues<typeof flags>, file: AllGiven): Adapter[] {
+  const amqpPlaintext = values.amqpPlaintext ??
+    (file.has("amqpPlaintext") ? AMQP_ADDRESS : undefined);
+  const usual = amqpPlaintext === undefined ? AMQP_ADDRESS : AMQPS_ADDRESS;
+  const amqp = values.amqp ?? (file.has("amqp") ? usual : undefined);
+  const tlsClientCa = file.get("tlsClientCa")?.texts[0];
+  const problem = plaintextAmqpProblem({ amqp, amqpPlaintext, tlsClientCa });
+  if (problem !== undefined) throw new UsageError(problem);
+  // The first node gets both addresses before the second gets any.
+  const assigned = new Set<number>();
+  const enabler = (flag: string, { hostname, port }: Address): Adapter => (settings) => {
+    while (assigned.has(port) || !isPortFree(port)) port++;
+    assigned.add(port);
+    const argument = flag + formatAddress({ hostname, port });
+    return { ...settings, serveArguments: [...settings.serveArguments, argument] };
   };
+  return [
+    ...(amqp === undefined ? [] : [enabler(AMQP_FLAG, amqp)]),
+    ...(amqpPlaintext === undefined ? [] : [enabler(AMQP_PLAINTEXT_FLAG, amqpPlaintext)]),
+  ];
 }
 
 /** Returns the value of a flag that this command has passed to a node. */
@@ -167,6 +194,11 @@ function flagValue({ serveArguments }: LocalNodeSettings, flag: string): string 
 function amqpUrl(settings: LocalNodeSettings, { secureDir }: LocalCluster): string | undefined {
   const address = flagValue(settings, AMQP_FLAG);
   return address && `${secureDir === undefined ? "amqp" : "amqps"}://${address}`;
+}
+
+function amqpPlaintextUrl(settings: LocalNodeSettings): string | undefined {
+  const address = flagValue(settings, AMQP_PLAINTEXT_FLAG);
+  return address && `amqp://${address}`;
 }
 
 /** Returns the dashboard URL of the first node. */
@@ -196,6 +228,7 @@ function printCluster(
           dataDirectory,
           logPath,
           amqpUrl: amqpUrl(settings, cluster),
+          amqpPlaintextUrl: amqpPlaintextUrl(settings),
         }),
       );
     }
@@ -215,16 +248,16 @@ function printCluster(
   );
   const servers = cluster.nodes.map(({ clientAddress }) => clientAddress).join(",");
   const dashboard = dashboardUrl(cluster);
-  const amqpUrls = cluster.nodes.flatMap(({ settings }) => amqpUrl(settings, cluster) ?? []);
+  const amqpUrls = [amqpUrl, amqpPlaintextUrl]
+    .map((urlOf) => cluster.nodes.flatMap(({ settings }) => urlOf(settings, cluster) ?? []))
+    .filter((urls) => urls.length > 0);
   const lines = [
     `${paint.bold(formatMany(cluster.nodes.length, "node"))} running; Ctrl-C stops ` +
     `${cluster.nodes.length === 1 ? "it" : "them"}${
       values.data === undefined ? " and removes the data" : ""
     }.`,
     ...(dashboard === undefined ? [] : [`Dashboard: ${paint.cyan(dashboard)}`]),
-    ...(amqpUrls.length === 0
-      ? []
-      : [`AMQP: ${amqpUrls.map((url) => paint.cyan(url)).join(", ")}`]),
+    ...amqpUrls.map((urls) => `AMQP: ${urls.map((url) => paint.cyan(url)).join(", ")}`),
     "",
     ...table,
     "",
@@ -289,9 +322,7 @@ export const dev = defineCommand({
     if (values.data !== undefined) await writeLayout(values.data, layout);
     const adapters = [
       ...(file.has("http") || file.has("noHttp") ? [] : [withHttp]),
-      ...(values.amqp !== undefined || file.has("amqp")
-        ? [amqpEnabler(values.amqp ?? AMQP_ADDRESS)]
-        : []),
+      ...amqpEnablers(values, file),
     ];
     await using cluster = await LocalCluster.start({
       nodes: layout.ports.length,

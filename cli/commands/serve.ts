@@ -41,6 +41,7 @@ import { keepFreedMemory } from "../../runtime/platforms/deno_libc.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
 import { logFormats, logLevels, StderrLogger } from "../node/stderr_logger.ts";
+import { plaintextAmqpProblem } from "../ports/amqp_addresses.ts";
 import { safeLine } from "../terminal/safe_text.ts";
 import { systemdNotifier, watchdogMs } from "../node/systemd.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
@@ -81,8 +82,13 @@ export const nodeSettings = {
   httpAccessLog: switchFlag({ help: "Log each HTTP request." }),
   noHttp: switchFlag({ help: "Disable HTTP." }),
   amqp: addressFlag({
-    help: "Serve AMQP 0-9-1 at this address, for programs written for RabbitMQ. Its usual port " +
-      "is 5672, or 5671 with TLS.",
+    help: "Serve AMQP 0-9-1 at this address, for programs written for RabbitMQ. It uses TLS if " +
+      "the client port does. Its usual port is 5672, or 5671 with TLS.",
+    allowPortZero: true,
+  }),
+  amqpPlaintext: addressFlag({
+    help: "Serve AMQP without TLS at this address, also on a node with TLS. Passwords and " +
+      "messages on it are not encrypted. It shares the limits of --amqp.",
     allowPortZero: true,
   }),
   amqpBufferBytes: sizeFlag({
@@ -328,6 +334,8 @@ export const serve = defineCommand({
       logger,
       terminal,
     );
+    const amqpProblem = plaintextAmqpProblem(values, security.tls !== undefined);
+    if (amqpProblem !== undefined) throw new UsageError(amqpProblem);
     if (place.nodeId === 0) {
       const hasJoined = await joinNode(values, place, { ...security, login, log: logger }, ended);
       if (!hasJoined) return ExitCode.ok;
@@ -379,7 +387,11 @@ export const serve = defineCommand({
         bufferBytes: values.httpBufferBytes,
         hasAccessLog: values.httpAccessLog,
       },
-      amqp: { listen: values.amqp, bufferBytes: values.amqpBufferBytes },
+      amqp: {
+        listen: values.amqp,
+        listenPlaintext: values.amqpPlaintext,
+        bufferBytes: values.amqpBufferBytes,
+      },
       log: logger,
       ...(everyMs === undefined
         ? {}

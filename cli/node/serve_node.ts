@@ -64,13 +64,14 @@ interface JoinCredentials extends Pick<NodeConfig, "tls" | "peerTls" | "peerSecr
  * @throws {CommandError} If the cluster rejects the node.
  */
 export async function joinNode(
-  { data: dataDirectory, join = [], listen, http, noHttp, amqp }: {
+  { data: dataDirectory, join = [], listen, http, noHttp, amqp, amqpPlaintext }: {
     readonly data: string;
     readonly join?: readonly string[] | undefined;
     readonly listen: Address;
     readonly http: Address | undefined;
     readonly noHttp: boolean;
     readonly amqp?: Address | undefined;
+    readonly amqpPlaintext?: Address | undefined;
   },
   { cluster, peerListen }: NodeAddressing,
   access: JoinCredentials,
@@ -82,7 +83,7 @@ export async function joinNode(
     { flag: "--listen", address: listen },
     { flag: "--peer", address: peerListen },
     ...(http === undefined || noHttp ? [] : [{ flag: "--http", address: http }]),
-    ...(amqp === undefined ? [] : [{ flag: "--amqp", address: amqp }]),
+    ...amqpTargets({ listen: amqp, listenPlaintext: amqpPlaintext }),
   ];
   await checkBeforeJoin(targets, peerAddress.hostname, access);
   try {
@@ -225,7 +226,7 @@ async function runUntilStopped(
 async function start(
   config: NodeConfig,
   runtime: NodeRuntime,
-  { ended: interrupted, http: { listen: httpListen }, amqp: { listen: amqpListen } = {}, watchdog }:
+  { ended: interrupted, http: { listen: httpListen }, amqp: amqpSettings = {}, watchdog }:
     ServeContext,
   http: HttpPort,
   amqp: AmqpPort,
@@ -255,9 +256,18 @@ async function start(
       { flag: "--listen", address: config.listen },
       { flag: "--peer", address: config.peerListen },
       ...(httpListen === undefined ? [] : [{ flag: "--http", address: httpListen }]),
-      ...(amqpListen === undefined ? [] : [{ flag: "--amqp", address: amqpListen }]),
+      ...amqpTargets(amqpSettings),
     ]);
   }
+}
+
+function amqpTargets({ listen, listenPlaintext }: AmqpSettings): ListenTarget[] {
+  return [
+    ...(listen === undefined ? [] : [{ flag: "--amqp", address: listen }]),
+    ...(listenPlaintext === undefined
+      ? []
+      : [{ flag: "--amqp-plaintext", address: listenPlaintext }]),
+  ];
 }
 
 function isIdentityConflict(

@@ -1,5 +1,5 @@
 /**
- * Opens the AMQP port of a node. Without `--amqp`, its code is never loaded.
+ * Opens the AMQP port of a node. Without an AMQP address, its code is never loaded.
  *
  * @module
  */
@@ -11,21 +11,26 @@ import { formatAddress } from "../../runtime/address.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 
 export interface AmqpSettings {
-  /** `undefined` disables AMQP. */
+  /** Uses TLS if the client port does. */
   readonly listen?: Address | undefined;
+  /** Never uses TLS. */
+  readonly listenPlaintext?: Address | undefined;
   readonly bufferBytes?: number | undefined;
 }
 
+type PortRuntime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
+type PortConfig = Pick<NodeConfig, "tls" | "messageBytesMax"> & { readonly log: Logger };
+
 /** Opens after the node has started, so that until then clients fail over to other nodes at once. */
 export class AmqpPort {
-  readonly #runtime: NodeRuntime;
-  readonly #config: NodeConfig & { readonly log: Logger };
+  readonly #runtime: PortRuntime;
+  readonly #config: PortConfig;
   readonly #settings: AmqpSettings;
   #server: AmqpServer | undefined;
 
   constructor(
-    runtime: NodeRuntime,
-    config: NodeConfig & { readonly log: Logger },
+    runtime: PortRuntime,
+    config: PortConfig,
     settings: AmqpSettings,
   ) {
     this.#runtime = runtime;
@@ -33,15 +38,23 @@ export class AmqpPort {
     this.#settings = settings;
   }
 
-  /** @throws {ListenError} If the address cannot be bound. */
+  /** @throws {ListenError} If an address cannot be bound. */
   async open(node: RunningNode): Promise<void> {
-    const { listen, bufferBytes } = this.#settings;
-    if (listen === undefined) return;
+    const { listen, listenPlaintext } = this.#settings;
+    if (listen === undefined && listenPlaintext === undefined) return;
     const { serveAmqp } = await import("../../amqp/mod.ts");
     const { tls, messageBytesMax, log } = this.#config;
-    this.#server = serveAmqp(node, this.#runtime, { listen, bufferBytes, messageBytesMax, log });
+    this.#server = serveAmqp(node, this.#runtime, { ...this.#settings, messageBytesMax, log });
+    const { address, plaintextAddress } = this.#server;
     const scheme = tls === undefined ? "amqp" : "amqps";
-    log.info(`AMQP: ${scheme}://${formatAddress(this.#server.address)}`);
+    if (listen !== undefined) log.info(`AMQP: ${scheme}://${formatAddress(address)}`);
+    if (plaintextAddress === undefined) return;
+    log.info(`AMQP: amqp://${formatAddress(plaintextAddress)}`);
+    if (tls !== undefined) {
+      log.warn("Passwords and messages on --amqp-plaintext are not encrypted", {
+        address: formatAddress(plaintextAddress),
+      });
+    }
   }
 
   measure(): AmqpMeasures | undefined {

@@ -31,9 +31,9 @@ const transport: Transport = {
   },
   rejected() {},
 };
-const { address } = new Port(
-  listen({ hostname: "127.0.0.1", port: 0 }),
+const listener = listen({ hostname: "127.0.0.1", port: 0 });
+void new Port(
   { name: "http", nodeId: 1, capacity: () => 1_000, clock, log: silentLogger },
   (connection) => new Http1Connection(connection, transport).run(),
-);
-console.log(`http://127.0.0.1:${address.port}/`);
+).accept(listener);
+console.log(`http://127.0.0.1:${listener.address.port}/`);
