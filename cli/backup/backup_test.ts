@@ -292,6 +292,10 @@ Deno.test("a closed pipe fails a backup, which is not recorded, and makes export
     const backup = await call("backup -", closed());
     assertEquals([backup.code, kinds.includes("recordBackup")], [ExitCode.failed, false]);
     assertMatch(backup.stderr.join(), /the backup is incomplete/);
+    const unrecorded = await call("backup - --no-record");
+    assertEquals([unrecorded.code, kinds.includes("recordBackup")], [ExitCode.ok, false]);
+    const record = await call("backup record-success");
+    assertEquals([record.code, kinds.includes("recordBackup")], [ExitCode.ok, true]);
     const exported = await call("export jobs", closed());
     assertEquals(exported.code, ExitCode.ok);
     assertMatch(exported.stderr.join(), /^warning: the export is incomplete/);

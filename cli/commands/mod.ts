@@ -11,6 +11,7 @@ import type { Command } from "../flags/command.ts";
 import type { HelpSection } from "../flags/help.ts";
 import { backup } from "./cluster/backup.ts";
 import { backupCheck } from "./cluster/backup_check.ts";
+import { backupRecordSuccess } from "./cluster/backup_record_success.ts";
 import { batchCommands } from "./queue/batch.ts";
 import { bench } from "./bench.ts";
 import { benchRole } from "./bench_role.ts";
@@ -106,6 +107,7 @@ export const commandSections: readonly HelpSection[] = [
       importQueue,
       backup,
       backupCheck,
+      backupRecordSuccess,
       restore,
       clusterRecover,
       clusterFork,

@@ -81,6 +81,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "cluster upgrade finish": [],
   "verify": [],
   "backup -": [],
+  "backup record-success": [],
   "policy set one --pattern other": [],
   "policy ls --queue Q": ALL,
   "policy info qall": ALL,

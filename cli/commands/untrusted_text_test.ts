@@ -181,6 +181,7 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tell("backup", file);
       await tell("backup", `${file}2`, "--json");
       await tellBoth("backup check", file);
+      await tellBoth("backup record-success");
 
       const schedule = ["--body", body, "--key", nasty, "--header", `${nasty}: ${nasty}`];
       await tellBoth("queue schedule add", queue, "--id", unseen, "--every", "1h", ...schedule);

@@ -9,7 +9,7 @@ import { coreOf } from "../../../client/internal.ts";
 import { messageOf } from "../../../runtime/thrown.ts";
 import { isRetryable } from "../../../wire/mod.ts";
 import { ClusterCapture } from "../../backup/cluster_capture.ts";
-import { textsFlag } from "../../flags/flags.ts";
+import { switchFlag, textsFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { printOutput } from "../../terminal/command_output.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -63,6 +63,9 @@ export const backup = clusterCommand({
       help:
         "Back up only this queue and its dead letters, or topic:NAME. * matches any characters.",
     }),
+    noRecord: switchFlag({
+      help: "Do not update the last backup time. Run flowmq backup record-success after an upload.",
+    }),
   },
   examples: {
     "flowmq backup monday.backup": "Back up the whole cluster.",
@@ -73,7 +76,7 @@ export const backup = clusterCommand({
   },
 
   async answer(
-    { positionals: [path], flags: { queue: queues, timeout, json } },
+    { positionals: [path], flags: { queue: queues, noRecord, timeout, json } },
     withCluster,
     terminal,
   ) {
@@ -89,7 +92,7 @@ export const backup = clusterCommand({
       const { level, ...written } = isPiped
         ? await write(client, job, terminal, stdout).catch(failOnClosedPipe)
         : await writeFile(client, job, terminal, path!);
-      if (hasFeature(level, "backupTimes")) {
+      if (!noRecord && hasFeature(level, "backupTimes")) {
         const request = { kind: "recordBackup", isPartial: queues.length > 0 } as const;
         await coreOf(client).shards.request("record the backup", request).catch((error) => {
           notes.push(
