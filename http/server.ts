@@ -58,7 +58,7 @@ export interface HttpServer {
 
 type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 
-/** The grace period for requests at shutdown, in milliseconds. */
+/** The grace period for requests at shutdown, or when an operator closes their connection, in milliseconds. */
 const CLOSE_MS = 2_000;
 
 /** How often the time limits are checked, in milliseconds. */
@@ -222,7 +222,7 @@ class Server implements HttpServer, Transport {
   async #serveConnection(connection: PortConnection): Promise<unknown> {
     if (this.#closing.signal.aborted) return connection.stream.close();
     const http1 = new Http1Connection(connection, this);
-    const stream = await this.#track(http1, http1.run());
+    const stream = await this.#track(connection, http1, http1.run());
     if (stream === undefined) return http1.failure;
     if (!hasHttp2 && !this.#hasWarnedOfHttp2) {
       this.#hasWarnedOfHttp2 = true;
@@ -232,16 +232,26 @@ class Server implements HttpServer, Transport {
       );
     }
     const http2 = new Http2Connection(stream, connection, this);
-    return await this.#track(http2, http2.run());
+    return await this.#track(connection, http2, http2.run());
   }
 
-  async #track<T>(connection: HttpConnection, ended: Promise<T>): Promise<T> {
+  async #track<T>(
+    socket: PortConnection,
+    connection: HttpConnection,
+    ended: Promise<T>,
+  ): Promise<T> {
+    let graceTimer: TimerId | undefined;
+    socket.onCloseRequest = (reason) => {
+      graceTimer = this.clock.setTimeout(() => connection.destroy(), CLOSE_MS);
+      connection.drain(new RequestError(reason, "connectionLost", 503));
+    };
     this.#connections.set(connection, ended);
     this.#timer ??= this.clock.setTimeout(this.#check, CHECK_MS);
     try {
       return await ended;
     } finally {
       this.#connections.delete(connection);
+      if (graceTimer !== undefined) this.clock.clearTimeout(graceTimer);
     }
   }
 

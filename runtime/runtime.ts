@@ -90,6 +90,8 @@ export interface ClientRuntime {
 export interface AcceptedStream extends ByteStream {
   /** The local address that the peer connected to, if known. */
   readonly localAddress?: string;
+  /** Whether the listener uses TLS. */
+  readonly isTls?: boolean;
   /** Half-closes the stream, if supported. The peer can still send. */
   closeWrite?(): Promise<void>;
 }

@@ -89,6 +89,7 @@ export class Connection implements ChannelOwner {
       fail: (error) => this.fail(error),
     });
     socket.onEvicted = () => this.transport.close();
+    socket.onCloseRequest = (reason) => this.fail(new AmqpError("CONNECTION_FORCED", reason));
   }
 
   get client(): Client {
@@ -272,7 +273,8 @@ export class Connection implements ChannelOwner {
       if (rejection !== undefined) throw new AmqpError("ACCESS_REFUSED", rejection, "connection");
       await this.#login.start(method);
       if (this.#released !== undefined) return;
-      const full = this.#socket.logIn(this.#login.user);
+      const clientName = labelOf(this.#clientProperties) ?? "";
+      const full = this.#socket.logIn(this.#login.user, { protocol: "amqp", clientName });
       if (full !== undefined) throw new AmqpError("NOT_ALLOWED", full);
       this.#socket.waitingSinceMs = undefined;
       this.#state = "connection.tune-ok";
@@ -289,6 +291,7 @@ export class Connection implements ChannelOwner {
   async #open(virtualHost: string): Promise<void> {
     if (this.port.unavailable !== undefined) throw this.port.unavailable;
     this.virtualHost = virtualHostOf(virtualHost);
+    this.#socket.virtualHost = this.virtualHost.name;
     const { parent } = this.virtualHost;
     if (parent !== undefined) {
       this.#socket.warn(

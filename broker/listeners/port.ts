@@ -18,6 +18,11 @@ import { ANONYMOUS_LIMITS, CLIENTS_MAX } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import { acceptAll } from "./accept.ts";
+import {
+  cleanClientName,
+  type ClientDescription,
+  type ConnectionRegistry,
+} from "./connection_registry.ts";
 
 /** Logged-in connections leave a quarter of a port's capacity to anonymous ones, up to this number. */
 const ANONYMOUS_RESERVED = 128;
@@ -30,6 +35,8 @@ const GRACE_MS = 100;
 
 /** A connection that a port has accepted. */
 export interface PortConnection {
+  /** See `PortHost.name`. */
+  readonly portName: string;
   readonly stream: AcceptedStream;
   /**
    * Set if the client's certificate was rejected: the reason. The protocol must report it, and
@@ -46,12 +53,21 @@ export interface PortConnection {
   /** Called before the port closes the stream to make space for another connection. */
   onEvicted: ((reason: string) => void) | undefined;
   /**
+   * Called when an operator closes the connection. The protocol must close the stream within
+   * seconds, even if the client does not read.
+   */
+  onCloseRequest: ((reason: string) => void) | undefined;
+  /** Set by a protocol that has virtual hosts. */
+  virtualHost: string | undefined;
+  /**
    * Counts the connection as a user's from now on; in a cluster without users, as its host's.
    *
+   * @param client Lists the connection for operators. Its name is read only when the user or the
+   *   protocol changes, because HTTP logs in with every request.
    * @returns An error message if the port is at its limit, in which case the connection stays
    *   anonymous.
    */
-  logIn(user: string | undefined): string | undefined;
+  logIn(user: string | undefined, client?: ClientDescription): string | undefined;
   /** Logs a warning about the client, at most once a minute for each host and message. */
   warn(message: string, reason: string): void;
 }
@@ -65,6 +81,7 @@ export interface PortHost {
   readonly nodeId: number;
   /** How many connections the port may have now. */
   capacity(): number;
+  readonly registry: ConnectionRegistry;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -82,7 +99,14 @@ export interface PortMeasures {
 interface Connection extends PortConnection, Holder {
   waitingSinceMs: number | undefined;
   owner: string | undefined;
+  user: string | undefined;
+  protocol: ClientDescription["protocol"];
+  clientName: string;
+  /** Its number in the registry; 0 until it is listed. */
+  number: number;
   hasEnded: boolean;
+  /** On the wall clock, whereas `acceptedAtMs` is monotonic. */
+  readonly connectedAtMs: number;
   readonly acceptedAtMs: number;
   /** The owner in a cluster without users. User names have no spaces, so none collides with it. */
   readonly hostOwner: string;
@@ -135,15 +159,27 @@ export class Port {
   async #serve(stream: AcceptedStream, rejection: string | undefined): Promise<void> {
     const client = hostOf(stream.remoteAddress);
     const connection: Connection = {
+      portName: this.#host.name,
       stream,
       rejection,
       waitingSinceMs: undefined,
       onEvicted: undefined,
+      onCloseRequest: undefined,
+      virtualHost: undefined,
       owner: undefined,
+      user: undefined,
+      protocol: "native",
+      clientName: "",
+      number: 0,
       hasEnded: false,
+      connectedAtMs: Math.floor(this.#host.clock.now()),
       acceptedAtMs: this.#host.clock.monotonic(),
       hostOwner: `host ${client}`,
-      logIn: (user) => this.#logIn(connection, user),
+      logIn: (user, description) => {
+        const rejection = this.#logIn(connection, user);
+        if (rejection === undefined && description) this.#register(connection, user, description);
+        return rejection;
+      },
       warn: (message, reason) => this.#warn(message, client, reason, `${client} ${message}`),
     };
     this.#makeSpace();
@@ -220,6 +256,15 @@ export class Port {
     return undefined;
   }
 
+  #register(connection: Connection, user: string | undefined, client: ClientDescription): void {
+    const { number, hasEnded, protocol } = connection;
+    if (hasEnded || number > 0 && connection.user === user && protocol === client.protocol) return;
+    connection.user = user;
+    connection.protocol = client.protocol;
+    connection.clientName = cleanClientName(client.clientName);
+    connection.number ||= this.#host.registry.add(connection);
+  }
+
   #evict(connection: Connection, reason: string): void {
     this.#forget(connection);
     connection.onEvicted?.(reason);
@@ -228,6 +273,7 @@ export class Port {
 
   #forget(connection: Connection): void {
     connection.hasEnded = true;
+    this.#host.registry.delete(connection.number);
     this.#anonymous.delete(connection);
     this.#loggedIn.delete(connection);
   }

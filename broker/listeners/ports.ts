@@ -10,6 +10,7 @@
 
 import type { Renewable } from "../../runtime/renewable.ts";
 import type { Address, Listener, ListenOptions, ServerTls } from "../../runtime/runtime.ts";
+import { ConnectionRegistry } from "./connection_registry.ts";
 import { Port, type PortHost, type PortMeasures, type Protocol } from "./port.ts";
 
 /** The descriptors that are reserved for each port other than the client port. */
@@ -17,7 +18,7 @@ const RESERVED = 32;
 
 const CLIENT_PORT = "client";
 
-export interface PortsHost extends Omit<PortHost, "name" | "capacity"> {
+export interface PortsHost extends Omit<PortHost, "name" | "capacity" | "registry"> {
   /**
    * How many file descriptors the thread can use for connections. This decreases when shards are
    * added.
@@ -40,6 +41,7 @@ export interface OpenPort {
 
 /** Opens ports, and keeps the sum of their connections within the descriptors. */
 export class Ports {
+  readonly registry = new ConnectionRegistry();
   readonly #host: PortsHost;
   readonly #ports = new Map<string, Port>();
 
@@ -56,7 +58,7 @@ export class Ports {
     const capacity = () => this.#capacityOf(name);
     let port = this.#ports.get(name);
     if (port?.protocol !== protocol) {
-      port = new Port({ name, nodeId, clock, log, capacity }, protocol);
+      port = new Port({ name, nodeId, clock, log, capacity, registry: this.registry }, protocol);
       this.#ports.set(name, port);
     }
     const accepting = port.accept(listener);

@@ -106,6 +106,8 @@ export interface HttpRequest {
    * a response that does not fit into memory.
    */
   errorResponse?: ((error: Error) => HttpResponse) | undefined;
+  /** Set by the SQS handler, for the list of connections. */
+  protocol?: "http" | "sqs";
   /** Takes the whole body, if all of it has arrived and none has been read. */
   takeBody?(): Uint8Array | undefined;
   limitRead?(limits: ReadLimits): void;

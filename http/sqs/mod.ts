@@ -33,6 +33,7 @@ async function handleRequest(
   host: HttpHost,
   from: Sender,
 ): Promise<TextResponse> {
+  request.protocol = "sqs";
   const errorResponse = request.errorResponse = (error: unknown): TextResponse =>
     sqsErrorResponse(sqsErrorOf(error, request, host.log), request);
   try {

@@ -100,6 +100,7 @@ export class Exchange implements HttpRequest, Sender {
   readonly headBytes: number;
   readonly connection: PortConnection;
   readonly account: MemoryAccount;
+  protocol: "http" | "sqs" = "http";
   /** The authenticated user. */
   user: string | undefined;
   /** The response status, once the response has started. */
@@ -144,6 +145,10 @@ export class Exchange implements HttpRequest, Sender {
 
   get remoteAddress(): string {
     return this.connection.stream.remoteAddress;
+  }
+
+  get clientName(): string {
+    return this.headers.get("user-agent") ?? "";
   }
 
   get signal(): AbortSignal {
@@ -200,7 +205,7 @@ export class Exchange implements HttpRequest, Sender {
    * @throws {LimitError} If either exceeds that user's share.
    */
   logIn(user: string | undefined): void {
-    const rejection = this.connection.logIn(user);
+    const rejection = this.connection.logIn(user, this);
     if (rejection !== undefined) throw this.failure = new LimitError("connections", rejection);
     this.user = user;
     const { account } = this;

@@ -129,6 +129,7 @@ function acceptedStream(
       },
       // A wildcard socket reports IPv4 addresses in IPv4-mapped IPv6 form.
       localAddress: formatAddress({ hostname: hostname.replace(/^::ffff:(?=[\d.]+$)/, ""), port }),
+      isTls: !isPlain,
       closeWrite: () => conn.closeWrite(),
     });
   } catch (error) {

@@ -103,6 +103,7 @@ async function* acceptMutualTls(
       const stream: AcceptedStream = {
         ...nodeByteStream(socket, formatSocketAddress(remoteAddress, remotePort)),
         localAddress: formatSocketAddress(localAddress, localPort),
+        isTls: true,
         closeWrite: () => new Promise((resolve) => socket.end(resolve)),
       };
       const certificate = socket.getPeerCertificate();

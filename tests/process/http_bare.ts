@@ -7,6 +7,7 @@
 
 import { silentLogger } from "../../broker/common/logger.ts";
 import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
+import { ConnectionRegistry } from "../../broker/listeners/connection_registry.ts";
 import { Port } from "../../broker/listeners/port.ts";
 import { json } from "../../http/api/operation.ts";
 import { readBytes } from "../../http/common/body.ts";
@@ -33,7 +34,14 @@ const transport: Transport = {
 };
 const listener = listen({ hostname: "127.0.0.1", port: 0 });
 void new Port(
-  { name: "http", nodeId: 1, capacity: () => 1_000, clock, log: silentLogger },
+  {
+    name: "http",
+    nodeId: 1,
+    capacity: () => 1_000,
+    registry: new ConnectionRegistry(),
+    clock,
+    log: silentLogger,
+  },
   (connection) => new Http1Connection(connection, transport).run(),
 ).accept(listener);
 console.log(`http://127.0.0.1:${listener.address.port}/`);
