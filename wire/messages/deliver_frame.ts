@@ -128,6 +128,8 @@ export class DeliverBuilder {
   }
 
   #copy(source: Uint8Array, start: number, end: number, at: number): void {
+    // The view below spans the whole buffer, which may hold the messages of other queues.
+    if (start < 0 || end > source.length) throw outsideSource(source, start, end);
     const frame = this.#frame;
     if (end - start <= loopBytesMax) {
       for (let i = start, j = at; i < end; i++, j++) frame[j] = source[i]!;
@@ -244,4 +246,8 @@ export function visitDeliveries(payload: Uint8Array, visit: DeliveryVisitor): vo
       `Cannot read a deliver frame with ${payload.length - at} trailing bytes`,
     );
   }
+}
+
+function outsideSource(source: Uint8Array, start: number, end: number): Error {
+  return new Error(`The record ${start}..${end} is outside its ${source.length} source bytes`);
 }

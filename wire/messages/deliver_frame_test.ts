@@ -104,3 +104,11 @@ Deno.test("DeliverBuilder leaks no bytes of reused memory, whether or not the fr
     assertEquals(build(deliveries, 1, used).bytes, build(deliveries, 1).bytes);
   }));
 });
+
+Deno.test("a record cannot reach beyond its source into the rest of the buffer", () => {
+  const source = new Uint8Array(3_000).subarray(1_000, 2_000);
+  for (const [start, end] of [[0, 1_001], [999, 1_001], [-1, 1_000]] as const) {
+    const builder = new DeliverBuilder({ shard: 0, term: 1, consumerId: 1, partitionId: 1 }, 1);
+    assertThrows(() => builder.add(0, 1, 1, 1, 0, source, start, end), Error, "outside");
+  }
+});
