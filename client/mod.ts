@@ -106,7 +106,12 @@ export type { ReceivedMessage } from "./consume/received_message.ts";
 export type { MessageBody } from "./typed/message_body.ts";
 export { MessageInvalidError } from "./typed/message_schema.ts";
 export type { SchemaIssue, SchemaResult, StandardSchema } from "./typed/standard_schema.ts";
-export { type TokenOptions, Users, type UserWithToken } from "./manage/users.ts";
+export {
+  type PasswordOptions,
+  type TokenOptions,
+  Users,
+  type UserWithToken,
+} from "./manage/users.ts";
 export {
   type ListPoliciesOptions,
   Policies,

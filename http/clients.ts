@@ -14,7 +14,6 @@ import type { Client } from "../client/mod.ts";
 import { localDialer } from "../runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
 import { ErrorCode } from "../wire/format/error_codes.ts";
-import { hashToken } from "../wire/format/token_hash.ts";
 import type { HttpRequest } from "./common/host.ts";
 import { httpLimits } from "./common/limits.ts";
 import type { Exchange } from "./transport/exchange.ts";
@@ -75,7 +74,7 @@ export class Clients {
     // A cluster without users accepts any string as a token. To bound the cache, new tokens share
     // the anonymous client once it is full.
     if (isOpen && this.#entries.size >= CACHED_CLIENTS_MAX && !this.#entries.has(token)) token = "";
-    const tokenHash = this.#entries.get(token)?.tokenHash ?? hashOf(token);
+    const tokenHash = this.#entries.get(token)?.tokenHash ?? this.#hashOf(token);
     if (!logins.accepts(tokenHash)) await this.#authenticate(tokenHash, exchange);
     exchange.logIn(logins.userOf(tokenHash));
     const entry = this.#entries.get(token) ?? this.#add(token, tokenHash);
@@ -89,11 +88,23 @@ export class Clients {
 
   /** See `HttpHost.ownClientFor()`. */
   async open(token: string, exchange: Exchange): Promise<Client> {
-    const tokenHash = hashOf(token);
+    const tokenHash = this.#hashOf(token);
     if (!this.#node.logins.accepts(tokenHash)) await this.#authenticate(tokenHash, exchange);
     exchange.logIn(this.#node.logins.userOf(tokenHash));
     exchange.hold(CLIENT_BYTES);
     return await this.#connect(token, `http ${exchange.remoteAddress}`);
+  }
+
+  /**
+   * Exchanges the credentials of HTTP Basic authentication for a token that {@linkcode of} accepts.
+   * The same credentials get the same token, and so share a client. Never send it to the caller.
+   *
+   * @throws {FlowMQError} If the credentials are rejected.
+   */
+  async tokenOfLogin(name: string, password: string, { remoteAddress }: Exchange): Promise<string> {
+    const login = await this.#node.logins.authenticate(name, password, remoteAddress);
+    if ("token" in login) return login.token ?? "";
+    throw new FlowMQError(login.message, { code: ErrorCode[login.name] });
   }
 
   /** Closes all clients, waiting up to `timeoutMs` for pending responses. */
@@ -117,6 +128,10 @@ export class Clients {
       if (denial.name === "noLeader" && clock.monotonic() < endMs && !this.#isClosed) continue;
       throw new FlowMQError(denial.message, { code: ErrorCode[denial.name] });
     }
+  }
+
+  #hashOf(token: string): string | undefined {
+    return token === "" ? undefined : this.#node.logins.hashOf(token);
   }
 
   #add(token: string, tokenHash: string | undefined): Entry {
@@ -178,10 +193,6 @@ export class Clients {
 function congestedTimeout(timeoutMs: number): number {
   const { timeoutMsDefault, shortageMsMax } = httpLimits;
   return timeoutMs > timeoutMsDefault ? timeoutMs : Math.min(timeoutMs, shortageMsMax);
-}
-
-function hashOf(token: string): string | undefined {
-  return token === "" ? undefined : hashToken(token);
 }
 
 /** The token in `Authorization: Bearer`, or an empty string. */

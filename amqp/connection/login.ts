@@ -1,6 +1,6 @@
 /**
- * Authenticates a connection, and gives it a client of the cluster. The password is a token, and the
- * user name is ignored. An open cluster accepts any credentials.
+ * Authenticates a connection, and gives it a client of the cluster. The password is the user's
+ * own, or a token with any user name. An open cluster accepts any credentials.
  *
  * @module
  */
@@ -10,14 +10,10 @@ import { type Client, connect, type ConnectOptions } from "../../client/mod.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import { localDialer } from "../../runtime/local_streams.ts";
 import type { ByteStream } from "../../runtime/runtime.ts";
-import { hashToken } from "../../wire/format/token_hash.ts";
 import { AmqpError, ByteWriter, decodeTable, lossyUtf8Of, type MethodOf } from "../codec/mod.ts";
 import type { ConnectionHost } from "./host.ts";
 
 export const MECHANISMS = "PLAIN AMQPLAIN";
-
-/** A longer password cannot be a token, and would not fit into the client's hello. */
-const TOKEN_LENGTH_MAX = 512;
 
 /** How long the cluster keeps the unacked messages and exclusive queues of a node that has died. */
 const SESSION_TIMEOUT_MS = 10_000;
@@ -34,7 +30,7 @@ function credentialsOf({ mechanism, response }: MethodOf<"connection.start-ok">)
     return [name, password];
   }
   if (mechanism !== "AMQPLAIN") {
-    throw refused(`unsupported mechanism '${mechanism}'. Use PLAIN, with a token as the password`);
+    throw refused(`unsupported mechanism '${mechanism}'. Use PLAIN`);
   }
   // The response is a field table without its length.
   const writer = new ByteWriter();
@@ -70,7 +66,7 @@ export class Login {
   revocation(): AmqpError {
     const reason = this.user === undefined
       ? "the cluster now requires authentication: connect with a token as the password"
-      : `the token of user '${this.user}' has expired or was revoked`;
+      : `the password or token of user '${this.user}' has expired or was revoked`;
     return new AmqpError("CONNECTION_FORCED", reason);
   }
 
@@ -78,13 +74,13 @@ export class Login {
   async start(method: MethodOf<"connection.start-ok">): Promise<void> {
     const [name, password] = credentialsOf(method);
     this.claimedName = name;
-    [this.#token, this.#tokenHash] = await this.#verify(password);
+    [this.#token, this.#tokenHash] = await this.#verify(name, password);
     this.user = this.#host.node.logins.userOf(this.#tokenHash);
   }
 
-  /** Replaces the token with another one of the same user. */
+  /** Replaces the token or password with another one of the same user. */
   async update(secret: Uint8Array, client: Client): Promise<void> {
-    const [token, tokenHash] = await this.#verify(lossyUtf8Of(secret));
+    const [token, tokenHash] = await this.#verify(this.user ?? "", lossyUtf8Of(secret));
     if (this.#host.node.logins.userOf(tokenHash) !== this.user) {
       throw new AmqpError("NOT_ALLOWED", "the new secret belongs to another user");
     }
@@ -112,17 +108,11 @@ export class Login {
   }
 
   /** Returns the token and its hash. */
-  async #verify(password: string): Promise<[string | undefined, string | undefined]> {
+  async #verify(name: string, password: string): Promise<[string | undefined, string | undefined]> {
     const { logins } = this.#host.node;
-    const isToken = password.trim() !== "" && password.length <= TOKEN_LENGTH_MAX;
-    const tokenHash = isToken ? hashToken(password) : undefined;
-    const denial = logins.accepts(tokenHash)
-      ? undefined
-      : await logins.denial(tokenHash, this.#remoteAddress);
-    if (denial === undefined) return [isToken ? password : undefined, tokenHash];
-    if (denial.name === "noLeader") throw new AmqpError("CONNECTION_FORCED", denial.message);
-    throw refused(
-      "the password must be a valid FlowMQ token. Create one with: flowmq token add USER",
-    );
+    const login = await logins.authenticate(name, password, this.#remoteAddress);
+    if ("token" in login) return [login.token, login.token && logins.hashOf(login.token)];
+    if (login.name === "noLeader") throw new AmqpError("CONNECTION_FORCED", login.message);
+    throw refused(login.message);
   }
 }

@@ -18,8 +18,12 @@ import { asError } from "../../runtime/thrown.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import type { QueueSelector } from "./queue_selection.ts";
-import { type CapturedKind, type CapturePiece, StateCapture } from "./state_capture.ts";
+import {
+  type CapturedKind,
+  type CapturePiece,
+  type CaptureScope,
+  StateCapture,
+} from "./state_capture.ts";
 
 /** A leader ends its hold after this time, even if the backup client has not released it. */
 const HOLD_MS_MAX = 2_000;
@@ -46,7 +50,7 @@ export type CaptureCallback = (captured: StateCapture | string) => void;
 /** A pending or open capture. */
 interface CaptureRequest {
   readonly link: ClientLink;
-  readonly isChosen: QueueSelector | undefined;
+  readonly scope: CaptureScope;
   readonly done: CaptureCallback;
   readonly deadlineMs: number;
   capture?: StateCapture;
@@ -117,7 +121,7 @@ export class ShardBackups {
   requestCapture(
     mark: number,
     link: ClientLink,
-    isChosen: QueueSelector | undefined,
+    scope: CaptureScope,
     done: CaptureCallback,
   ): void {
     for (const [other, reading] of this.#captures) {
@@ -128,7 +132,7 @@ export class ShardBackups {
       return done(`Too many concurrent backups of shard ${this.#shard.id}`);
     }
     const giveUpAtMs = this.#host.clock.monotonic() + MARK_MS_MAX;
-    this.#captures.set(mark, { link, isChosen, done, deadlineMs: giveUpAtMs });
+    this.#captures.set(mark, { link, scope, done, deadlineMs: giveUpAtMs });
     this.#timer ??= this.#host.clock.setTimeout(() => this.#check(), CHECK_MS);
   }
 
@@ -137,17 +141,21 @@ export class ShardBackups {
     const reading = this.#captures.get(mark);
     if (reading === undefined) return;
     const { clock, log } = this.#host;
-    reading.capture = new StateCapture(this.#shard, clock, reading.isChosen);
+    reading.capture = new StateCapture(this.#shard, clock, reading.scope);
     // Logged because a backup exposes every message.
     log.info("Backup started", { shard: this.#shard.id, client: reading.link.name });
     reading.done(reading.capture);
   }
 
   /** Reads the next piece of a capture. Returns an error message if the capture is gone. */
-  async read(mark: number, kind: CapturedKind): Promise<CapturePiece | string> {
-    const capture = this.#captures.get(mark)?.capture;
+  async read(
+    mark: number,
+    kind: CapturedKind,
+    mayReadKeys: boolean,
+  ): Promise<CapturePiece | string> {
+    const { capture, scope } = this.#captures.get(mark) ?? {};
     const lost = `Node ${this.#host.nodeId} aborted the backup`;
-    if (capture === undefined) return lost;
+    if (capture === undefined || scope?.withKeys && !mayReadKeys) return lost;
     try {
       const piece = await capture.read(kind);
       if (!capture.isInvalid) {

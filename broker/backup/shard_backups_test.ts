@@ -12,7 +12,7 @@ function rejectedMarks({ closesLinks }: { closesLinks: boolean }): number[] {
   const rejected: number[] = [];
   for (let mark = 1; mark <= 5; mark++) {
     const link = { closed: false };
-    backups.requestCapture(mark, link as ClientLink, undefined, (result) => {
+    backups.requestCapture(mark, link as ClientLink, { withKeys: true }, (result) => {
       if (String(result).startsWith("Too many")) rejected.push(mark);
     });
     link.closed = closesLinks;

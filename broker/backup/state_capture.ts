@@ -16,6 +16,7 @@ import type { RunningShard } from "../common/running_shard.ts";
 import { Slices } from "../common/slices.ts";
 import { LiveSetBuilder } from "../snapshots/live_set.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
+import { withoutKeys } from "../../queue/format/users.ts";
 import {
   isSelectedTransfer,
   partitionsOf,
@@ -42,7 +43,17 @@ export interface CapturePiece {
   readonly isLast: boolean;
 }
 
+/** What a capture contains. */
+export interface CaptureScope {
+  /** Selects queues, and leaves out the users. */
+  readonly isChosen?: QueueSelector | undefined;
+  /** Whether the users keep their SQS keys. */
+  readonly withKeys: boolean;
+}
+
 export class StateCapture {
+  /** The number of SQS keys that the captured users lack. */
+  readonly omittedKeys: number;
   /** Messages that wait or are leased in the chosen queues. */
   readonly messages: number;
   /** Messages in transit from this shard to the chosen queues, or from the chosen topics. */
@@ -61,13 +72,17 @@ export class StateCapture {
   #lastRead: Promise<unknown> = Promise.resolve();
 
   /** Captures the current state. */
-  constructor(shard: RunningShard, clock: Clock, isChosen?: QueueSelector) {
+  constructor(shard: RunningShard, clock: Clock, { isChosen, withKeys }: CaptureScope) {
     const { machine, store } = shard;
     this.#shard = shard;
     this.#slices = new Slices(clock);
     const index = machine.appliedIndex;
     this.#log = store.pinLog(index, machine.lowestLiveEntryIndex() ?? index + 1);
-    const parts = machine.capture().parts();
+    const all = machine.capture().parts();
+    const parts = withKeys ? all : partsWithoutKeys(all);
+    const users = withKeys || isChosen ? [] : machine.access.list();
+    this.omittedKeys =
+      users.flatMap(({ tokens }) => tokens.filter((one) => one.accessKeyId)).length;
     const partitionIds = isChosen && partitionsOf(machine, isChosen);
     this.messages = messagesIn(machine, partitionIds);
     this.inTransit = inTransitFrom(machine, isChosen);
@@ -135,6 +150,12 @@ export class StateCapture {
       await this.#slices.step();
     }
     return { pieces: recordSpans(entries), isAll: false };
+  }
+}
+
+function* partsWithoutKeys(parts: Iterable<SnapshotPart>): Generator<SnapshotPart> {
+  for (const part of parts) {
+    yield part.kind === "users" ? { ...part, users: part.users.map(withoutKeys) } : part;
   }
 }
 

@@ -64,6 +64,7 @@ export function targetOf(
   switch (request.kind) {
     case "setUser":
     case "setUserWithKey":
+    case "setUserWithPassword":
     case "removeUser":
       return `user:${clipped(request.name)}`;
     case "setPolicy":
@@ -115,6 +116,7 @@ export function requestDetails(request: ClientRequest): LogFields {
     details["addToken"] = tokenId(request.addToken?.hash);
     details["removeToken"] = tokenId(request.removeToken);
   }
+  if (request.kind === "setUserWithPassword") details["addToken"] = "password";
   return details;
 }
 

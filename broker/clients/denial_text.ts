@@ -21,6 +21,7 @@ const ACTIONS: { readonly [V in Verb]: string } = {
   cancel: "cancel jobs in",
   manage: "manage",
   monitor: "see",
+  backup: "back up",
   admin: "administer",
 };
 
@@ -35,7 +36,10 @@ export function denialText(user: string, missing: MissingPermission, level: numb
   const isAny = verbs.length === VERBS.length;
   const target = queue === undefined ? "the cluster" : JSON.stringify(queue);
   const action = `${isAny ? "access" : ACTIONS[verbs[0]!]} ${target}`;
-  if (queue === undefined) return text(action, `the permission ${verbs.join(" or ")}`);
+  if (queue === undefined) {
+    const names = verbs.map((verb) => isGrantable(verb, level) ? verb : "admin");
+    return text(action, `the permission ${names.join(" or ")}`);
+  }
   if (isReplyQueue(queue)) {
     // No pattern covers a reply queue: see `AccessTable.allows()`.
     const isForOwner = verbs.includes("consume") || verbs.includes("manage");

@@ -271,9 +271,10 @@ function missingForDeadLetters(
   }
   if (!forward) return undefined;
   const prefix = forwardPrefixOf(forward);
-  // No pattern contains a control character, so only a trailing `*` matches it, and that matches
-  // every routing key.
-  return access.allows(user, "publish", prefix === undefined ? forward : `${prefix}\0`)
+  const isAllowed = prefix === undefined
+    ? access.allows(user, "publish", forward)
+    : access.allowsPrefix(user, "publish", prefix);
+  return isAllowed
     ? undefined
     : { verbs: ["publish"], queue: prefix === undefined ? forward : `${prefix}*` };
 }

@@ -184,6 +184,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     purgeIncoming: "manage admin",
     setUser: "admin",
     setUserWithKey: "admin",
+    setUserWithPassword: "admin",
     removeUser: "admin",
     listUsers: "admin",
   });
@@ -198,6 +199,41 @@ Deno.test("a user with the join permission can do nothing else", () => {
     .map(({ kind }) => kind);
   apply({ kind: "removeUser", name: "new" });
   assertEquals(allowed.filter((kind) => REQUESTS[kind].permission[0] !== "login"), ["joinCluster"]);
+});
+
+Deno.test("a user with the backup permission can do nothing else", () => {
+  apply({ kind: "setUser", name: "cron", create: true, allow: ["backup"] });
+  apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test", user: "cron" });
+  const allowed = Object.values(requestsOf(index))
+    .filter((request) => denialOf("cron", request, machine) === undefined)
+    .map(({ kind }) => kind);
+  assertEquals(machine.access.sees("cron", "orders"), false);
+  apply({ kind: "removeUser", name: "cron" });
+  assertEquals(
+    allowed.filter((kind) => REQUESTS[kind].permission[0] !== "login").sort(),
+    ["captureState", "holdShard", "readCapture", "recordBackup"],
+  );
+});
+
+Deno.test("a local permission cannot route dead letters into another virtual host", () => {
+  const allow = ["manage:local=*", "publish:local=*"];
+  apply({ kind: "setUser", name: "app", create: true, allow });
+  const isAllowed = (settings: object) =>
+    denialOf(
+      "app",
+      { kind: "createQueue", name: "jobs", settings, acceptExisting: false },
+      machine,
+    ) === undefined;
+  const allowed = [
+    { deadLetterForward: "retries" },
+    { deadLetterForward: "shop/retries" },
+    { deadLetterForward: "{routingKey}" },
+    { deadLetterForward: "shop{routingKey}" },
+    { deadLetterQueue: "shop/dead" },
+    { deadLetterTopic: "failures" },
+  ].filter(isAllowed);
+  apply({ kind: "removeUser", name: "app" });
+  assertEquals(allowed, [{ deadLetterForward: "retries" }]);
 });
 
 Deno.test("a denial does not reveal whether an invisible queue exists", () => {

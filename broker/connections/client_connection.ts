@@ -13,7 +13,6 @@ import {
   ErrorCode,
   type Frame,
   type FrameWriter,
-  hashToken,
   helloBytesMax,
   MalformedFrameError,
   readFrames,
@@ -238,7 +237,7 @@ export class ClientConnection implements ClientLink {
         ErrorCode.unsupportedProtocol,
       );
     }
-    if (hello.token !== undefined) this.tokenHash = hashToken(hello.token);
+    if (hello.token !== undefined) this.tokenHash = this.#events.logins.hashOf(hello.token);
     if (this.#events.logins.accepts(this.tokenHash)) this.#sendWelcome(frame.correlationId);
     else this.#loggingIn = this.#logIn(frame.correlationId);
   }

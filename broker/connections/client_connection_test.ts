@@ -34,6 +34,7 @@ const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
 function connect(
   frameRoom = new FrameBudget(),
   logins: ConnectionEvents["logins"] = {
+    hashOf: (token) => token,
     accepts: () => true,
     userOf: () => undefined,
     denial: () => Promise.resolve(undefined),
@@ -166,6 +167,7 @@ Deno.test("frames after a hello wait for authentication, and are dropped if it f
   for (const denial of [undefined, { name: "loginFailed", message: "Nobody has it" }] as const) {
     const login = Promise.withResolvers<typeof denial>();
     const client = connect(undefined, {
+      hashOf: (token) => token,
       accepts: () => false,
       userOf: () => "ann",
       denial: () => login.promise,
@@ -185,6 +187,7 @@ Deno.test("frames after a hello wait for authentication, and are dropped if it f
 Deno.test("a connection whose token becomes invalid closes after it could read its last responses", async () => {
   let isLoggedIn = true;
   const client = connect(undefined, {
+    hashOf: (token) => token,
     accepts: () => isLoggedIn,
     userOf: () => undefined,
     denial: () => Promise.resolve(undefined),

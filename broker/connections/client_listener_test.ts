@@ -38,6 +38,7 @@ function serve(listener: Listener, descriptors: number, warnings: string[] = [])
     backpressure: () => undefined,
     closed() {},
     logins: {
+      hashOf: (token) => token,
       accepts: () => true,
       userOf: () => undefined,
       denial: () => Promise.resolve(undefined),

@@ -6,6 +6,7 @@
  */
 
 import { hostOf } from "../listeners/port.ts";
+import { passwordOf } from "../../queue/format/users.ts";
 import type { AccessKey } from "../../queue/mod.ts";
 import { isLoopback } from "../../runtime/address.ts";
 import type { Address, Clock } from "../../runtime/runtime.ts";
@@ -20,6 +21,7 @@ import type { PeerLogin } from "../common/peer_login.ts";
 import { type Denial, loginDenial } from "../clients/permissions.ts";
 import { isServed } from "../shard/readiness.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { PasswordLogins } from "./password_logins.ts";
 
 export interface LoginsHost {
   /** A local shard from which to read the users; `undefined` until one is open. */
@@ -29,6 +31,7 @@ export interface LoginsHost {
   readonly clusterClock: WallClock;
   readonly clock: Clock;
   readonly log: Logger;
+  secureRandom(length: number): Uint8Array;
   /** See `NodeConfig`. */
   readonly adminTokenHash: string | undefined;
   readonly peerLogin?: PeerLogin | undefined;
@@ -63,7 +66,24 @@ const WRONG_SIGNATURE: Denial = {
   message: "The request signature does not match the access key",
 };
 
+/** One message for every cause, so that it reveals neither user names nor a correct guess. */
+const WRONG_PASSWORD: Denial = {
+  name: "loginFailed",
+  message: "The user name or password is wrong, or there were too many failed attempts. " +
+    "Use the user's password, or a token as the password (flowmq token add USER)",
+};
+
+/** A longer password cannot be a token, and would not fit into the client's hello. */
+const TOKEN_LENGTH_MAX = 512;
+
+/** The token with which a port connects for its client. Never send it to that client. */
+export interface PortLogin {
+  readonly token: string | undefined;
+}
+
 export interface ClientLogins {
+  /** The hash that identifies a token, including one that `authenticate` returned. */
+  hashOf(token: string): string;
   /** Whether a client with this token is currently accepted. */
   accepts(tokenHash: string | undefined): boolean;
   /** The token's user; `undefined` if there is none, as in an open cluster. */
@@ -82,11 +102,22 @@ export class Logins implements ClientLogins {
   failed = 0;
   readonly #host: LoginsHost;
   readonly #throttle: LogThrottle;
+  readonly #passwords: PasswordLogins;
   #hasWarned = false;
 
   constructor(host: LoginsHost) {
     this.#host = host;
     this.#throttle = new LogThrottle(host.clock);
+    this.#passwords = new PasswordLogins(host.clock, (length) => host.secureRandom(length));
+  }
+
+  /** The failed logins that the rate limit on passwords rejected. */
+  get limited(): number {
+    return this.#passwords.limited;
+  }
+
+  hashOf(token: string): string {
+    return this.#passwords.hashOf(token);
   }
 
   /** Whether remote clients have full access without authentication. */
@@ -148,6 +179,32 @@ export class Logins implements ClientLogins {
       if (!this.isCurrent) return USERS_NOT_LOADED;
     }
     return this.#reject(loginDenial(tokenHash), address);
+  }
+
+  /**
+   * Authenticates a user name with its password, or a token as the password with any name. Both
+   * have the grace period of {@linkcode denial}, so every rejection takes the same time.
+   */
+  async authenticate(name: string, password: string, address: string): Promise<PortLogin | Denial> {
+    const isBlank = password.trim() === "";
+    const token = isBlank || password.length > TOKEN_LENGTH_MAX ? undefined : password;
+    const tokenHash = token === undefined ? undefined : this.hashOf(token);
+    let login: PortLogin | undefined;
+    /** The record that the password was last compared with; `null` before the first time. */
+    let compared: string | undefined | null = null;
+    const tryLogin = (): boolean => {
+      const users = this.#host.userShard()?.machine.access;
+      const current = passwordOf(users?.find(name))?.hash;
+      if (this.accepts(tokenHash)) login = { token };
+      else if (users !== undefined && password !== "" && current !== compared) {
+        compared = current;
+        const ticket = this.#passwords.verify(users, name, password, hostOf(address));
+        if (ticket !== undefined && this.accepts(current)) login = { token: ticket };
+      }
+      return login !== undefined;
+    };
+    if (tryLogin() || await this.#awaitReplication(tryLogin)) return login!;
+    return this.isCurrent ? this.#reject(WRONG_PASSWORD, address) : USERS_NOT_LOADED;
   }
 
   /**

@@ -1,7 +1,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { ManualClock, outcomeOf } from "../../runtime/_testing.ts";
-import { ShardMachine } from "../../queue/mod.ts";
+import { FEATURE_LEVEL, ShardMachine } from "../../queue/mod.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
+import { hashPassword } from "../../wire/format/password_hash.ts";
 import { hashToken } from "../../wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { accessKeyIdOf } from "../../queue/format/users.ts";
@@ -28,6 +29,7 @@ function node({ adminTokenHash, hostname = "0.0.0.0" }: {
     clusterClock: { now: () => clock.monotonic() },
     clock,
     log: { ...silentLogger, warn: (message, fields) => warnings.push([message, fields]) },
+    secureRandom: (length) => crypto.getRandomValues(new Uint8Array(length)),
     adminTokenHash,
     address: { hostname, port: 7400 },
   });
@@ -47,7 +49,18 @@ function node({ adminTokenHash, hostname = "0.0.0.0" }: {
       },
     });
   };
-  return { clock, logins, shards, shard, warnings, addUser };
+  const setPassword = (name: string, password: string) => {
+    const apply = machine.apply.bind(machine);
+    apply({ index: ++index, term: 1, timestampMs: 0 }, {
+      kind: "raiseLevel",
+      level: FEATURE_LEVEL,
+    });
+    const passwordHash = hashPassword(password, new Uint8Array(4));
+    const addToken = { hash: String(index).padStart(64, "0"), createdAtMs: 0, passwordHash };
+    const command = { kind: "setUser", name, create: false, addToken } as const;
+    apply({ index: ++index, term: 1, timestampMs: 0 }, command);
+  };
+  return { clock, logins, shards, shard, warnings, addUser, setPassword };
 }
 
 Deno.test("an open cluster accepts every client, and one with users requires a token", () => {
@@ -90,6 +103,36 @@ Deno.test("an unknown token gets one second to replicate to the node", async () 
   assertEquals([late, wrong], [{ value: undefined }, {}]);
   await clock.advance(500);
   assertEquals([wrong.value?.name, logins.failed], ["loginFailed", 1]);
+});
+
+Deno.test("a name and password log in, also if the password replicates late", async () => {
+  const { clock, logins, addUser, setPassword } = node();
+  addUser("ann", "a");
+  assertEquals(await logins.authenticate("anyone", "a", "10.0.0.1:1"), { token: "a" });
+  const pending = logins.authenticate("ann", "right", "10.0.0.1:1");
+  await clock.advance(500);
+  setPassword("ann", "right");
+  await clock.advance(50);
+  const login = await pending;
+  assertEquals("token" in login && logins.userOf(logins.hashOf(login.token!)), "ann");
+});
+
+Deno.test("wrong, unknown and rate-limited logins get the same error at the same time", async () => {
+  const { clock, logins, addUser, setPassword } = node();
+  addUser("ann", "a");
+  addUser("bob", "b");
+  setPassword("ann", "right");
+  const guesses = Array.from({ length: 10 }, (_, i) => ["ann", `wrong ${i}`]);
+  const outcomes = [...guesses, ["ann", "right"], ["ann", ""], ["bob", "right"], ["eve", "right"]]
+    .map(([name, password], i) =>
+      outcomeOf(logins.authenticate(name!, password!, `10.0.0.1:${i}`))
+    );
+  await clock.advance(999);
+  assertEquals(outcomes, outcomes.map(() => ({})));
+  await clock.advance(1);
+  assertMatch((outcomes[0]!.value as Denial).message, /user name or password is wrong/);
+  assertEquals(outcomes, outcomes.map(() => outcomes[0]!));
+  assertEquals([logins.failed, logins.limited], [14, 1]);
 });
 
 Deno.test("failed logins are counted, and logged once per minute and host", async () => {

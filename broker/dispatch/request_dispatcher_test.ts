@@ -123,6 +123,7 @@ Deno.test("below its feature level, a request is rejected with the error that it
       "route",
       "sealBatch",
       "setPolicy",
+      "setUserWithPassword",
       "shortenWindows",
       "startRedrive",
       "startSelectiveRedrive",

@@ -106,6 +106,7 @@ export class NodeReport {
       clockAheadMs: clusterClock.aheadMs,
       isExposed: logins.isExposed,
       failedLogins: logins.failed + (threads?.failedLogins ?? 0),
+      limitedLogins: logins.limited,
       ...(endsAtMs === undefined ? {} : { certificateEndsAtMs: endsAtMs }),
       ...(waitsFor === undefined ? {} : { waitsFor }),
       featureLevelMax: FEATURE_LEVEL,

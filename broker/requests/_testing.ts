@@ -188,6 +188,12 @@ export function requestsOf(
     purgeIncoming: { kind: "purgeIncoming", queue: name },
     incoming: { kind: "incoming", queue: name, fromId: 0, count: 1 },
     setUser: { kind: "setUser", name: "eve", create: true },
+    setUserWithPassword: {
+      kind: "setUserWithPassword",
+      name: "eve",
+      create: true,
+      addToken: { hash: token.hash, createdAtMs: 0, passwordHash: `sha256:${"A".repeat(48)}` },
+    },
     setUserWithKey: { kind: "setUserWithKey", name: "eve", create: true, addToken: token },
     removeUser: { kind: "removeUser", name: "eve" },
     listUsers: { kind: "listUsers" },

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { passwordsProblem } from "../../queue/tables/access.ts";
 import { hashToken, type RequestOf } from "../../wire/mod.ts";
 import type { accessRequests } from "../../wire/messages/access_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
@@ -19,11 +20,20 @@ export const accessDeclarations: Declarations<keyof typeof accessRequests> = {
     belowLevel: "overloaded",
     serve: setUserWithKey,
   },
+  setUserWithPassword: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: setUser,
+  },
   removeUser: { permission: ["cluster", "admin"], isAudited: true, serve: changeUsers },
   listUsers: { permission: ["cluster", "admin"], isBulky: true, serve: listUsers },
 };
 
-function setUser(call: ShardCall, request: RequestOf<"setUser" | "setUserWithKey">): void {
+function setUser(
+  call: ShardCall,
+  request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword">,
+): void {
   if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
   call.propose({ ...request, kind: "setUser" }, ({ reply }) => {
     if (reply.kind !== "user") return call.rejectWithReply(reply);
@@ -43,6 +53,10 @@ export function changeUsers(
   call: ShardCall,
   request: RequestOf<"removeUser" | "restoreUsers">,
 ): void {
+  // An older replica would ignore the password and accept the users, so it must not reach the log.
+  const problem = ("users" in request ? request.users : [])
+    .map((user) => passwordsProblem(user, call.shard.machine.level)).find(Boolean);
+  if (problem !== undefined) return call.reject("invalidArgument", problem);
   call.propose(request, (done) => whenCopied(call, () => call.respondDone(done)));
 }
 

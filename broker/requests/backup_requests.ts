@@ -16,15 +16,15 @@ import type { ShardCall } from "./shard_call.ts";
 export const backupDeclarations: Declarations<keyof typeof backupRequests> = {
   // Of a backup's steps, only `captureState` and `recordBackup` are audited.
   holdShard: {
-    permission: ["cluster", "admin"],
+    permission: ["cluster", "backup"],
     isAudited: false,
     belowLevel: "served",
     serve: holdShard,
   },
-  captureState: { permission: ["cluster", "admin"], isAudited: true, serveReplica: captureState },
-  readCapture: { permission: ["cluster", "admin"], isAudited: false, serveReplica: readCapture },
+  captureState: { permission: ["cluster", "backup"], isAudited: true, serveReplica: captureState },
+  readCapture: { permission: ["cluster", "backup"], isAudited: false, serveReplica: readCapture },
   recordBackup: {
-    permission: ["cluster", "admin"],
+    permission: ["cluster", "backup"],
     isAudited: true,
     belowLevel: "overloaded",
     serve: (call, request) => call.propose(request),
@@ -42,6 +42,11 @@ function holdShard(call: ShardCall, { mark, ends = false }: RequestOf<"holdShard
   if (!ends) call.respond({ kind: "done", term, index: machine.appliedIndex });
 }
 
+/** The secret of an SQS key is a token, so it would give its reader that user's permissions. */
+function mayReadKeys(link: ClientLink, shard: Shard): boolean {
+  return shard.authorizer.allows(link, "admin", "");
+}
+
 /** Responds once the state at the mark has been captured. */
 function captureState(
   link: ClientLink,
@@ -50,7 +55,8 @@ function captureState(
   { mark, queues: patterns }: RequestOf<"captureState">,
 ): void {
   const isChosen = patterns && queueSelector(patterns);
-  shard.backups.requestCapture(mark, link, isChosen, (captured) => {
+  const scope = { isChosen, withKeys: mayReadKeys(link, shard) };
+  shard.backups.requestCapture(mark, link, scope, (captured) => {
     if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);
     const { level, catalog, shardNumbers } = shard.machine;
     const entries = catalog?.list().filter(({ name }) => isChosen?.(name) ?? true);
@@ -61,6 +67,7 @@ function captureState(
       level,
       messages: captured.messages,
       ...(captured.inTransit > 0 && { inTransit: captured.inTransit }),
+      ...(captured.omittedKeys > 0 && { omittedKeys: captured.omittedKeys }),
       ...(entries === undefined ? {} : { queues: entries.length - topics }),
       ...(topics > 0 && { topics }),
       ...(shardNumbers === undefined ? {} : { shards: shardNumbers.count }),
@@ -75,7 +82,7 @@ function readCapture(
   shard: Shard,
   { mark, what }: RequestOf<"readCapture">,
 ): void {
-  void shard.backups.read(mark, what).then((piece) => {
+  void shard.backups.read(mark, what, mayReadKeys(link, shard)).then((piece) => {
     if (typeof piece === "string") rejectRequest(link, frame, "overloaded", piece);
     else respond(link, frame, { kind: "capturePiece", ...piece });
   });

@@ -242,6 +242,7 @@ export class NodeThread {
       clusterClock,
       clock,
       log,
+      secureRandom: (length) => runtime.secureRandom(length),
       adminTokenHash,
       peerLogin,
       address,

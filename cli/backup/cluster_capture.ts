@@ -188,6 +188,11 @@ export class ClusterCapture {
     return this.#states[0]!.topics ?? 0;
   }
 
+  /** Number of SQS keys that the backup lacks, because only admins may read them. */
+  get omittedKeyCount(): number {
+    return this.#states[0]!.omittedKeys ?? 0;
+  }
+
   /** Number of waiting and leased messages. */
   get messageCount(): number {
     return this.#states.reduce((sum, { messages }) => sum + messages, 0);

@@ -6,6 +6,7 @@
 
 import { tokenHashOf } from "../../client/internal.ts";
 import { tokenId, tokenJson, userJson } from "../../http/common/json_forms.ts";
+import { isPassword, passwordOf } from "../../queue/format/users.ts";
 import type { TokenRecord, UserRecord, Users, UserWithToken } from "../../mod.ts";
 import { adminLockoutWarning, patternWarnings } from "../messages/access_warnings.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";
@@ -25,8 +26,8 @@ import { formatTimestamp } from "../messages/schedule_text.ts";
 const userArgument = { name: "NAME", help: "The user." } as const;
 
 const allow = permissionsFlag({
-  help: "All permissions of the user: admin, or any of publish, consume, cancel, manage and " +
-    "monitor. Add =QUEUE to limit one to a queue, where * matches any characters.",
+  help: "All permissions of the user: admin, backup, or any of publish, consume, cancel, manage " +
+    "and monitor. Add =QUEUE to limit one to a queue, where * matches any characters.",
 });
 
 const tokenFlags = {
@@ -43,8 +44,9 @@ const tokenFlags = {
 const permissionsNote =
   "Permissions: publish (send messages), consume (receive and settle messages), " +
   "cancel (cancel jobs and remove messages by id), manage (cancel, and create, " +
-  "edit, purge and delete queues), monitor (view queues and nodes, but not messages) and admin " +
-  "(everything).";
+  "edit, purge and delete queues), monitor (view queues and nodes, but not messages), backup " +
+  "(take backups) and admin (everything). With :local after the verb, as in publish:local=*, " +
+  "the * matches neither / nor topic:, so it stays within one AMQP virtual host.";
 
 const userAdd = clusterCommand({
   name: "user add",
@@ -119,13 +121,21 @@ const userLs = clusterCommand({
   async answer(_args, withCluster, { stdout }) {
     const users = await withCluster((client) => client.users.list());
     const hasKeys = users.some((user) => accessKeyIds(user).length > 0);
+    const hasPasswords = users.some((user) => passwordOf(user) !== undefined);
     const rows = users.map((user) => [
       user.name,
       user.allow.join(","),
-      `${user.tokens.length}`,
+      `${user.tokens.filter((token) => !isPassword(token)).length}`,
+      ...(hasPasswords ? [passwordOf(user) === undefined ? "no" : "yes"] : []),
       ...(hasKeys ? [accessKeyIds(user).join(",") || "-"] : []),
     ]);
-    const titles = ["name", "permissions", "tokens", ...(hasKeys ? ["SQS keys"] : [])];
+    const titles = [
+      "name",
+      "permissions",
+      "tokens",
+      ...(hasPasswords ? ["password"] : []),
+      ...(hasKeys ? ["SQS keys"] : []),
+    ];
     const table = formatTable(titles, rows, stdout.paint.dim);
     return {
       json: users.map(userJson),
@@ -192,7 +202,8 @@ const tokenLs = clusterCommand({
   summary: "List a user's tokens with their ids, labels and dates",
   synonyms: ["token list", "tokens"],
   description: [
-    "Use a token's id to revoke it. An SQS key also has an access key id.",
+    "Use a token's id to revoke it. An SQS key also has an access key id. The user's " +
+    "password, if any, is listed as (password), and is revoked like a token.",
   ],
   positionals: [userArgument],
   examples: {
@@ -212,7 +223,7 @@ const tokenLs = clusterCommand({
     const hasKeys = accessKeyIds(user).length > 0;
     const rows = user.tokens.map((token) => [
       tokenId(token),
-      token.label ?? "-",
+      isPassword(token) ? "(password)" : token.label ?? "-",
       formatTimestamp(token.createdAtMs),
       token.endsAtMs === undefined ? "never" : formatTimestamp(token.endsAtMs),
       ...(hasKeys ? [token.accessKeyId ?? "-"] : []),

@@ -31,7 +31,8 @@ export function patternWarnings(allow: readonly string[]): string[] {
 }
 
 /** Matches separators that users write between permissions instead of commas. */
-const PERMISSION_SEPARATOR = /[\s;|]+(?=(?:publish|consume|cancel|manage|monitor)(?:=|$))/;
+const PERMISSION_SEPARATOR =
+  /[\s;|]+(?=(?:publish|consume|cancel|manage|monitor)(?::local)?(?:=|$))/;
 
 function suggestPermission(permission: string): string {
   const at = permission.indexOf("=") + 1;

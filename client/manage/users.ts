@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { UserRecord } from "../../queue/format/users.ts";
+import { passwordHashProblem, type UserRecord } from "../../queue/format/users.ts";
 import type { ClientRuntime } from "../../runtime/runtime.ts";
 import {
   argumentRangeError,
@@ -19,7 +19,7 @@ import { upgradeError } from "../common/upgrade_error.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
-import { processRandom } from "../common/secure_random.ts";
+import { processRandom, randomHex } from "../common/secure_random.ts";
 
 /** Options for a new token. */
 export interface TokenOptions extends WaitOptions {
@@ -33,6 +33,14 @@ export interface TokenOptions extends WaitOptions {
    * nodes. @default {false}
    */
   readonly sqs?: boolean | undefined;
+}
+
+/** Options for {@linkcode Users.setPassword}. */
+export interface PasswordOptions extends WaitOptions {
+  /** Also replaces the user's permissions. */
+  readonly allow?: readonly string[] | undefined;
+  /** Creates the user, who then has no token. @default {false} */
+  readonly create?: boolean | undefined;
 }
 
 /** A new user or token. */
@@ -75,7 +83,7 @@ export class Users {
    *
    * @param name 1 to 100 letters, digits, dots, dashes, underscores and @.
    * @param allow The permissions, such as `["publish=orders.*", "monitor"]`. The verbs are
-   *   `publish`, `consume`, `cancel`, `manage`, `monitor` and `admin`.
+   *   `publish`, `consume`, `cancel`, `manage`, `monitor`, `backup` and `admin`.
    * @param options The token's label and expiry, timeout and abort signal.
    * @returns The user and the token.
    * @throws {FlowMQError} with code `userExists` when the name is taken.
@@ -151,6 +159,32 @@ export class Users {
    */
   async addToken(name: string, options: TokenOptions = {}): Promise<UserWithToken> {
     return await this.#withToken(name, {}, options);
+  }
+
+  /**
+   * Sets or replaces a user's password, for AMQP logins and the RabbitMQ management routes. The
+   * cluster closes the connections that used another one. The password is listed among the user's
+   * `tokens`, and {@linkcode removeToken} removes it. Requires FlowMQ 0.5.0 or later on all nodes.
+   *
+   * @param name The user.
+   * @param passwordHash `sha256:`, `sha512:` or `md5:`, followed by a `password_hash` of RabbitMQ.
+   * @param options The permissions, whether to create the user, timeout and abort signal.
+   * @returns The user.
+   * @throws {FlowMQError} with code `userNotFound`, or `userExists` with `create`.
+   */
+  async setPassword(
+    name: string,
+    passwordHash: string,
+    options: PasswordOptions = {},
+  ): Promise<UserRecord> {
+    const { allow, create = false, ...wait } = options;
+    checkOptionNames("set a password", options, ["allow", "create", ...waitOptionNames]);
+    // Checked here, because a plain password that is passed by mistake must not reach the log.
+    const problem = passwordHashProblem(passwordHash);
+    if (problem !== undefined) throw argumentRangeError(problem);
+    const addToken = { hash: randomHex(this.#core.runtime, 32), createdAtMs: 0, passwordHash };
+    const change = { name, create, addToken, ...(allow === undefined ? {} : { allow }) };
+    return await this.#request({ kind: "setUserWithPassword", ...change }, wait);
   }
 
   /**
@@ -248,7 +282,7 @@ export class Users {
   }
 
   async #request(
-    request: RequestOf<"setUser" | "setUserWithKey">,
+    request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword">,
     options: WaitOptions,
   ): Promise<UserRecord> {
     const what = `${request.create ? "add" : "change"} user ${request.name}`;

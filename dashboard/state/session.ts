@@ -6,8 +6,7 @@
  */
 
 import { signal } from "@preact/signals";
-import { matches } from "../../queue/routing/glob.ts";
-import type { Verb } from "../../queue/tables/access.ts";
+import { covers, parsePermission, type Verb } from "../../queue/tables/access.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import {
   ApiError,
@@ -58,11 +57,9 @@ export { hasToken };
  * @param queue If omitted, checks for any queue or for the cluster.
  */
 export function hasPermission(verb: Verb, queue?: string): boolean {
-  return (currentUser.value?.allow ?? []).some((permission) => {
-    const [allowed, pattern = "*"] = permission.split(/=(.*)/s);
-    return allowed === "admin" ||
-      allowed === verb && (queue === undefined || matches(pattern, queue));
-  });
+  return (currentUser.value?.allow ?? []).map(parsePermission).some((one) =>
+    queue === undefined ? one.verb === "admin" || one.verb === verb : covers(one, verb, queue)
+  );
 }
 
 /** Whether the user may cancel jobs and delete messages by id. */

@@ -180,6 +180,7 @@ export function tokenJson(token: TokenRecord): shapes.User["tokens"][number] {
     createdAt: isoOf(createdAtMs),
     endsAt: endsAtMs === undefined ? null : isoOf(endsAtMs),
     ...(accessKeyId === undefined ? {} : { accessKeyId }),
+    ...(token.passwordHash === undefined ? {} : { isPassword: true }),
   };
 }
 

@@ -396,6 +396,7 @@ export const user = named("User", {
     createdAt: timestamp,
     endsAt: orNull(timestamp),
     "accessKeyId?": accessKeyId,
+    "isPassword?": annotate(boolean, "The entry is the user's password, not a token."),
   }],
 });
 

@@ -116,6 +116,11 @@ export function nodeMetrics(
     ...tableMetrics(shards),
     gauge("client_connections", "Open client connections", sum(threads, ({ clients }) => clients)),
     counter("failed_logins_total", "Failed authentication attempts", status.failedLogins ?? 0),
+    counter(
+      "limited_logins_total",
+      "Password logins rejected by the rate limit",
+      status.limitedLogins ?? 0,
+    ),
     labeled(
       "peer_connected",
       "gauge",

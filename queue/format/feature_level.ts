@@ -198,6 +198,12 @@ export const FEATURES = {
   replicaChecks: 4,
   /** Large changes of settings and releases of leases run in slices (`bulk_change.ts`). */
   bulkChanges: 4,
+  /** Users can have a password (`users.ts`). */
+  passwords: 4,
+  /** Permissions can be confined to one virtual host, as in `publish:local=*` (`access.ts`). */
+  localPermissions: 4,
+  /** Users can have the `backup` permission (`access.ts`). */
+  backupPermission: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -16,6 +16,11 @@ export interface TokenRecord {
   readonly endsAtMs?: number;
   /** The access key id, if the token is also a key for the SQS API. */
   readonly accessKeyId?: string;
+  /**
+   * Set if the record is the user's password instead of a token: `sha256:`, `sha512:` or `md5:`,
+   * followed by a `password_hash` of RabbitMQ. `hash` is then random, so no token has it.
+   */
+  readonly passwordHash?: string;
 }
 
 /** A user. */
@@ -45,6 +50,52 @@ export interface StoredUser extends UserRecord {
 export function withoutSecrets(user: StoredUser): UserRecord {
   if (user.tokens.every(({ secret }) => secret === undefined)) return user;
   return { ...user, tokens: user.tokens.map(({ secret: _, ...token }) => token) };
+}
+
+/** A user whose SQS keys are ordinary tokens, for a backup that must hold no credential. */
+export function withoutKeys<User extends StoredUser>(user: User): User {
+  return { ...user, tokens: user.tokens.map(({ secret: _, accessKeyId: __, ...token }) => token) };
+}
+
+export function isPassword({ passwordHash }: TokenRecord): boolean {
+  return passwordHash !== undefined;
+}
+
+/** The record of a user's password, if there is one. */
+export function passwordOf(user: Pick<UserRecord, "tokens"> | undefined): TokenRecord | undefined {
+  return user?.tokens.find(isPassword);
+}
+
+const DIGEST_BYTES = { sha256: 32, sha512: 64, md5: 16 } as const;
+export type PasswordAlgorithm = keyof typeof DIGEST_BYTES;
+
+export const PASSWORD_SALT_BYTES = 4;
+
+const PASSWORD_HASH =
+  /^(sha256|sha512|md5):((?:[A-Za-z0-9+/]{4}){0,22}[A-Za-z0-9+/]{3}[A-Za-z0-9+/=])$/;
+
+/** Splits a password hash; `undefined` if it is invalid. */
+export function parsePasswordHash(passwordHash: string):
+  | {
+    readonly algorithm: PasswordAlgorithm;
+    readonly salt: Uint8Array;
+    readonly digest: Uint8Array;
+  }
+  | undefined {
+  const [, name, base64] = PASSWORD_HASH.exec(passwordHash) ?? [];
+  if (base64 === undefined) return undefined;
+  const algorithm = name as PasswordAlgorithm;
+  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const digest = bytes.subarray(PASSWORD_SALT_BYTES);
+  if (digest.length !== DIGEST_BYTES[algorithm]) return undefined;
+  return { algorithm, salt: bytes.subarray(0, PASSWORD_SALT_BYTES), digest };
+}
+
+/** Validates a password hash. The message omits the value, which may be a password. */
+export function passwordHashProblem(passwordHash: string): string | undefined {
+  if (parsePasswordHash(passwordHash) !== undefined) return undefined;
+  return "A password hash must be sha256:, sha512: or md5:, followed by a salt of 4 bytes and " +
+    "the digest in Base64, as in RabbitMQ's password_hash";
 }
 
 /**

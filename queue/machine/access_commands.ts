@@ -7,7 +7,7 @@
  * @module
  */
 
-import { accessKeyIdOf, type StoredUser, withoutSecrets } from "../format/users.ts";
+import { accessKeyIdOf, isPassword, type StoredUser, withoutSecrets } from "../format/users.ts";
 import { lastAdminExpiryMs, losesAccess, userProblem } from "../tables/access.ts";
 import type { CommandOf } from "../format/commands.ts";
 import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
@@ -38,8 +38,11 @@ export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Rep
     if (found.length !== 1) return tokenNotFound(name, removeToken, found.length);
     tokens = tokens.filter((token) => token !== found[0]);
   }
-  if (addToken !== undefined) {
-    tokens = [...tokens, {
+  // A new password replaces the old one. The same one keeps its record, and so its connections.
+  const replaced = addToken && isPassword(addToken) ? tokens.find(isPassword) : undefined;
+  const isSamePassword = replaced !== undefined && replaced.passwordHash === addToken?.passwordHash;
+  if (addToken !== undefined && !isSamePassword) {
+    tokens = [...tokens.filter((token) => token !== replaced), {
       ...addToken,
       createdAtMs: Math.max(0, tables.calendarMs),
       ...(addToken.secret === undefined ? {} : { accessKeyId: accessKeyIdOf(addToken.hash) }),

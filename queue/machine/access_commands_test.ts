@@ -230,3 +230,26 @@ Deno.test("missing users are restored from a backup, provided that an admin can 
   assertEquals(small.outcome({ kind: "restoreUsers", users: [ann, shop] }), "limitReached");
   assertEquals(copy.outcome({ kind: "restoreUsers", users: [ann] }), "invalidArgument");
 });
+
+Deno.test("a password replaces the previous one, and does not count as an admin's token", () => {
+  const shard = new Shard();
+  shard.apply({ kind: "raiseLevel", level: 4 });
+  const password = (digit: string, letter: string) => ({
+    addToken: { ...token(digit), passwordHash: `sha256:${letter.repeat(48)}` },
+  });
+  const first = { create: true, allow: ["admin"], ...password("2", "A") };
+  assertEquals(shard.set("ann", first), "invalidArgument");
+  shard.make("ann", ["admin"], "1");
+  const idsAfter = (change: Partial<CommandOf<"setUser">>) => {
+    assertEquals(shard.set("ann", change), "user");
+    return [shard.find("ann")!.tokens.map(({ hash }) => hash[0]).join(), shard.ended];
+  };
+  assertEquals(idsAfter(password("2", "A")), ["1,2", []]);
+  assertEquals(idsAfter(password("3", "A")), ["1,2", []]);
+  assertEquals(idsAfter(password("4", "B")), ["1,4", ["ann"]]);
+  assertEquals(shard.set("ann", { removeToken: "1" }), "invalidArgument");
+  const before = shard.find("ann");
+  shard.restart();
+  assertEquals(shard.find("ann"), before);
+  assertEquals(idsAfter({ removeToken: "4" }), ["1", ["ann"]]);
+});

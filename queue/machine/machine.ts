@@ -311,6 +311,7 @@ export class ShardMachine {
     | "listWithSecrets"
     | "login"
     | "allows"
+    | "allowsPrefix"
     | "allowsSome"
     | "joinsLeft"
     | "findKey"

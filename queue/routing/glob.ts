@@ -4,6 +4,8 @@
  * @module
  */
 
+import { topicNameOf } from "../format/topic.ts";
+
 /**
  * Whether a name matches a pattern in which `*` matches any characters. Takes at most linear time
  * per `*`.
@@ -21,4 +23,15 @@ export function matches(pattern: string, name: string): boolean {
     at = found + part.length;
   }
   return name.endsWith(last);
+}
+
+/**
+ * Like {@linkcode matches}, within one virtual host: `*` matches neither `/` nor the `topic:` at
+ * the start of a topic's name.
+ */
+export function matchesLocally(pattern: string, name: string): boolean {
+  const isTopic = (text: string): boolean => topicNameOf(text) !== undefined;
+  // The pattern's own slashes each match one, so a `*` can match only those beyond their number.
+  return matches(pattern, name) && pattern.split("/").length === name.split("/").length &&
+    isTopic(pattern) === isTopic(name);
 }

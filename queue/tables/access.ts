@@ -11,7 +11,11 @@
  * | `cancel`  | canceling and removing messages by id; from feature level 4 on  |
  * | `manage`  | creating, editing, pausing, purging, replaying, deleting queues |
  * | `monitor` | viewing queues, their statistics and the nodes, but no messages |
+ * | `backup`  | taking backups; cluster-wide; from feature level 4 on           |
  * | `admin`   | everything, including users; cluster-wide, so takes no pattern  |
+ *
+ * From feature level 4 on, `publish:local=*` confines a pattern to one virtual host
+ * (`matchesLocally`). The marker is on the verb because every string is already a valid pattern.
  *
  * `join=1` lets that many new nodes join the cluster, and covers no queue. It is accepted from
  * feature level 2 on.
@@ -25,8 +29,10 @@
  * @module
  */
 
-import { matches } from "../routing/glob.ts";
+import { matches, matchesLocally } from "../routing/glob.ts";
 import {
+  isPassword,
+  passwordHashProblem,
   type StoredUser,
   type UserChanges,
   type UserRecord,
@@ -39,18 +45,38 @@ import { nameProblem } from "../format/queue_name.ts";
 import { isReplyQueue, isReplyQueueOf } from "../format/reply_queue.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
+/** The verbs that cover queues. */
 export const VERBS = ["publish", "consume", "cancel", "manage", "monitor", "admin"] as const;
-export type Verb = (typeof VERBS)[number];
+export type Verb = (typeof VERBS)[number] | "backup";
+
+const LOCAL = ":local";
 
 /** Whether users can have a verb at a feature level. */
 export function isGrantable(verb: string, level: number): boolean {
+  if (verb === "backup") return hasFeature(level, "backupPermission");
   return verb !== "cancel" || hasFeature(level, "cancelPermission");
 }
 
-/** Splits a permission into its verb and queue pattern. */
-function parts(permission: string): [verb: string, queues: string | undefined] {
+export interface ParsedPermission {
+  readonly verb: string;
+  readonly isLocal: boolean;
+  readonly pattern: string | undefined;
+}
+
+/** Splits a permission, without validating it. */
+export function parsePermission(permission: string): ParsedPermission {
   const at = permission.indexOf("=");
-  return at < 0 ? [permission, undefined] : [permission.slice(0, at), permission.slice(at + 1)];
+  const head = at < 0 ? permission : permission.slice(0, at);
+  const isLocal = head.endsWith(LOCAL);
+  const verb = isLocal ? head.slice(0, -LOCAL.length) : head;
+  return { verb, isLocal, pattern: at < 0 ? undefined : permission.slice(at + 1) };
+}
+
+/** Whether a permission grants a verb on a queue or topic that is not a reply queue. */
+export function covers(permission: ParsedPermission, verb: Verb, queue: string): boolean {
+  const { verb: granted, isLocal, pattern = "*" } = permission;
+  return granted === "admin" ||
+    granted === verb && (isLocal ? matchesLocally : matches)(pattern, queue);
 }
 
 /**
@@ -64,22 +90,25 @@ function parts(permission: string): [verb: string, queues: string | undefined] {
  * assertEquals(
  *   permissionProblem("write=orders"),
  *   '"write=orders" is not a valid permission: ' +
- *     "it must start with publish, consume, cancel, manage, monitor or admin",
+ *     "it must start with publish, consume, cancel, manage, monitor, backup or admin",
  * );
  * ```
  */
 export function permissionProblem(permission: string): string | undefined {
-  const [verb, queues] = parts(permission);
+  const { verb, isLocal, pattern } = parsePermission(permission);
   const quoted = JSON.stringify(permission);
-  if (!(VERBS as readonly string[]).includes(verb)) {
+  if (verb !== "backup" && !(VERBS as readonly string[]).includes(verb)) {
     return `${quoted} is not a valid permission: it must start with publish, consume, cancel, ` +
-      "manage, monitor or admin";
+      "manage, monitor, backup or admin";
   }
-  if (queues === undefined) return undefined;
-  if (verb === "admin") {
-    return `${quoted} is not a valid permission: admin is cluster-wide and takes no queue`;
+  if (pattern === undefined && !isLocal) return undefined;
+  if (verb === "admin" || verb === "backup") {
+    return `${quoted} is not a valid permission: ${verb} is cluster-wide and takes no queue`;
   }
-  return nameProblem(`The queue in permission ${quoted}`, queues);
+  if (pattern === undefined) {
+    return `${quoted} is not a valid permission: add a pattern, as in ${permission}=*`;
+  }
+  return nameProblem(`The queue in permission ${quoted}`, pattern);
 }
 
 /** The count of a `join` permission; `undefined` for any other permission. */
@@ -190,11 +219,17 @@ export class AccessTable {
     if (this.#permissionCache.size >= PERMISSION_CACHE_MAX) this.#permissionCache.clear();
     const isAllowed = isReplyQueue(queue)
       ? this.#mayUseReplies(user, verb, queue)
-      : this.#permissions(user).some(([allowed, queues = "*"]) =>
-        allowed === "admin" || allowed === verb && matches(queues, queue)
-      );
+      : this.#permissions(user).some((permission) => covers(permission, verb, queue));
     this.#permissionCache.set(cacheKey, isAllowed);
     return isAllowed;
+  }
+
+  /** Whether a user has a permission on every name that starts with a prefix. */
+  allowsPrefix(user: string, verb: Verb, prefix: string): boolean {
+    // No pattern contains a control character, so only a trailing `*` matches it. That matches
+    // every name, unless the permission is local.
+    return this.#permissions(user)
+      .some((permission) => !permission.isLocal && covers(permission, verb, `${prefix}\0`));
   }
 
   /**
@@ -209,7 +244,7 @@ export class AccessTable {
 
   /** Whether a user has a permission on at least one queue, or a cluster-wide one. */
   allowsSome(user: string, verb: Verb): boolean {
-    return this.#permissions(user).some(([allowed]) => allowed === "admin" || allowed === verb);
+    return this.#permissions(user).some((one) => one.verb === "admin" || one.verb === verb);
   }
 
   /**
@@ -312,8 +347,8 @@ export class AccessTable {
     this.#permissionCache.clear();
   }
 
-  #permissions(user: string): [verb: string, queues: string | undefined][] {
-    return this.#users.get(user)?.allow.map(parts) ?? [];
+  #permissions(user: string): ParsedPermission[] {
+    return this.#users.get(user)?.allow.map(parsePermission) ?? [];
   }
 }
 
@@ -327,10 +362,14 @@ export interface AccessKey {
 /** The size limit of the permission cache. */
 const PERMISSION_CACHE_MAX = 10_000;
 
-/** When the last admin token expires: `Infinity` for never, `-Infinity` if there is none. */
+/**
+ * When the last admin token expires: `Infinity` for never, `-Infinity` if there is none. Passwords
+ * do not count, because they cannot manage users.
+ */
 export function lastAdminExpiryMs(users: readonly UserRecord[]): number {
   const ends = users.filter(({ allow }) => allow.includes("admin"))
-    .flatMap(({ tokens }) => tokens.map(({ endsAtMs = Infinity }) => endsAtMs));
+    .flatMap(({ tokens }) => tokens.filter((token) => !isPassword(token)))
+    .map(({ endsAtMs = Infinity }) => endsAtMs);
   return Math.max(-Infinity, ...ends);
 }
 
@@ -366,13 +405,27 @@ export function userProblem(
   if (joins.length > 1) {
     return `A user can have only one join permission: ${name} would have ${joins}`;
   }
-  const tooNew = allow.find((permission) => !isGrantable(parts(permission)[0], level));
+  const tooNew = allow.find((permission) => {
+    const { verb, isLocal } = parsePermission(permission);
+    return !isGrantable(verb, level) || isLocal && !hasFeature(level, "localPermissions");
+  });
   if (tooNew !== undefined) {
     return `The permission ${JSON.stringify(tooNew)} requires FlowMQ 0.5.0 or later on all ` +
       "nodes: finish the upgrade first";
   }
-  return userNameProblem(name) ??
+  return userNameProblem(name) ?? passwordsProblem({ name, allow, tokens }, level) ??
     allow.filter((permission) => !joins.includes(permission)).map(permissionProblem).find((
       problem,
     ) => problem !== undefined);
+}
+
+/** Validates a user's password, if there is one. */
+export function passwordsProblem({ name, tokens }: UserRecord, level: number): string | undefined {
+  const [password, another] = tokens.filter(isPassword);
+  if (password === undefined) return undefined;
+  if (!hasFeature(level, "passwords")) {
+    return "Passwords require FlowMQ 0.5.0 or later on all nodes: finish the upgrade first";
+  }
+  if (another !== undefined) return `A user can have only one password: ${name} would have more`;
+  return passwordHashProblem(password.passwordHash!);
 }

@@ -164,3 +164,41 @@ Deno.test("invalid names, permissions and tokens are rejected", () => {
     ] as const
   ) assertMatch(userProblem({ ...ann, ...change }, 2) ?? "", problem);
 });
+
+Deno.test("a local pattern stays within its virtual host, and covers topics only by name", () => {
+  const names = ["jobs", "a.b", "shop/jobs", "shop/eu/jobs", "/x", "topic:a", "topic:shop/a"];
+  const covered = (permission: string) => {
+    const table = tableOf(user("app", [permission]));
+    const allowed = names.filter((name) => table.allows("app", "consume", name));
+    assertEquals(names.filter((name) => table.sees("app", name)), allowed);
+    return allowed;
+  };
+  assertEquals(covered("consume=*"), names);
+  assertEquals(covered("consume:local=*"), ["jobs", "a.b"]);
+  assertEquals(covered("consume:local=t*"), []);
+  assertEquals(covered("consume:local=*jobs"), ["jobs"]);
+  assertEquals(covered("consume:local=topic:*"), ["topic:a"]);
+  assertEquals(covered("consume:local=shop/*"), ["shop/jobs"]);
+  assertEquals(covered("consume:local=topic:shop/*"), ["topic:shop/a"]);
+  assertEquals(covered("consume=jobs:local"), []);
+  assertEquals(covered("backup"), []);
+});
+
+Deno.test("local permissions, backup and passwords are validated, and need feature level 4", () => {
+  assertMatch(permissionProblem("publish:local")!, /as in publish:local=\*/);
+  for (const permission of ["admin:local", "backup:local=*", "backup=jobs"]) {
+    assertMatch(permissionProblem(permission)!, /is cluster-wide/);
+  }
+  const password = (digit: string) => ({ ...token(digit), passwordHash: `md5:${"A".repeat(27)}=` });
+  const users = [
+    user("a", ["publish:local=*"]),
+    user("a", ["backup"]),
+    user("a", [], password("1")),
+  ];
+  for (const one of users) {
+    assertMatch(userProblem(one, 3)!, /FlowMQ 0.5.0 or later/);
+    assertEquals(userProblem(one, 4), undefined);
+  }
+  assertMatch(userProblem(user("a", [], password("1"), password("2")), 4)!, /only one password/);
+  assertMatch(userProblem(user("a", [], { ...token("1"), passwordHash: "x" }), 4)!, /Base64/);
+});

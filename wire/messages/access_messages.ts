@@ -12,7 +12,7 @@ import type { StoredToken, StoredUser, TokenRecord, UserRecord } from "../../que
 import { boolean, type Reader, record, text, uint } from "../format/readers.ts";
 
 const newToken = { hash: text, "label?": text, createdAtMs: uint, "endsAtMs?": uint } as const;
-const tokenFields = { ...newToken, "accessKeyId?": text } as const;
+const tokenFields = { ...newToken, "accessKeyId?": text, "passwordHash?": text } as const;
 
 const token: Reader<TokenRecord> = record(tokenFields);
 
@@ -28,7 +28,7 @@ export const storedUser: Reader<StoredUser> = record({
   tokens: [storedToken],
 });
 
-/** The fields that `setUser` and `setUserWithKey` share. */
+/** The fields that `setUser` and its variants share. */
 const change = {
   name: text,
   /** Whether to create the user, which must not exist yet. */
@@ -55,6 +55,13 @@ export const accessRequests = {
   setUserWithKey: [73, { ...change, addToken: { ...newToken, secret: text } }, "userReply", {
     needs: "accessKeys",
   }],
+  /** Like `setUser`, and sets or replaces the password. `hash` is random, and identifies it. */
+  setUserWithPassword: [
+    68,
+    { ...change, addToken: { hash: text, createdAtMs: uint, passwordHash: text } },
+    "userReply",
+    { needs: "passwords" },
+  ],
   removeUser: [71, { name: text }, "done"],
   listUsers: [72, {}, "userList", "reads"],
 } as const;

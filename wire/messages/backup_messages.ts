@@ -53,6 +53,8 @@ export const backupReplies = {
      * A few may have just arrived.
      */
     "inTransit?": uint,
+    /** The number of SQS keys that are left out, because the client is not an admin. */
+    "omittedKeys?": uint,
     /** Shard 0 only: the shard count; 0 means the initial count. */
     "shards?": uint,
     /** Shard 0 only: the number of selected queues. */

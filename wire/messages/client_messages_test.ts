@@ -328,6 +328,12 @@ const requests: ClientRequest[] = [
     create: false,
     addToken: { ...user.tokens[1], secret: "fmq_secret" },
   },
+  {
+    kind: "setUserWithPassword",
+    name: "ann",
+    create: false,
+    addToken: { hash: "5d".repeat(32), createdAtMs: 0, passwordHash: "md5:c2FsdA==" },
+  },
   { kind: "removeUser", name: "ann" },
   {
     kind: "setPolicy",

@@ -246,6 +246,8 @@ export interface NodeStatus {
   readonly isExposed?: boolean;
   /** Failed authentication attempts since the node started. Not reported by version 0.1.0. */
   readonly failedLogins?: number;
+  /** Those that the rate limit on passwords rejected. Not reported before version 0.5.0. */
+  readonly limitedLogins?: number;
   /**
    * The earliest expiry time of the node's certificates, in milliseconds since 1970. Absent without
    * certificates, and in version 0.1.0.
@@ -407,6 +409,7 @@ export const nodeStatus: Reader<NodeStatus> = record({
   "certificateEndsAtMs?": uint,
   "isExposed?": boolean,
   "failedLogins?": uint,
+  "limitedLogins?": uint,
   "waitsFor?": [uint],
   "takesPart?": boolean,
   "featureLevelMax?": uint,

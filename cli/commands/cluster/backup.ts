@@ -38,6 +38,8 @@ interface BackupSummary {
   readonly messages: number;
   /** Absent if there are none. */
   readonly inTransit?: number;
+  /** The SQS keys that only an admin may back up. Absent if there are none. */
+  readonly omittedKeys?: number;
   readonly heldMs: number;
   /** The feature level of the cluster. */
   readonly level: number;
@@ -52,9 +54,10 @@ export const backup = clusterCommand({
     "began: queues with their settings and messages, schedules, and the publishers' " +
     "deduplication state. A message in transit between queues is included exactly once. With " +
     "--queue, the file contains only those queues and their dead letters. Otherwise it also " +
-    "contains the users and their token hashes. It is compressed, and readable only by you.",
+    "contains the users and their token and password hashes. It is compressed, and readable only by you.",
     "The node given by --server reads all data from its own disk. Inspect the file with " +
-    "flowmq backup check, and restore it with flowmq restore. Requires the admin permission.",
+    "flowmq backup check, and restore it with flowmq restore. Requires the backup permission. " +
+    "Only the backups of an admin contain SQS keys.",
   ],
   positionals: [{ name: "FILE", help: "The file to create, or - for stdout." }],
   flags: {
@@ -103,7 +106,15 @@ export const backup = clusterCommand({
       return written;
     });
     const ms = Math.round(performance.now() - startMs);
-    const { messages, topics, inTransit, bytes } = written;
+    const { messages, topics, inTransit, omittedKeys, bytes } = written;
+    if (omittedKeys !== undefined) {
+      notes.push(
+        `the backup lacks ${
+          formatMany(omittedKeys, "SQS key")
+        }, which only an admin can back up: ` +
+          "after a restore, create new ones with flowmq token add USER --sqs",
+      );
+    }
     const place = isPiped ? "stdout" : path;
     const answer = {
       json: { file: isPiped ? null : path, ...written, ms },
@@ -151,7 +162,7 @@ async function selectQueues(
     throw new CommandError(
       `no queue matches ${
         JSON.stringify(unmatched)
-      }, and no backup was written: flowmq queue ls lists the queues`,
+      }, and no backup was written: flowmq queue ls lists the queues that you can see`,
       ExitCode.notFound,
     );
   }
@@ -211,6 +222,7 @@ async function write(
     ...(capture.topicCount > 0 && { topics: capture.topicCount }),
     messages,
     ...(capture.inTransitCount > 0 && { inTransit: capture.inTransitCount }),
+    ...(capture.omittedKeyCount > 0 && { omittedKeys: capture.omittedKeyCount }),
     heldMs: Math.round(heldMs),
     level: capture.level,
   };
