@@ -1,5 +1,5 @@
 # A FlowMQ cluster that grows and shrinks with its replica count. Requires Kubernetes 1.27 or later.
-# See "Kubernetes" in docs/DEPLOYMENT.md. For the first start:
+# See docs/KUBERNETES.md. Fill in your image, and for the first start run:
 #
 #   kubectl create configmap flowmq-bootstrap --from-literal allow=true
 #   kubectl apply -f flowmq.yaml
@@ -7,13 +7,16 @@
 #   kubectl delete configmap flowmq-bootstrap
 #
 # Clients in the same namespace connect to flowmq-client:7400, or to port 7401 for HTTP and SQS.
-# For RabbitMQ clients (docs/RABBITMQ.md), uncomment the two lines that end in "# AMQP", and use flowmq-client:5672.
+# For RabbitMQ clients, set FLOWMQ_AMQP to 0.0.0.0:5672, and add that port to the Service flowmq-client.
 #
-# By default there is no authentication. To enable it and TLS, add `scheme: HTTPS` to the three probes, and run this
+# By default there is no authentication. To enable it and TLS, set `scheme: HTTPS` in the three probes, and run this
 # before the first start, with your namespace in place of `default`:
 #
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
+#
+# Generated from deploy/helm/flowmq by `deno task manifest` (f903cac5a1cd6d02).
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -40,7 +43,6 @@ spec:
   ports:
     - { name: clients, port: 7400 }
     - { name: http, port: 7401 }
-    # - { name: amqp, port: 5672 } # AMQP
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -100,15 +102,19 @@ data:
     fi
     # An empty volume may replace a lost one, so it starts a new cluster only with the operator's permission.
     if [ ! -e /data/node/meta ]; then
-      if [ "$ordinal" -lt 3 ] && [ "${ALLOW_BOOTSTRAP:-}" = true ] && [ -z "$(find /data -maxdepth 1 -name 'removed-*')" ]; then
-        rm -f /data/joins
-      else
+      rm -f /data/joins /data/single
+      if [ "$ordinal" -ge "${INITIAL_NODES:-3}" ] || [ "${ALLOW_BOOTSTRAP:-}" != true ] ||
+        [ -n "$(find /data -maxdepth 1 -name 'removed-*')" ]; then
         touch /data/joins
-        echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see flowmq.yaml." >&2
+        echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see docs/KUBERNETES.md." >&2
+      elif [ "${INITIAL_NODES:-3}" = 1 ]; then
+        touch /data/single
       fi
     fi
     if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
-    if [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then
+    if [ -e /data/single ]; then
+      set -- --node 1 --cluster "1=$(host_of 0):7402"
+    elif [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then
       set -- --node $((ordinal + 1)) \
         --cluster "1=$(host_of 0):7402,2=$(host_of 1):7402,3=$(host_of 2):7402"
     else
@@ -137,16 +143,18 @@ spec:
       labels: { app: flowmq }
     spec:
       serviceAccountName: flowmq
-      # Service links would add variables that start with FLOWMQ_, like FlowMQ's own settings.
-      enableServiceLinks: false
       # A leaving node waits until its shards are handed over. Any other stop takes seconds.
       terminationGracePeriodSeconds: 3600
+      # Service links would add variables that start with FLOWMQ_, like FlowMQ's own settings.
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 7400
-        runAsGroup: 7400
         fsGroup: 7400
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 7400
+        runAsNonRoot: true
+        runAsUser: 7400
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         # Enforced: pods share a machine only if there are fewer machines than pods.
         - topologyKey: kubernetes.io/hostname
@@ -155,7 +163,7 @@ spec:
           nodeTaintsPolicy: Honor
           labelSelector:
             matchLabels: { app: flowmq }
-        # DoNotSchedule would exclude machines without a zone label. Use it if all of yours have one.
+        # DoNotSchedule would exclude machines without a zone label.
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
@@ -163,8 +171,12 @@ spec:
             matchLabels: { app: flowmq }
       containers:
         - name: flowmq
-          # The image of a release: docs/INSTALL.md, "Docker".
           image: ghcr.io/OWNER/NAME:0.5.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           command: [sh, /scripts/start.sh]
           env:
             - name: POD_NAME
@@ -173,9 +185,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: ALLOW_BOOTSTRAP
               valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: allow, optional: true } }
+            - name: INITIAL_NODES
+              valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: nodes, optional: true } }
             # Overrides the image's /data, so that commands run with kubectl exec find the data.
             - { name: FLOWMQ_DATA, value: /data/node }
-            # - { name: FLOWMQ_AMQP, value: "0.0.0.0:5672" } # AMQP
           ports:
             - { name: clients, containerPort: 7400 }
             - { name: http, containerPort: 7401 }
@@ -185,25 +198,28 @@ spec:
               exec: { command: [sh, /scripts/stop.sh] }
           # /livez may take 5 s. Without a grace period of its own, a failed probe would wait the pod's full hour.
           startupProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 90
             terminationGracePeriodSeconds: 30
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: 30
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz, port: http, scheme: HTTP }
             periodSeconds: 5
             timeoutSeconds: 5
           # The node reads its memory limit from here. Raise it if flowmq_state_bytes nears its limit.
           resources:
-            requests: { cpu: 500m, memory: 1Gi }
-            limits: { memory: 2Gi }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: scripts, mountPath: /scripts }

@@ -1,22 +1,16 @@
-/**
- * Tests the Kubernetes StatefulSet against stand-ins, and against a real API server if one is
- * installed.
- */
+/** Tests the Kubernetes manifest against stand-ins. `tests/kubernetes/` runs it with real pods. */
 
 import { X509Certificate } from "node:crypto";
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { parseAll } from "@std/yaml";
+import { parse, parseAll } from "@std/yaml";
+import { version } from "../../broker/common/version.ts";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
-import { isInstalled, runProgram } from "../../packaging/run_program.ts";
+import { chartPath, manifestOf, manifestPath as path } from "../../packaging/manifest.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { ownHost } from "../../tests/loopback.ts";
-import { repositoryRoot } from "../../tests/paths.ts";
-import { until } from "../../tests/waiting.ts";
-
-const path = `${repositoryRoot}deploy/kubernetes/flowmq.yaml`;
 
 interface Manifest {
   readonly kind: string;
@@ -26,68 +20,12 @@ interface Manifest {
 const manifests = parseAll(await Deno.readTextFile(path)) as unknown as Manifest[];
 const scripts = manifests.find(({ kind }) => kind === "ConfigMap")!.data;
 
-/**
- * Starts the Kubernetes API server, and returns a function that runs kubectl against it as admin.
- */
-async function startKubernetes(directory: string, hostname: string) {
-  const stack = new AsyncDisposableStack();
-  const start = (program: string, ...args: string[]) => {
-    const options = { args, cwd: directory, stdout: "null", stderr: "null" } as const;
-    const child = new Deno.Command(program, options).spawn();
-    stack.defer(async () => {
-      child.kill();
-      await child.status;
-    });
-  };
-  await runProgram("openssl", ["genrsa", "-out", `${directory}/key`, "2048"]);
-  await Deno.writeTextFile(`${directory}/tokens`, 'secret,admin,1,"system:masters"\n');
-  const [store, peers] = [`http://${hostname}:2379`, `http://${hostname}:2380`];
-  start(
-    "etcd",
-    ...["--data-dir=etcd", `--initial-cluster=default=${peers}`],
-    ...[`--listen-client-urls=${store}`, `--advertise-client-urls=${store}`],
-    ...[`--listen-peer-urls=${peers}`, `--initial-advertise-peer-urls=${peers}`],
-  );
-  start(
-    "kube-apiserver",
-    ...[`--etcd-servers=${store}`, `--bind-address=${hostname}`, "--secure-port=6443"],
-    ...["--cert-dir=certs", "--token-auth-file=tokens", "--authorization-mode=RBAC"],
-    ...["--service-account-issuer=https://flowmq.example", "--service-account-key-file=key"],
-    ...["--service-account-signing-key-file=key", "--service-cluster-ip-range=10.96.0.0/24"],
-    ...["--advertise-address=10.0.0.1", "--endpoint-reconciler-type=none"],
-  );
-  const server = [
-    ...["--kubeconfig=/dev/null", `--server=https://${hostname}:6443`],
-    ...["--insecure-skip-tls-verify", "--token=secret"],
-  ];
-  await until("Kubernetes answers", async () => {
-    const command = new Deno.Command("kubectl", { args: [...server, "get", "--raw=/readyz"] });
-    return (await command.output()).success;
-  });
-  const kubectl = (...args: string[]) => runProgram("kubectl", [...server, ...args]);
-  return { kubectl, [Symbol.asyncDispose]: () => stack.disposeAsync() };
-}
-
-Deno.test({
-  name: "Kubernetes accepts the manifest, and lets a pod read the desired replica count",
-  ignore: !await isInstalled("kube-apiserver") || !await isInstalled("etcd"),
-  fn: () =>
-    withDirectory(async (directory) => {
-      const hostname = ownHost();
-      await using kubernetes = await startKubernetes(directory, hostname);
-      const { kubectl } = kubernetes;
-      await kubectl("apply", "--validate=strict", "-f", path);
-      await Deno.writeTextFile(`${directory}/token`, await kubectl("create", "token", "flowmq"));
-      await Deno.writeTextFile(`${directory}/namespace`, "default");
-      await Deno.copyFile(`${directory}/certs/apiserver.crt`, `${directory}/ca.crt`);
-      const variables = { KUBERNETES_SERVICE_HOST: hostname, KUBERNETES_SERVICE_PORT: "6443" };
-      for (const replicas of ["5", "0"]) {
-        await kubectl("scale", "statefulset", "flowmq", `--replicas=${replicas}`);
-        const words = ["kubernetes", "stop", "flowmq-4", "--service-account", directory];
-        const { stdout, stderr } = await flowmq(words, new MemoryTerminal({ variables }));
-        assertEquals(stdout, "flowmq-4 stays a member\n", stderr.join("\n"));
-      }
-    }),
+Deno.test("the manifest was generated from the current chart, which has the current version", () => {
+  const text = Deno.readTextFileSync(path);
+  const rendered = text.slice(text.indexOf("---\n"));
+  assertEquals(text, manifestOf(rendered), "flowmq.yaml is out of date. Run: deno task manifest");
+  const chart = parse(Deno.readTextFileSync(`${chartPath}/Chart.yaml`)) as Record<string, string>;
+  assertEquals([chart.version, chart.appVersion], [version, version]);
 });
 
 Deno.test({
@@ -98,7 +36,7 @@ Deno.test({
       await Deno.writeTextFile(`${directory}/flowmq`, '#!/bin/sh\necho "$FLOWMQ_SECURE_DIR $*"\n', {
         mode: 0o755,
       });
-      const start = async (pod: string, allowsBootstrap = "true") => {
+      const start = async (pod: string, allowsBootstrap = "true", initialNodes = "") => {
         const script = scripts["start.sh"]!.replaceAll(/\/(data|secure)\b/g, `${directory}/$1`);
         const { stdout, success } = await new Deno.Command("sh", {
           args: ["-c", script],
@@ -107,6 +45,7 @@ Deno.test({
             POD_NAME: pod,
             POD_NAMESPACE: "shop",
             ALLOW_BOOTSTRAP: allowsBootstrap,
+            INITIAL_NODES: initialNodes,
           },
           clearEnv: true,
         }).output();
@@ -121,6 +60,14 @@ Deno.test({
       await Deno.mkdir(`${directory}/data/node`, { recursive: true });
       assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${initialMembers}\n`);
       assertEquals(await start("mq-3"), `${usual(3)} ${join}`);
+
+      // A cluster of one or two starts with one node, which keeps its arguments once it has data.
+      const single = `${usual(0)} --node 1 --cluster 1=mq-0.mq.shop.svc:7402\n`;
+      assertEquals(await start("mq-1", "true", "1"), `${usual(1)} ${join}`);
+      assertEquals(await start("mq-0", "true", "1"), single);
+      await Deno.writeTextFile(`${directory}/data/node/meta`, '{"standing":"member"}');
+      assertEquals(await start("mq-0", ""), single);
+      await Deno.remove(`${directory}/data/node/meta`);
 
       // If bootstrapping is disabled (the empty argument), an empty volume counts as a lost disk
       // and the node joins instead. An initial member with data starts normally either way.

@@ -1,5 +1,5 @@
 /**
- * `flowmq kubernetes stop`: the preStop hook of `deploy/kubernetes/flowmq.yaml`.
+ * `flowmq kubernetes stop`: the preStop hook of the Helm chart and the plain manifest.
  *
  * A stopped pod usually restarts, so the node leaves the cluster only if the StatefulSet was scaled
  * down below this pod's ordinal. Scaling to zero shuts the whole cluster down and removes no node.

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: flowmq
+description: A replicated message queue
+type: application
+version: 0.5.0
+appVersion: 0.5.0
+kubeVersion: ">=1.27.0-0"

@@ -1,0 +1,1 @@
+../../../backup/backup-to-s3.sh

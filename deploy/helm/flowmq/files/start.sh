@@ -1,0 +1,33 @@
+set -eu
+set_name=${POD_NAME%-*} ordinal=${POD_NAME##*-}
+host_of() { echo "$set_name-$1.$set_name.$POD_NAMESPACE.svc"; }
+
+# A removed node cannot return, so its pod joins as a new node. The old data is kept: after a mistaken recovery,
+# it may be the only copy of some messages.
+if grep -qs '"standing":"removed"' /data/node/meta; then
+  kept=$(mktemp -d /data/removed-XXXXXX)
+  mv /data/node "$kept"
+  echo "This node was removed from the cluster. Its data is now in $kept; delete that when it is not needed." >&2
+fi
+# An empty volume may replace a lost one, so it starts a new cluster only with the operator's permission.
+if [ ! -e /data/node/meta ]; then
+  rm -f /data/joins /data/single
+  if [ "$ordinal" -ge "${INITIAL_NODES:-3}" ] || [ "${ALLOW_BOOTSTRAP:-}" != true ] ||
+    [ -n "$(find /data -maxdepth 1 -name 'removed-*')" ]; then
+    touch /data/joins
+    echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see docs/KUBERNETES.md." >&2
+  elif [ "${INITIAL_NODES:-3}" = 1 ]; then
+    touch /data/single
+  fi
+fi
+if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
+if [ -e /data/single ]; then
+  set -- --node 1 --cluster "1=$(host_of 0):7402"
+elif [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then
+  set -- --node $((ordinal + 1)) \
+    --cluster "1=$(host_of 0):7402,2=$(host_of 1):7402,3=$(host_of 2):7402"
+else
+  set -- --join "$(host_of 0):7400,$(host_of 1):7400,$(host_of 2):7400"
+fi
+exec flowmq serve --data /data/node --listen 0.0.0.0:7400 --advertise "$(host_of "$ordinal"):7400" \
+  --http 0.0.0.0:7401 --peer 0.0.0.0:7402 --trust-peers "$@"

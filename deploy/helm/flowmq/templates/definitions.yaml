@@ -1,0 +1,65 @@
+{{- $definitions := .Values.definitions -}}
+{{- if and $definitions.content (gt (int .Values.replicas) 0) -}}
+{{- $name := printf "%s-definitions" (include "flowmq.name" .) -}}
+{{- $token := $definitions.token -}}
+{{- if and .Values.tls.enabled (not $token.secretName) -}}
+{{- $token = dict "secretName" (include "flowmq.secureSecret" .) "key" "admin.token" -}}
+{{- end -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+data:
+  {{- /* JSON is valid YAML, and --prune accepts it as a complete file. */}}
+  definitions.yaml: {{ ternary $definitions.content (toPrettyJson $definitions.content) (kindIs "string" $definitions.content) | toJson }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- if $definitions.hook }}
+  name: {{ $name }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    # A failed Job stays, for its log.
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- else }}
+  # A Job is immutable and runs once, so any change needs a new name.
+  name: {{ $name }}-{{ list .Values .Chart.Version .Release.Revision | toJson | sha256sum | trunc 8 }}
+  {{- end }}
+spec:
+  # Retries cover a cluster that is still starting. Exit code 2 is an invalid file.
+  backoffLimit: 10
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: { operator: In, values: [2] }
+  template:
+    metadata:
+      labels: { app: {{ $name }} }
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      {{- include "flowmq.pod" . | nindent 6 }}
+      containers:
+        - name: definitions
+          {{- include "flowmq.container" . | nindent 10 }}
+          args: [definitions, apply, /definitions/definitions.yaml, --timeout=2m{{ if $definitions.prune }}, --prune{{ end }}]
+          env:
+            {{- include "flowmq.clientEnv" (list . $token) | nindent 12 }}
+          resources:
+            {{- toYaml .Values.jobResources | nindent 12 }}
+          volumeMounts:
+            - { name: client, mountPath: /client, readOnly: true }
+            - { name: definitions, mountPath: /definitions }
+            {{- if $definitions.secretName }}
+            - { name: secrets, mountPath: /secrets, readOnly: true }
+            {{- end }}
+      volumes:
+        {{- include "flowmq.clientVolume" (list . $token) | nindent 8 }}
+        - name: definitions
+          configMap: { name: {{ $name }} }
+        {{- with $definitions.secretName }}
+        - name: secrets
+          secret: { secretName: {{ quote . }}, defaultMode: 288 }
+        {{- end }}
+{{- end }}
