@@ -122,6 +122,12 @@ export class History {
     };
   }
 
+  /** The number of confirmed messages that have not been delivered. */
+  get lost(): number {
+    return this.#messages.flat()
+      .filter(({ fate, deliveries }) => fate === "confirmed" && deliveries === 0).length;
+  }
+
   /** Whether every publish has a response, and every confirmed message is acked. */
   get isComplete(): boolean {
     return this.#published === this.#confirmed + this.#unconfirmed &&

@@ -1,0 +1,240 @@
+/**
+ * The Kubernetes tests. Each installs FlowMQ in a namespace of its own, and operates it under load.
+ *
+ * @module
+ */
+
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { makeToken } from "../../client/basics.ts";
+import { connect } from "../../mod.ts";
+import { chartPath, manifestOf, manifestPath, renderChart } from "../../packaging/manifest.ts";
+import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { repositoryRoot } from "../paths.ts";
+import { latestRelease } from "../released/released_version.ts";
+import { until } from "../waiting.ts";
+import { type KubernetesCluster, MACHINE_ADDRESS } from "./cluster.ts";
+import { IMAGE_REPOSITORY, RCLONE_IMAGE } from "./images.ts";
+import { BACKLOG_MESSAGES, Installation } from "./installation.ts";
+import { Load } from "./load.ts";
+
+const flowmq = `${repositoryRoot}dist/flowmq`;
+
+/** Five pods must fit on a machine with two cores. */
+const baseValues = {
+  image: { repository: IMAGE_REPOSITORY, tag: "current" },
+  resources: { requests: { cpu: "100m", memory: "256Mi" }, limits: { memory: "1Gi" } },
+};
+
+/** Creates a cluster's certificates and secrets, and returns the folder with the nodes' files. */
+async function secure(mq: Installation): Promise<string> {
+  const { cluster, name, namespace, host } = mq;
+  const pods = `*.${name}.${namespace}.svc`;
+  await cluster.run(`${flowmq} secure init --nodes '${pods}+${host}' --out ${namespace}-secure`);
+  mq.access = {
+    token: await cluster.run(`cat ${namespace}-secure/admin.token`),
+    tls: { caCerts: [await cluster.run(`cat ${namespace}-secure/ca.pem`)] },
+  };
+  return `${namespace}-secure/${pods}`;
+}
+
+function createSecret(mq: Installation, name: string, data: object): Promise<string> {
+  const literals = Object.entries(data).map(([key, value]) => `--from-literal ${key}=${value}`);
+  return mq.kubectl(`create secret generic ${name} ${literals.join(" ")}`);
+}
+
+/** Starts an S3 server, and returns the variables with which rclone reaches it as `s3:`. */
+async function startS3(cluster: KubernetesCluster): Promise<object> {
+  await cluster.run("mkdir -p s3/bucket");
+  await cluster.startDaemon(
+    "s3",
+    `rclone serve s3 s3 --addr ${MACHINE_ADDRESS}:9000 --auth-key backups,secret`,
+  );
+  return {
+    RCLONE_CONFIG_S3_TYPE: "s3",
+    RCLONE_CONFIG_S3_PROVIDER: "Rclone",
+    RCLONE_CONFIG_S3_ENDPOINT: `http://${MACHINE_ADDRESS}:9000`,
+    RCLONE_CONFIG_S3_ACCESS_KEY_ID: "backups",
+    RCLONE_CONFIG_S3_SECRET_ACCESS_KEY: "secret",
+  };
+}
+
+/** The rendered files, without pods. */
+async function templates(cluster: KubernetesCluster): Promise<void> {
+  assertEquals(await Deno.readTextFile(manifestPath), manifestOf(await renderChart()));
+  await cluster.run(`helm lint --strict ${chartPath}`);
+  const render = (values: string): Promise<string> =>
+    cluster.run(`helm template mq ${chartPath} --namespace shop --set ${values}`);
+  await assertRejects(() => render("replica=5"), Error, "replica");
+  await assertRejects(() => render("tls.secretName=mine"), Error, "tls.enabled is false");
+  await assertRejects(() => render("backup.enabled=true"), Error, "backup.destination is empty");
+  const monitoring = await render("monitoring.enabled=true");
+  assertMatch(monitoring, /targetLabel: job, replacement: "shop\/mq-flowmq"/);
+  assertEquals(new Set(monitoring.match(/job="[^"]*"/g)), new Set(['job="shop/mq-flowmq"']));
+}
+
+/** The plain manifest of the last release, upgraded with `kubectl apply`. */
+async function manifest(cluster: KubernetesCluster): Promise<void> {
+  const mq = await Installation.prepare(cluster, "plain", "flowmq");
+  const apply = (path: string, tag: string): Promise<string> =>
+    mq.kubectl(`apply -f <(sed 's|ghcr.io/OWNER/NAME:.*|${IMAGE_REPOSITORY}:${tag}|' ${path})`);
+  await mq.kubectl("create configmap flowmq-bootstrap --from-literal allow=true");
+  await apply(`${latestRelease.root}deploy/kubernetes/flowmq.yaml`, "released");
+  await mq.settled(3);
+  await mq.kubectl("delete configmap flowmq-bootstrap");
+  await mq.fillBacklog();
+  const load = await Load.start(mq.host, {});
+  await load.step(`rolling upgrade from ${latestRelease.version}`, async () => {
+    await apply(manifestPath, "current");
+    await mq.settled(3);
+    await mq.withClient((client) =>
+      until("the upgrade is finalized", async () => {
+        const { shards } = await client.cluster.nodeStatus();
+        return shards.every(({ featureLevel }) => featureLevel === FEATURE_LEVEL);
+      })
+    );
+  });
+  await load.finish();
+  await mq.checkBacklog();
+  await mq.remove();
+}
+
+/** The chart as a subchart, with TLS, AMQP, definitions and backups. */
+async function chart(cluster: KubernetesCluster): Promise<void> {
+  const mq = await Installation.prepare(cluster, "shop", "shop-flowmq");
+  await cluster.run("kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted");
+  await mq.kubectl(`create secret generic shop-flowmq-secure --from-file '${await secure(mq)}'`);
+  const tokens = { app: makeToken(), backup: makeToken() };
+  await createSecret(mq, "tokens", tokens);
+  await createSecret(mq, "rclone", await startS3(cluster));
+  const user = (name: string, allow: string[]): object => {
+    return { name, allow, tokens: [{ secret: { file: `/secrets/${name}` } }] };
+  };
+  const values = {
+    ...baseValues,
+    tls: { enabled: true },
+    amqp: { enabled: true, plaintext: true },
+    definitions: {
+      secretName: "tokens",
+      content: {
+        queues: [{ name: "work" }, { name: "amqp" }, { name: "backlog", maxMessages: 1_000_000 }],
+        users: [user("app", ["publish", "consume"]), user("backup", ["backup"])],
+      },
+    },
+    backup: {
+      enabled: true,
+      schedule: "0 0 29 2 *",
+      destination: "s3:bucket/flowmq",
+      rcloneSecretName: "rclone",
+      rcloneImage: RCLONE_IMAGE,
+      token: { secretName: "tokens", key: "backup" },
+    },
+  };
+  const dependencies = [{ name: "flowmq", version: "*", repository: `file://${chartPath}` }];
+  const parent = { apiVersion: "v2", name: "shop", version: "1.0.0", dependencies };
+  await cluster.run(`mkdir shop
+    echo '${JSON.stringify(parent)}' >shop/Chart.yaml
+    echo '${JSON.stringify({ flowmq: values })}' >shop/values.yaml
+    helm dependency update shop`);
+  const upgrade = async (replicas: number, more = ""): Promise<void> => {
+    await mq.helm(
+      `upgrade shop shop --install --wait --timeout 9m --set flowmq.replicas=${replicas} ${more}`,
+    );
+    await mq.settled(replicas);
+  };
+  const hasBootstrap = async (): Promise<boolean> =>
+    (await mq.kubectl("get configmaps -o name")).includes("shop-flowmq-bootstrap");
+
+  await upgrade(3);
+  await mq.fillBacklog();
+  const login = `app:${tokens.app}@${mq.host}`;
+  const load = await Load.start(mq.host, { ...mq.access, token: tokens.app }, {
+    publisherUrl: `amqps://${login}:5671?heartbeat=10`,
+    consumerUrl: `amqp://${login}:5672?heartbeat=10`,
+    ca: await cluster.run("cat shop-secure/ca.pem"),
+  });
+  await load.step("backup", async () => {
+    await mq.kubectl("create job backup --from cronjob/shop-flowmq-backup");
+    await mq.kubectl("wait job backup --for condition=Complete --timeout 5m");
+    const contents = await cluster.run(`${flowmq} backup check s3/bucket/flowmq/*.backup`);
+    assertMatch(contents.replaceAll(",", ""), new RegExp(`backlog .*\\b${BACKLOG_MESSAGES}\\b`));
+  });
+  assertEquals(await hasBootstrap(), true);
+  await load.step("scale from 3 to 5", () => upgrade(5));
+  assertEquals(await hasBootstrap(), false);
+  await load.step("scale from 5 to 3", () => upgrade(3));
+  await load.step("scale to 5 with the leftover volumes", () => upgrade(5));
+  await load.step("scale to 3 again", () => upgrade(3));
+  await load.step("rolling update", () => upgrade(3, "--set flowmq.image.tag=next"));
+  for (const role of ["follower", "leader"] as const) {
+    for (const flags of ["", " --force --grace-period=0"]) {
+      await load.step(`delete the ${role}'s pod${flags}`, async () => {
+        await mq.kubectl(`delete pod ${(await mq.roles())[role]}${flags}`);
+        await mq.settled(3);
+      });
+    }
+  }
+  await load.step("kill the leader's container", async () => {
+    const pod = (await mq.roles()).leader;
+    const status = "{.status.containerStatuses[0]";
+    const url = await mq.kubectl(`get pod ${pod} -o jsonpath='${status}.containerID}'`);
+    await cluster.run(`ctr --namespace k8s.io tasks kill --signal KILL ${url.split("/").at(-1)}`);
+    await mq.kubectl(
+      `wait pod ${pod} --for jsonpath='${status}.lastState.terminated.exitCode}'=137`,
+    );
+    await mq.settled(3);
+  });
+  await load.step("delete the leader's pod and volume", async () => {
+    const pod = (await mq.roles()).leader;
+    await mq.kubectl(`delete pvc/data-${pod} pod/${pod}`);
+    await mq.settled(3);
+  });
+  await load.finish();
+
+  await mq.helm("uninstall shop --wait");
+  await mq.kubectl("wait pods -l app=shop-flowmq --for delete --timeout 5m");
+  await upgrade(3, "--set flowmq.definitions.hook=false --wait-for-jobs");
+  console.log("  uninstalled and installed again");
+  await mq.checkBacklog();
+  await assertRejects(() => connect(mq.host, { ...mq.access, token: makeToken() }));
+  await mq.remove();
+}
+
+/** A cluster that starts with one node, and with certificates in cert-manager's format. */
+async function single(cluster: KubernetesCluster): Promise<void> {
+  const mq = await Installation.prepare(cluster, "single", "flowmq");
+  const folder = `'${await secure(mq)}'`;
+  await mq.kubectl(
+    `create secret generic certificate --type kubernetes.io/tls --from-file ca.crt=${folder}/ca.pem ` +
+      `--from-file tls.crt=${folder}/node.pem --from-file tls.key=${folder}/node.key`,
+  );
+  await mq.kubectl(
+    `create secret generic secrets --from-file ${folder}/peer.secret --from-file ${folder}/admin.token`,
+  );
+  const tls = { enabled: true, secretName: "secrets", certificateSecretName: "certificate" };
+  await cluster.run(`echo '${JSON.stringify({ ...baseValues, tls })}' >single.yaml`);
+  const upgrade = async (replicas: number): Promise<void> => {
+    await mq.helm(
+      `upgrade flowmq ${chartPath} --install -f single.yaml --set replicas=${replicas}`,
+    );
+    if (replicas > 0) await mq.settled(replicas);
+  };
+  await upgrade(1);
+  await mq.fillBacklog();
+  const load = await Load.start(mq.host, mq.access);
+  await load.step("scale from 1 to 3", () => upgrade(3));
+  await load.step("scale from 3 to 1", () => upgrade(1));
+  await load.finish();
+  await upgrade(0);
+  await mq.kubectl("wait pods -l app=flowmq --for delete --timeout 5m");
+  await upgrade(1);
+  console.log("  scaled to 0 and back");
+  await mq.checkBacklog();
+  await mq.remove();
+}
+
+export const scenarios: Readonly<Record<string, (cluster: KubernetesCluster) => Promise<void>>> = {
+  templates,
+  manifest,
+  chart,
+  single,
+};
