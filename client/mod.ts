@@ -55,6 +55,8 @@ export {
   type DrainOptions,
   type EditClusterOptions,
 } from "./manage/cluster_admin.ts";
+export type { ConnectionList, ListConnectionsOptions, MissingNode } from "./manage/connections.ts";
+export type { ConnectionInfo } from "../wire/messages/connection_messages.ts";
 export { formatMessageId, type MessagePlace, parseMessageId } from "./common/message_id.ts";
 export type { ConnectOptions, WaitOptions } from "./common/options.ts";
 export type {

@@ -12,6 +12,7 @@ import { signal } from "@preact/signals";
 import { render } from "preact";
 import { loginReason } from "./api/request.ts";
 import { ClusterPage } from "./pages/cluster.tsx";
+import { Connections } from "./pages/connections.tsx";
 import { Login } from "./pages/login.tsx";
 import { Overview } from "./pages/overview.tsx";
 import { Policies } from "./pages/policies.tsx";
@@ -32,6 +33,7 @@ function Page() {
   if (section === "topics") {
     return name === undefined ? <Topics /> : <TopicPage name={name} key={name} />;
   }
+  if (section === "connections") return <Connections />;
   if (section === "policies") return <Policies />;
   return section === "cluster" ? <ClusterPage /> : <Overview />;
 }

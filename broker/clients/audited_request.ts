@@ -71,6 +71,8 @@ export function targetOf(
       return `policy:${clipped(request.policy.name)}`;
     case "deletePolicy":
       return `policy:${clipped(request.name)}`;
+    case "closeConnection":
+      return `connection:${clipped(request.id)}`;
     case "captureState":
       return `shard:${shard}`;
     case "createTopic":
@@ -124,6 +126,10 @@ export function requestDetails(request: ClientRequest): LogFields {
 export function replyDetails(reply: ServerReply): LogFields {
   if (reply.kind === "error") return { error: reply.name };
   if (reply.kind === "cancellation") return { found: reply.outcome };
+  if (reply.kind === "connectionClosed") {
+    const { user, address, protocol } = reply.connection;
+    return { closedUser: user, closedAddress: address, protocol };
+  }
   if (reply.kind === "joinReply") return { joinedNode: reply.node };
   return reply.kind === "purged" || reply.kind === "replayed" ? { count: reply.count } : {};
 }

@@ -154,6 +154,8 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     listSchedules: whoSees,
     createBatch: "publish admin",
     sealBatch: "publish admin",
+    listConnections: "monitor admin",
+    closeConnection: "admin",
     setPolicy: "admin",
     deletePolicy: "admin",
     listPolicies: whoSees,

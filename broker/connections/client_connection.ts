@@ -92,6 +92,7 @@ export class ClientConnection implements ClientLink {
   /** When the last liveness pong was sent during a large frame. */
   #keepaliveAtMs = 0;
   #isHandshakeDone = false;
+  #clientName = "";
   /**
    * Whether the token was valid at the last check. A client whose token becomes invalid has until
    * the next check to read its last responses.
@@ -124,7 +125,13 @@ export class ClientConnection implements ClientLink {
     this.#clock = clock;
     this.#log = log;
     this.#via = via;
-    if (via !== undefined) via.onEvicted = () => this.close();
+    if (via !== undefined) {
+      via.onEvicted = () => this.close();
+      via.onCloseRequest = (message) => {
+        const error = { code: ErrorCode.connectionLost, message, maybeApplied: true };
+        if (!this.#closed) void this.#sendFinal(encodeError(error, 0, 0));
+      };
+    }
     this.#activeAtMs = this.#drainedAtMs = clock.monotonic();
     this.#account = account;
     this.credit = new SendBuffer(stream, account, () => this.close());
@@ -238,13 +245,15 @@ export class ClientConnection implements ClientLink {
       );
     }
     if (hello.token !== undefined) this.tokenHash = this.#events.logins.hashOf(hello.token);
+    this.#clientName = hello.clientName;
     if (this.#events.logins.accepts(this.tokenHash)) this.#sendWelcome(frame.correlationId);
     else this.#loggingIn = this.#logIn(frame.correlationId);
   }
 
   #sendWelcome(correlationId: number): void {
     const user = this.#events.logins.userOf(this.tokenHash);
-    const message = this.#via?.logIn(user);
+    const protocol = this.#via?.portName === "http" ? "websocket" : "native";
+    const message = this.#via?.logIn(user, { protocol, clientName: this.#clientName });
     if (message !== undefined) {
       const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
       return void this.#sendFinal(encodeError(error, 0, 0));

@@ -9,6 +9,7 @@ import type { Declarations, Members } from "../requests/declaration.ts";
 import { accessDeclarations } from "../requests/access_requests.ts";
 import { backupDeclarations } from "../requests/backup_requests.ts";
 import { clusterDeclarations } from "../requests/cluster_requests.ts";
+import { connectionDeclarations } from "../requests/connection_requests.ts";
 import { inspectionDeclarations } from "../requests/inspection_requests.ts";
 import { jobBatchDeclarations } from "../requests/job_batch_requests.ts";
 import { jobDeclarations } from "../requests/job_requests.ts";
@@ -33,6 +34,7 @@ export const REQUESTS: Readonly<Record<Kind, AnyDeclaration>> = {
   ...accessDeclarations,
   ...backupDeclarations,
   ...clusterDeclarations,
+  ...connectionDeclarations,
   ...inspectionDeclarations,
   ...jobBatchDeclarations,
   ...jobDeclarations,

@@ -8,6 +8,7 @@
 import { visibleTransit } from "../reconcilers/transit_reports.ts";
 import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
+import { parseConnectionId } from "../../wire/messages/connection_messages.ts";
 import type { Frame, NodeStatus, RequestOf } from "../../wire/mod.ts";
 import {
   rejectHalted,
@@ -20,6 +21,12 @@ import {
 import type { ClientLink } from "../cluster/client_link.ts";
 import { isInternal } from "../cluster/internal_client.ts";
 import type { OutgoingRelay } from "../connections/outgoing_relay.ts";
+import {
+  ConnectionHandler,
+  type ConnectionRequest,
+  lastPageOf,
+  rejectNoConnection,
+} from "../dispatch/connection_handler.ts";
 import { isForNode, isOpenTo, readRequest } from "../dispatch/request_handler.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
 import type { NodeKind } from "../requests/declaration.ts";
@@ -35,10 +42,17 @@ export interface NodeRequestsHost extends ReportContext {
 export class NodeRequests {
   readonly report: NodeReport;
   readonly #host: NodeRequestsHost;
+  readonly #connections: ConnectionHandler;
 
   constructor(host: NodeRequestsHost) {
     this.#host = host;
     this.report = new NodeReport(host);
+    const { config, runtime, thread } = host;
+    this.#connections = new ConnectionHandler(config, runtime, {
+      thread: 0,
+      registry: thread.ports.registry,
+      logins: thread.logins,
+    });
   }
 
   /**
@@ -75,6 +89,9 @@ export class NodeRequests {
         return respond(link, frame, this.#host.thread.logins.whoAmI(link.tokenHash));
       case "nodeStatus":
         return this.#serveNodeStatus(link, frame, request.nodeId);
+      case "listConnections":
+      case "closeConnection":
+        return this.#serveConnections(link, frame, request);
       default:
         // Threads handle pings, and connections handle the hello.
         request satisfies RequestOf<"ping" | "hello">;
@@ -137,10 +154,39 @@ export class NodeRequests {
 
   /** Responds with this node's status, or relays the request to the node that it names. */
   #serveNodeStatus(link: ClientLink, frame: Frame, target: NodeId | undefined): void {
-    const { config: { nodeId }, members, toNodes } = this.#host;
-    if (target === undefined || target === nodeId) {
+    if (target === undefined || target === this.#host.config.nodeId) {
       return respond(link, frame, { kind: "nodeStatusReply", ...this.#statusFor(link) });
     }
+    this.#toNode(link, frame, target);
+  }
+
+  /** Routes a request to the node and thread that have its connections. */
+  #serveConnections(link: ClientLink, frame: Frame, request: ConnectionRequest): void {
+    const { config: { nodeId, threads: threadCount = 1 }, members, thread, threads } = this.#host;
+    const isList = request.kind === "listConnections";
+    const place = parseConnectionId(isList ? request.after ?? "" : request.id);
+    if (!isList && (place === undefined || !members.ids.includes(place.nodeId))) {
+      return rejectNoConnection(link, frame, request.id);
+    }
+    const target = isList ? request.nodeId : place!.nodeId;
+    if (target !== nodeId) return this.#toNode(link, frame, target);
+    // Until it has applied its log, a node cannot tell whether the cluster has users.
+    if (!thread.userShard?.machine.appliedIndex) {
+      return rejectRequest(link, frame, "noLeader", `Node ${nodeId} is starting`);
+    }
+    const number = place?.thread ?? 0;
+    if (number === 0) return this.#connections.serve(link, frame, request);
+    // Only a thread that runs a shard accepts clients.
+    if (!threads?.list().some((shard) => shard.thread === number)) {
+      if (!isList) return rejectNoConnection(link, frame, request.id);
+      return respond(link, frame, lastPageOf(nodeId, number, threadCount));
+    }
+    if (this.#host.toThreads!.forwardToNode(link, number, frame)) return;
+    rejectRequest(link, frame, "overloaded", `Thread ${number} of node ${nodeId} is overloaded`);
+  }
+
+  #toNode(link: ClientLink, frame: Frame, target: NodeId): void {
+    const { config: { nodeId }, members, toNodes } = this.#host;
     if (!members.ids.includes(target)) {
       return rejectRequest(
         link,

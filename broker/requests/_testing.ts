@@ -154,6 +154,8 @@ export function requestsOf(
       kind: "setPolicy",
       policy: { name: "all", pattern: "*", defaults: {}, limits: {}, maxQueues: 0 },
     },
+    listConnections: { kind: "listConnections", nodeId: 1, limit: 1 },
+    closeConnection: { kind: "closeConnection", id: "1-0-a-1" },
     deletePolicy: { kind: "deletePolicy", name: "all" },
     listPolicies: { kind: "listPolicies", queue: name },
     createTopic: { kind: "createTopic", topic: name, options: {}, ifExists: "reject" },

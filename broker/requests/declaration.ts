@@ -15,7 +15,14 @@ import type { ServingHost, ShardCall } from "./shard_call.ts";
 type Kind = ClientRequest["kind"];
 
 /** Requests about the node itself. `broker/node/node_requests.ts` has a `case` for each. */
-export type NodeKind = "hello" | "ping" | "whoAmI" | "metadata" | "nodeStatus";
+export type NodeKind =
+  | "hello"
+  | "ping"
+  | "whoAmI"
+  | "metadata"
+  | "nodeStatus"
+  | "listConnections"
+  | "closeConnection";
 
 /** Requests with a binary payload, which goes into the log unchanged, as the command. */
 export type PackedKind = Extract<ClientRequest, { command: Uint8Array }>["kind"];

@@ -32,6 +32,7 @@ import type { ShardObserver } from "../common/observer.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
 import type { Relays } from "../connections/relay.ts";
 import type { LocalNodeState } from "../peers/node_state_announcer.ts";
+import { ConnectionHandler } from "../dispatch/connection_handler.ts";
 import { isForNode, readRequest } from "../dispatch/request_handler.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
 import { isCorruption } from "../shard/replica_opener.ts";
@@ -107,6 +108,7 @@ class ShardThread {
   readonly #thread: NodeThread;
   readonly #peers: ThreadPeers;
   readonly #relays: Relays;
+  readonly #connections: ConnectionHandler;
   readonly #jobMemories = new WeakMap<Shard, { memory: JobMemory; atMs: number }>();
   /** The node state from thread 0; `undefined` until the shards may run. */
   #nodeState: LocalNodeState | undefined;
@@ -186,6 +188,11 @@ class ShardThread {
       fail: (error, shard) => this.#fail(error, shard),
     });
     this.#relays = this.#thread.relay({ ...betweenThreads(() => first), isLastHop: true });
+    this.#connections = new ConnectionHandler(config, runtime, {
+      thread,
+      registry: this.#thread.ports.registry,
+      logins: this.#thread.logins,
+    });
     this.#acceptPeers();
     members.watch(() => this.#acceptPeers());
   }
@@ -321,9 +328,12 @@ class ShardThread {
       if (this.#relays.outgoing.forward(link, FIRST, frame)) return;
       return rejectRequest(link, frame, "overloaded", "Thread 0 of this node is overloaded");
     }
+    const request = isForNode(frame) ? readRequest(link, frame) : undefined;
+    if (request?.kind === "listConnections" || request?.kind === "closeConnection") {
+      return this.#connections.serve(link, frame, request);
+    }
     if (shard === undefined) throw new Error(`Shard ${frame.shard} does not run in this thread`);
     if (!isForNode(frame)) return rejectNotLeader(link, frame, shard.leader);
-    const request = readRequest(link, frame);
     if (request !== undefined) REQUESTS[request.kind].serveReplica?.(link, frame, shard, request);
   }
 

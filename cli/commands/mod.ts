@@ -23,6 +23,7 @@ import { clusterStatus } from "./cluster/cluster_status.ts";
 import { upgradeCommands } from "./cluster/cluster_upgrade.ts";
 import { kubernetesStop } from "./cluster/kubernetes_stop.ts";
 import { completion } from "./completion.ts";
+import { connectionCommands } from "./cluster/connection.ts";
 import { configCheck } from "./config_check.ts";
 import { configPrint } from "./config_print.ts";
 import { demo } from "./demo.ts";
@@ -89,6 +90,7 @@ export const commandSections: readonly HelpSection[] = [
   { title: "Dead letters", commands: [...deadLetterCommands, ...redriveCommands] },
   { title: "Schedules", commands: scheduleCommands },
   { title: "Monitor and troubleshoot", commands: [top, explain, clusterStatus, ping, verify] },
+  { title: "Client connections", commands: connectionCommands },
   {
     title: "Configure, scale and upgrade",
     commands: [

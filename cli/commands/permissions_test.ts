@@ -73,6 +73,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "explain Q": ALL,
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],
+  "connection ls": ["monitor"],
   "cluster edit --shards 1": [],
   // Node 2 was already removed, so the command changes nothing.
   "cluster remove 2": [],
@@ -97,10 +98,10 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
 
 /**
  * Commands that are not covered. They use no cluster or start their own, wait for a new node, run
- * for seconds, do not authenticate, or need messages, a batch, a backup or a worker.
+ * for seconds, do not authenticate, or need messages, a batch, a backup, a worker or a connection.
  */
 const OTHERS =
-  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|batch (seal|get|members|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
+  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|connection close|batch (seal|get|members|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
 
 /** Runs a test with an admin client, and a function that runs commands as a user, given by name or token. */
 function withUsers(

@@ -170,6 +170,8 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tellBoth("queue dlq cancel", queue);
       await tellBoth("queue replay", queue, "--since", "1h");
       await tellBoth("cluster status");
+      await tellBoth("connection ls");
+      await tellBoth("connection close", nasty);
       await tellBoth("cluster upgrade check");
       await tellBoth("cluster upgrade finish");
       await tellBoth("ping");

@@ -78,6 +78,7 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.settingsInvalid]: [ExitCode.refused],
   [ErrorCode.policyViolation]: [ExitCode.refused, " (see it with: flowmq policy info)"],
   [ErrorCode.policyNotFound]: [ExitCode.notFound],
+  [ErrorCode.connectionNotFound]: [ExitCode.notFound],
   [ErrorCode.messageTooLarge]: [ExitCode.refused],
   [ErrorCode.invalidArgument]: [ExitCode.refused],
   [ErrorCode.limitReached]: [ExitCode.refused],

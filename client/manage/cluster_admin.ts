@@ -5,12 +5,19 @@
  */
 
 import type { ListedNode, MemberList } from "../../queue/format/member_list.ts";
+import type { ConnectionInfo } from "../../wire/messages/connection_messages.ts";
 import { type ClusterMetadata, ErrorCode, type NodeStatus } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames, rejectDryRun } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { compareReplicas, type ShardComparison } from "./comparison.ts";
+import {
+  closeConnection,
+  type ConnectionList,
+  listConnections,
+  type ListConnectionsOptions,
+} from "./connections.ts";
 import { type MovedPartition, spreadQueues } from "./move_queue.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
 
@@ -103,6 +110,34 @@ export class ClusterAdmin {
     options: WaitOptions & { readonly nodeId?: number | undefined } = {},
   ): Promise<NodeStatus> {
     return await nodeStatus(this.#core, address, options);
+  }
+
+  /**
+   * Lists the authenticated client connections of all nodes and ports. Needs no quorum. Requires
+   * the `monitor` permission: a user who has it on only some queues gets only its own connections.
+   *
+   * @param options Filters, a limit, and the timeout for each request.
+   * @returns The connections, and the nodes that are down or run a version before 0.5.0.
+   * @throws {FlowMQError} with code `invalidArgument` when `nodeId` is not a node of the cluster.
+   * @throws {ConnectionLostError} when no node responds.
+   */
+  async connections(options: ListConnectionsOptions = {}): Promise<ConnectionList> {
+    return await listConnections(this.#core, options);
+  }
+
+  /**
+   * Closes a client connection. Most clients reconnect: revoke the token to keep one out. Requires
+   * the `admin` permission.
+   *
+   * @param id The id from {@linkcode connections}.
+   * @param options Timeout and abort signal.
+   * @returns The connection. Its socket closes within seconds, even if the client does not read.
+   * @throws {FlowMQError} with code `connectionNotFound` when no open connection has this id,
+   *   `overloaded` when its node is unreachable.
+   * @throws {RequestTimeoutError} when the request times out. The connection may have been closed.
+   */
+  async closeConnection(id: string, options: WaitOptions = {}): Promise<ConnectionInfo> {
+    return await closeConnection(this.#core, id, options);
   }
 
   /**

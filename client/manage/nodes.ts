@@ -57,16 +57,18 @@ export function nodeStatus(
   });
 }
 
-async function queryNode<T>(
+/** Runs a request that is not retried, within the timeout. */
+export async function queryNode<T>(
   core: ClientCore,
   what: string,
   options: WaitOptions,
   query: (signal: AbortSignal) => Promise<T>,
+  { isChange = false } = {},
 ): Promise<T> {
   if (core.isClosed) throw new ClientClosedError();
   checkOptionNames("query a node", options, waitOptionNames);
   const timeoutMs = options.timeoutMs ?? core.settings.requestTimeoutMs;
-  const timedOut = new RequestTimeoutError(what, timeoutMs, { maybeApplied: false });
+  const timedOut = new RequestTimeoutError(what, timeoutMs, { maybeApplied: isChange });
   const { runtime: { clock }, cluster: { closed } } = core;
   const deadline = new Deadline(clock, timeoutMs, timedOut, closed, options.signal);
   const { signal } = deadline;

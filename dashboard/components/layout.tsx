@@ -10,7 +10,7 @@ import { live, streamError } from "../state/live.ts";
 import { cluster, useFreshCluster } from "../state/nodes.ts";
 import { dismiss, notices } from "../state/notices.ts";
 import { link, route } from "../state/route.ts";
-import { currentUser, logOut } from "../state/session.ts";
+import { currentUser, hasPermission, logOut } from "../state/session.ts";
 import { nextTheme, theme } from "../state/theme.ts";
 
 const THEME_ICONS = { system: "◐", light: "☀", dark: "☾" } as const;
@@ -51,6 +51,14 @@ export function Layout({ children }: { children: ComponentChildren }) {
           <a href={link("policies")} aria-current={section === "policies" ? "page" : undefined}>
             Policies
           </a>
+          {hasPermission("monitor") && (
+            <a
+              href={link("connections")}
+              aria-current={section === "connections" ? "page" : undefined}
+            >
+              Connections
+            </a>
+          )}
           <a href={link("cluster")} aria-current={section === "cluster" ? "page" : undefined}>
             Cluster
           </a>

@@ -54,6 +54,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   tokenNotFound: 404,
   topicNotFound: 404,
   policyNotFound: 404,
+  connectionNotFound: 404,
   policyViolation: 409,
   queueExists: 409,
   topicExists: 409,

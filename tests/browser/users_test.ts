@@ -113,6 +113,22 @@ Deno.test("a token signs in to one tab, which offers only the actions that its u
     .waitFor();
   await page.getByRole("button", { name: /Log out/ }).click();
   await logIn(read("admin.token"));
+
+  // An admin finds a client by its name, which stays text, and closes its connection.
+  const name = "<b>billing</b>";
+  const options = { name, token: read("admin.token"), tls: { caCerts: [read("ca.pem")] } };
+  stack.use(await connect(cluster.servers, options));
+  const { id, address } = (await admin.cluster.connections({ search: name })).connections[0]!;
+  await page.getByRole("link", { name: "Connections" }).click();
+  await page.getByRole("cell", { name: "http, TLS" }).first().waitFor();
+  assertEquals(await seriousFindings(page), []);
+  await page.getByLabel("Filter connections").fill("billing");
+  await page.getByRole("table", { name: "Connections: 1", exact: true }).waitFor();
+  await page.getByRole("row", { name: `${name} admin ${address} native, TLS` }).getByRole("button")
+    .click();
+  await button("Close connection").click();
+  await page.getByText(`Closed the connection from ${address}`).waitFor();
+  assertEquals((await admin.cluster.connections()).connections.filter((one) => one.id === id), []);
   await page.getByRole("button", { name: /Log out/ }).click();
   await page.getByLabel("Token").waitFor();
   assertEquals(await page.evaluate("Object.keys(sessionStorage)"), []);

@@ -69,6 +69,14 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "ClusterAdmin.spreadQueues": [(_, client) => client.cluster.spreadQueues(), ...ALL],
   "ClusterAdmin.metadata": [(_, client) => client.cluster.metadata(), ...ALL],
   "ClusterAdmin.nodeStatus": [(_, client) => client.cluster.nodeStatus(), "monitor"],
+  "ClusterAdmin.connections": [(_, client) => client.cluster.connections(), "monitor"],
+  // Only a permitted request learns that there is no such connection.
+  "ClusterAdmin.closeConnection": [
+    (_, client) =>
+      client.cluster.closeConnection("1-0-a-1").catch((error) => {
+        if (error.code !== ErrorCode.connectionNotFound) throw error;
+      }),
+  ],
   "ClusterAdmin.edit": [(_, client) => client.cluster.edit({ shards: 1 })],
   "ClusterAdmin.finishUpgrade": [(_, client) => client.cluster.finishUpgrade()],
   "ClusterAdmin.nodes": [(_, client) => client.cluster.nodes(), "monitor"],

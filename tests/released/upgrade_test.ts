@@ -7,12 +7,12 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import type { LocalNode } from "../../cli/local_cluster/local_node.ts";
-import type { Client } from "../../mod.ts";
+import { type Client, connect as connectTo } from "../../mod.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { Workload } from "../process/workload.ts";
 import { until } from "../waiting.ts";
 import { useQueue } from "./exercise_queue.ts";
-import { firstRelease, releases } from "./released_version.ts";
+import { firstRelease, isAtLeast, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
 /**
@@ -37,6 +37,16 @@ async function assertNeedsUpgrade(request: () => Promise<unknown>, reason: RegEx
       if (reason.test(error.message)) return true;
     }
     return false;
+  });
+}
+
+/** Checks that an upgraded node lists the connections of its peers, and reports the old node. */
+async function assertListsConnections(server: string, old: LocalNode): Promise<void> {
+  await using client = await connectTo(server);
+  await until("only the old node is missing", async () => {
+    const { connections, missingNodes: [missing, ...others] } = await client.cluster.connections();
+    return connections.length > 0 && others.length === 0 && missing?.nodeId === old.id &&
+      missing.reason.includes("older than FlowMQ 0.5.0");
   });
 }
 
@@ -84,6 +94,9 @@ for (const release of releases) {
       await restart(first, "released");
       await restart(first, "today");
       await restart(second, "today");
+      if (!isAtLeast(release, "0.5.0")) {
+        await assertListsConnections(test.cluster.servers[first.id - 1]!, leader);
+      }
       const operator = await test.connect("operator");
       if (release === firstRelease) {
         await assertNeedsUpgrade(

@@ -16,6 +16,7 @@
 import { accessReplies, accessRequests } from "./access_messages.ts";
 import { backupReplies, backupRequests } from "./backup_messages.ts";
 import { clusterReplies, clusterRequests, type ErrorReply } from "./cluster_messages.ts";
+import { connectionReplies, connectionRequests } from "./connection_messages.ts";
 import { errorName } from "../format/error_codes.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { encodeFrame } from "../format/frame.ts";
@@ -71,6 +72,7 @@ const requests = {
   ...jobRequests,
   ...topicRequests,
   ...policyRequests,
+  ...connectionRequests,
 };
 
 const replies = {
@@ -91,6 +93,7 @@ const replies = {
   ...jobReplies,
   ...topicReplies,
   ...policyReplies,
+  ...connectionReplies,
 };
 
 /** The declarations of all CBOR messages, for the generated reference. */

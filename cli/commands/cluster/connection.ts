@@ -1,0 +1,102 @@
+/**
+ * `flowmq connection ls` and `close`.
+ *
+ * @module
+ */
+
+import type { ConnectionInfo } from "../../../mod.ts";
+import { CONNECTION_PROTOCOLS } from "../../../wire/messages/connection_messages.ts";
+import { choiceFlag, integerFlag, textFlag } from "../../flags/flags.ts";
+import { clusterCommand } from "../../messages/cluster_command.ts";
+import { formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
+
+const TITLES = [
+  "id",
+  ...right("node"),
+  "protocol",
+  "tls",
+  "user",
+  "address",
+  "vhost",
+  ...right("age"),
+  "client name",
+];
+
+const connectionLs = clusterCommand({
+  name: "connection ls",
+  summary: "List client connections with their user, address and client name",
+  synonyms: ["connection list", "connections"],
+  description: [
+    "Lists the authenticated connections of all nodes and ports, and warns of each node that does " +
+    "not respond. Requires the monitor permission. A user who has it on only some queues sees " +
+    "only its own connections.",
+  ],
+  positionals: [],
+  flags: {
+    user: textFlag({ valueName: "USER", help: "List only the connections of this user." }),
+    node: integerFlag({
+      valueName: "NODE",
+      help: "List only the connections to this node.",
+      minimum: 1,
+      maximum: 999_999_999,
+    }),
+    protocol: choiceFlag(CONNECTION_PROTOCOLS, {
+      help: "List only the connections with this protocol.",
+    }),
+  },
+  examples: {
+    "flowmq connection ls": "List all connections.",
+    "flowmq connection ls --user shop --protocol amqp": "List the AMQP connections of user shop.",
+  },
+
+  async answer({ flags: { user, node, protocol } }, withCluster, { stdout }) {
+    const list = await withCluster((client) =>
+      client.cluster.connections({ user, nodeId: node, protocol })
+    );
+    const nowMs = Date.now();
+    const rows = list.connections.map((one) => [
+      one.id,
+      String(one.nodeId),
+      one.protocol,
+      one.isTls ? "yes" : "no",
+      one.user ?? "-",
+      one.address,
+      oneLine(one.virtualHost ?? "-", 32),
+      formatMs(Math.max(0, nowMs - one.connectedAtMs)),
+      oneLine(one.clientName || "-", 64),
+    ]);
+    return {
+      json: list,
+      text: rows.length === 0 ? [] : formatTable(TITLES, rows, stdout.paint.dim),
+      textNotes: [rows.length === 0 ? "no matching connections" : undefined],
+      notes: list.missingNodes.map(({ nodeId, reason }) =>
+        `warning: the connections of node ${nodeId} are missing: ${reason}`
+      ),
+    };
+  },
+});
+
+const connectionClose = clusterCommand({
+  name: "connection close",
+  summary: "Close a client connection",
+  synonyms: ["connection kill", "connection rm"],
+  description: [
+    "Most clients reconnect. To keep one out, revoke its token with flowmq token rm. An AMQP " +
+    "client gets 320 CONNECTION_FORCED, and its unacked messages are requeued. Requires the " +
+    "admin permission.",
+  ],
+  positionals: [{ name: "ID", help: "The connection id, from flowmq connection ls." }],
+  examples: { "flowmq connection close 2-0-k3f9a0c2x-17": "Close a connection to node 2." },
+
+  async answer({ positionals: [id] }, withCluster) {
+    const connection = await withCluster((client) => client.cluster.closeConnection(id!));
+    return { json: connection, text: `closed ${describe(connection)}` };
+  },
+});
+
+function describe({ id, protocol, user, address }: ConnectionInfo): string {
+  const owner = user === undefined ? "" : ` of user ${user}`;
+  return `${protocol} connection ${id}${owner} from ${address}`;
+}
+
+export const connectionCommands = [connectionLs, connectionClose];
