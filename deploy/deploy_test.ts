@@ -7,8 +7,8 @@ import { isInstalled, runProgram } from "../packaging/run_program.ts";
 import { formatAddress } from "../runtime/address.ts";
 import { denoNodeRuntime } from "../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../tests/cluster/test_cluster.ts";
-import { ownHost } from "../tests/loopback.ts";
 import { repositoryRoot } from "../tests/paths.ts";
+import { startPrometheus } from "../tests/prometheus.ts";
 import { until } from "../tests/waiting.ts";
 
 const folder = `${repositoryRoot}deploy/prometheus`;
@@ -18,6 +18,10 @@ interface Board {
     readonly title: string;
     readonly targets: readonly { readonly expr: string }[];
   }[];
+}
+
+interface RuleGroups {
+  readonly groups: [{ rules: { name: string; health: string; lastError?: string }[] }];
 }
 
 const board: Board = JSON.parse(
@@ -54,40 +58,6 @@ Deno.test({
   },
 });
 
-/**
- * Starts Prometheus with the configuration in deploy/, but with other targets and shorter
- * intervals.
- */
-async function startPrometheus(targets: readonly string[]) {
-  const directory = await Deno.makeTempDir({ prefix: "flowmq-prometheus-" });
-  const settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
-    .replaceAll(/10\.0\.0\.(\d):7401/g, (_, node) => targets[node - 1]!)
-    .replace(/scrape_interval: .*/, "scrape_interval: 1s\n  evaluation_interval: 1s");
-  await Deno.writeTextFile(`${directory}/prometheus.yml`, settings);
-  await Deno.copyFile(`${folder}/alerts.yml`, `${directory}/alerts.yml`);
-  const address = `${ownHost()}:9090`;
-  const child = new Deno.Command("prometheus", {
-    args: [
-      `--config.file=${directory}/prometheus.yml`,
-      `--storage.tsdb.path=${directory}/data`,
-      `--web.listen-address=${address}`,
-    ],
-    stdout: "null",
-    stderr: "null",
-  }).spawn();
-  return {
-    async get(path: string) {
-      const response = await fetch(`http://${address}/api/v1/${path}`);
-      return await response.json();
-    },
-    async [Symbol.asyncDispose]() {
-      child.kill();
-      await child.status;
-      await Deno.remove(directory, { recursive: true });
-    },
-  };
-}
-
 Deno.test({
   name: "a Prometheus that scrapes a three-node cluster returns data for every dashboard query",
   ignore: Deno.build.os !== "linux" || !await isInstalled("prometheus"),
@@ -104,10 +74,7 @@ Deno.test({
       return formatAddress(port.address);
     });
     await using prometheus = await startPrometheus(targets);
-    const ask = async (query: string) => {
-      const { data } = await prometheus.get(`query?query=${encodeURIComponent(query)}`);
-      return data?.result ?? [];
-    };
+    const ask = prometheus.query;
     await until("Prometheus has read all nodes", async () => {
       const [all] = await ask('sum(up{job=~"flowmq.*"})').catch(() => []);
       return all?.value[1] === "6";
@@ -115,14 +82,14 @@ Deno.test({
     let unanswered: (typeof queries)[number][] = [];
     const lookAgain = async () => {
       const results = await Promise.all(queries.map(([, query]) => ask(query)));
-      unanswered = queries.filter((_, at) => results[at].length === 0);
+      unanswered = queries.filter((_, at) => results[at]!.length === 0);
       return unanswered.length === 0;
     };
     await until("there are two values of each rate", lookAgain, 20).catch(() => {});
     assertEquals(unanswered, []);
     const [ready] = await ask("sum(flowmq_messages_ready)");
-    assertEquals(ready.value[1], "2");
-    const { data: { groups: [{ rules }] } } = await prometheus.get("rules");
+    assertEquals(ready?.value[1], "2");
+    const { groups: [{ rules }] } = await prometheus.get<RuleGroups>("rules");
     assert(rules.length > 0);
     for (const { name, health, lastError } of rules) {
       assertEquals([name, health, lastError], [name, "ok", undefined]);

@@ -70,12 +70,12 @@ function whereToLook(directory: string): string {
 export function processTest(
   name: string,
   options: ProcessTestOptions,
-  body: (test: ProcessTest) => Promise<void>,
+  body: (test: ProcessTest, context: Deno.TestContext) => Promise<void>,
 ): void {
   const { nodes = 3, extraSeconds = 0, serveArguments = [], adapt } = options;
   // Each wait has its own timeout. This one detects a hang elsewhere, and leaves time to clean up.
   const seconds = longSeconds + extraSeconds;
-  Deno.test(name, { timeout: (seconds + 2 * waitSeconds) * 1_000 }, async () => {
+  Deno.test(name, { timeout: (seconds + 2 * waitSeconds) * 1_000 }, async (context) => {
     const directory = await Deno.makeTempDir({ prefix: "flowmq-process-test-" });
     let failed = true;
     try {
@@ -90,7 +90,7 @@ export function processTest(
       const shell = await Shell.open(directory, program, cluster.servers);
       const test = new ProcessTest(cluster, directory, shell);
       try {
-        await within(`"${name}" was done`, body(test), seconds);
+        await within(`"${name}" was done`, body(test, context), seconds);
         failed = false;
       } finally {
         await test.closeClients(failed ? 100 : 5_000);

@@ -1,0 +1,69 @@
+/**
+ * Test fixture: a real Prometheus.
+ *
+ * @module
+ */
+
+import { ownHost } from "./loopback.ts";
+import { repositoryRoot } from "./paths.ts";
+
+const folder = `${repositoryRoot}deploy/prometheus`;
+
+export interface Series {
+  readonly metric: Readonly<Record<string, string>>;
+  readonly value: readonly [time: number, value: string];
+}
+
+export interface Prometheus extends AsyncDisposable {
+  /** Returns the `data` of a response of its API. Throws for an error response. */
+  get<T>(path: string): Promise<T>;
+  query(query: string): Promise<Series[]>;
+}
+
+/**
+ * Starts Prometheus with the configuration in deploy/, but with other targets and shorter
+ * intervals.
+ *
+ * @param token Is added wherever the configuration's comment says.
+ */
+export async function startPrometheus(
+  targets: readonly string[],
+  token?: string,
+): Promise<Prometheus> {
+  const directory = await Deno.makeTempDir({ prefix: "flowmq-prometheus-" });
+  let settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
+    .replaceAll(/10\.0\.0\.(\d):7401/g, (_, node) => targets[node - 1]!)
+    .replace(/scrape_interval: .*/, "scrape_interval: 1s\n  evaluation_interval: 1s");
+  if (token !== undefined) {
+    const authorization = `$&\n$1  authorization: { credentials: "${token}" }`;
+    settings = settings.replaceAll(/^( +)- (?:job_name|url): .*/gm, authorization);
+  }
+  await Deno.writeTextFile(`${directory}/prometheus.yml`, settings);
+  await Deno.copyFile(`${folder}/alerts.yml`, `${directory}/alerts.yml`);
+  const address = `${ownHost()}:9090`;
+  const child = new Deno.Command("prometheus", {
+    args: [
+      `--config.file=${directory}/prometheus.yml`,
+      `--storage.tsdb.path=${directory}/data`,
+      `--web.listen-address=${address}`,
+    ],
+    stdout: "null",
+    stderr: "null",
+  }).spawn();
+  async function get<T>(path: string): Promise<T> {
+    const response = await fetch(`http://${address}/api/v1/${path}`);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`Prometheus returned ${response.status}: ${text}`);
+    return JSON.parse(text).data;
+  }
+  return {
+    get,
+    query: async (query) =>
+      (await get<{ result: Series[] }>(`query?query=${encodeURIComponent(query)}`)).result,
+    async [Symbol.asyncDispose](): Promise<void> {
+      child.kill();
+      await child.status;
+      await Deno.remove(directory, { recursive: true });
+    },
+  };
+}
