@@ -1,15 +1,18 @@
 /**
- * Operations on the cluster and its nodes.
+ * Operations on the cluster, its nodes and their client connections.
  *
  * @module
  */
 
 import type { Client, NodeInfo, WaitOptions } from "../../client/mod.ts";
 import { coreOf, hasCode, memberList } from "../../client/internal.ts";
+import { CONNECTION_PROTOCOLS } from "../../wire/messages/connection_messages.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
+import { connection, connectionList } from "../common/connection_shapes.ts";
 import { RequestError } from "../common/problem.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
+import { choice, integerParameter, text } from "./parameters.ts";
 import { boolean, positive, withTimestamps } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 
@@ -17,6 +20,9 @@ const tag = "Cluster";
 
 /** The timeout for a node's status, in milliseconds. A slower node is shown without details. */
 const STATUS_TIMEOUT_MS = 2_000;
+
+/** The most connections in a response. */
+const CONNECTIONS_MAX = 1_000;
 
 /** The status of all nodes or one node, with its membership state if known. */
 async function nodesJson(
@@ -143,6 +149,44 @@ export const clusterOperations = [
         rethrowForNode(client, node, error, wait)
       );
       return noContent();
+    },
+  }),
+  operation({
+    id: "listConnections",
+    method: "GET",
+    path: "/v1/connections",
+    tag,
+    summary: "List the client connections of all nodes and ports",
+    description: "A user who may monitor only some queues gets only its own connections.",
+    query: {
+      user: text("Only the connections of this user."),
+      node: integerParameter("Only the connections to this node.", { minimum: 1 }),
+      protocol: choice("Only the connections with this protocol.", CONNECTION_PROTOCOLS),
+      text: text("Text that the user, address, client name, virtual host or protocol contains."),
+      max: integerParameter(`The most connections to return. Default: ${CONNECTIONS_MAX}.`, {
+        minimum: 1,
+        maximum: CONNECTIONS_MAX,
+      }),
+      after: text("The next of the previous response."),
+    },
+    answers: { 200: jsonResponseSpec("The connections, sorted by node", connectionList) },
+    async handle({ client, query, wait }) {
+      const { user, node: nodeId, protocol, text: search, max: limit = CONNECTIONS_MAX, after } =
+        query;
+      const options = { user, nodeId, protocol, search, limit, after, ...wait };
+      return json(withTimestamps(await client.cluster.connections(options)));
+    },
+  }),
+  operation({
+    id: "closeConnection",
+    method: "DELETE",
+    path: "/v1/connections/{connection}",
+    tag,
+    summary: "Close a client connection",
+    description: "Most clients reconnect. To keep one out, revoke its token.",
+    answers: { 200: jsonResponseSpec("The connection that was closed", connection) },
+    async handle({ client, path, wait }) {
+      return json(withTimestamps(await client.cluster.closeConnection(path.connection, wait)));
     },
   }),
 ];

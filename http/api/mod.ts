@@ -9,7 +9,6 @@ import { notFound, rejectionResponse } from "../common/problem.ts";
 import { publicUrlOf } from "../common/public_url.ts";
 import { batchOperations } from "./batches.ts";
 import { clusterOperations } from "./cluster.ts";
-import { connectionOperations } from "./connections.ts";
 import { deadLetterOperations } from "./dead_letters.ts";
 import { messageOperations } from "./messages.ts";
 import { describeApi } from "./openapi.ts";
@@ -42,7 +41,6 @@ const OPERATIONS = [
   ...batchOperations,
   ...scheduleOperations,
   ...clusterOperations,
-  ...connectionOperations,
   watch,
   ...userOperations,
   ...policyOperations,
