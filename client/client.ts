@@ -301,7 +301,8 @@ export class Client implements AsyncDisposable {
    * @param name The queue name.
    * @param options The conditions, timeout and abort signal.
    * @returns The number of ready and delayed messages that were deleted.
-   * @throws {FlowMQError} with code `queueNotEmpty` or `queueInUse` when a condition is not met.
+   * @throws {FlowMQError} with code `queueNotEmpty` or `queueInUse` when a condition is not met,
+   *   or `queueProtected` when the queue has `deletionProtection`.
    * @throws {QueueNotFoundError} when the queue does not exist.
    */
   deleteQueue(

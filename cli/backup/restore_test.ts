@@ -99,8 +99,14 @@ Deno.test("flowmq restore leaves existing queues alone unless --replace is given
     );
     await until("the staged queue is deleted", async () => (await client.queues()).length === 2);
     assertEquals((await client.queues()).map(({ name }) => name), ["copy", "jobs"]);
+    await call("queue edit jobs --deletion-protection");
+    for (const command of [["restore", path, "--replace"], ["queue", "rm", "jobs"]]) {
+      const { code, stderr } = await call(command);
+      assertMatch(`${code} ${stderr}`, RegExp(`^${ExitCode.refused} .*has deletion protection`));
+    }
     assertEquals(await textsIn(client, "jobs"), ["of today"]);
 
+    await call("queue edit jobs --no-deletion-protection");
     assertEquals((await call(["restore", path, "--replace"])).code, ExitCode.ok);
     assertEquals(await textsIn(client, "jobs"), texts);
     assertEquals((await call("restore - --replace", bytes)).code, ExitCode.ok);

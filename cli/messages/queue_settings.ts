@@ -180,6 +180,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "autoDelete",
     show: (on) => on ? "deleted with its last consumer" : "kept without consumers",
   },
+  deletionProtection: {
+    flag: "deletionProtection",
+    show: (on) => on ? "protected from deletion" : "not protected from deletion",
+  },
   messageBytesMax: {
     // Not `messageBytesMax`, because `FLOWMQ_MESSAGE_BYTES_MAX` already configures `flowmq serve`.
     flag: "maxMessageBytes",

@@ -90,6 +90,7 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.queueLocked]: [ExitCode.refused],
   [ErrorCode.queueNotEmpty]: [ExitCode.refused],
   [ErrorCode.queueInUse]: [ExitCode.refused],
+  [ErrorCode.queueProtected]: [ExitCode.refused],
   [ErrorCode.uniqueConflict]: [ExitCode.refused],
   [ErrorCode.requestFailed]: [ExitCode.failed, " (see the request with: flowmq queue dlq ls)"],
   [ErrorCode.queueGrowing]: [ExitCode.refused, " (see the progress with: flowmq queue info)"],

@@ -85,6 +85,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   purgeDeduplication: { group: "memory", name: "Purge resets deduplication" },
   removeUnusedMs: { group: "memory", name: "Delete when unused" },
   autoDelete: { group: "memory", name: "Delete with the last consumer" },
+  deletionProtection: { group: "memory", name: "Deletion protection" },
   tags: { group: "notes", name: "Tags", example: "team=mail,cost=12" },
 };
 

@@ -62,6 +62,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   queueLocked: 409,
   queueNotEmpty: 409,
   queueInUse: 409,
+  queueProtected: 409,
   leaseLost: 409,
   jobCanceled: 409,
   messageLeased: 409,

@@ -65,6 +65,9 @@ export class CatalogModel {
       settings = { ...settings, forDeadLetters: true };
     }
     if (!this.#mayHave(name, settings)) return refused("settingsInvalid");
+    if (settings.deletionProtection && command.owner !== undefined) {
+      return refused("settingsInvalid");
+    }
     if (this.policies.isFull(name) || this.policies.forbids(name, settings)) {
       return refused("policyViolation");
     }
@@ -148,6 +151,9 @@ export class CatalogModel {
     const { deadLetterQueue, forDeadLetters } = settings;
     if (settings.maxConcurrency > 0 && settings.maxConcurrency < settings.partitions) return false;
     if (settings.autoDelete && settings.partitions > 1) return false;
+    const isTemporary = this.#find(name)?.info.owner !== undefined;
+    const expires = isTemporary || settings.autoDelete || settings.removeUnusedMs > 0;
+    if (settings.deletionProtection && expires) return false;
     if (this.#hasLoop(name, settings)) return false;
     if (destinationsOf(settings).filter(Boolean).length > 1) return false;
     if (isRouting(settings)) {
@@ -274,6 +280,7 @@ export class CatalogModel {
     const queue = this.#find(name);
     if (queue === undefined) return refused("queueNotFound");
     if (queue.info.state === "deleting") return { kind: "ok" };
+    if (queue.info.settings.deletionProtection) return refused("queueProtected");
     const { growingFrom: _, ...info } = queue.info;
     const partitions = [...info.partitions, ...queue.added]
       .map(({ isCancelled: _, ...partition }) => partition);

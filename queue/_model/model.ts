@@ -362,6 +362,7 @@ export class Model implements ModelShard {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         const { settings, consumers, messages, copies } = partition;
+        if (settings.deletionProtection) return refused("queueProtected");
         if (settings.partitions > 1) return refused("invalidArgument");
         if (command.ifUnused && consumers.counted.length > 0) return refused("queueInUse");
         const hasCopies = copies.lanes.some(({ messages }) => messages.length > 0);

@@ -54,6 +54,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   ratePerSecond: fc.constantFrom(0, 0, 0, 0, 0.9, 7, 30),
   rateBurst: fc.constantFrom(0, 0, 4),
   autoDelete: fc.constantFrom(false, false, true),
+  deletionProtection: fc.constantFrom(false, false, false, true),
   fairKeys: fc.boolean(),
   singleActiveConsumer: fc.constantFrom(false, false, true),
   historyMs: fc.constantFrom(0, 300, 2_500),

@@ -31,6 +31,7 @@ import {
   totalPartitionCount,
 } from "./catalog_queue.ts";
 import type { CommandOf, PartitionAction } from "../format/commands.ts";
+import { protectionProblem, protectionRejection } from "./deletion_protection.ts";
 import { GrowingQueues } from "./growing_queues.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../format/limits.ts";
@@ -206,7 +207,8 @@ export class Catalog {
     }
     const completed = this.policies.completed(name, settings, chosen);
     const wanted = sharedSettings(this.#links.asTarget(name, completed));
-    const problem = partitionsProblem(wanted) ?? this.#links.problem(name, wanted);
+    const problem = partitionsProblem(wanted) ?? this.#links.problem(name, wanted) ??
+      protectionProblem(wanted, command.owner !== undefined);
     if (problem !== undefined) return refused("settingsInvalid", problem);
     const queue = this.#addQueue(name, wanted, shardCount);
     if ("kind" in queue) return queue;
@@ -261,7 +263,7 @@ export class Catalog {
     const current = { ...info.settings, partitions: totalPartitionCount(queue) };
     const wanted = sharedSettings(this.#links.edited(name, current, settings));
     const problem = queueSettingsProblem(settings) ?? editProblem(current, wanted) ??
-      this.#links.problem(name, wanted);
+      this.#links.problem(name, wanted) ?? protectionProblem(wanted, info.owner !== undefined);
     if (problem !== undefined) return refused("settingsInvalid", problem);
     const violation = this.policies.rejection({ name, settings: wanted }, current);
     if (violation !== undefined) return violation;
@@ -331,6 +333,8 @@ export class Catalog {
     if (existing !== undefined && !isShadow) {
       return refused("queueExists", `Queue "${name}" already exists`);
     }
+    const rejection = this.#protectionOf(name);
+    if (rejection !== undefined) return rejection;
     const nameProblem = queueNameProblem(name);
     if (nameProblem !== undefined) return refused("queueNameInvalid", nameProblem);
     const topicProblem = restoredKindProblem(command, topic, existing) ??
@@ -339,7 +343,7 @@ export class Catalog {
     // The dead-letter and fan-out links of a shadow (a staged replacement for an existing queue)
     // take effect, and are checked, only at the commit.
     const wanted = sharedSettings(isShadow ? settings : this.#links.asTarget(name, settings));
-    const problem = queueSettingsProblem(settings) ??
+    const problem = queueSettingsProblem(settings) ?? protectionProblem(wanted, false) ??
       (isShadow ? undefined : this.#links.problem(name, wanted));
     if (problem !== undefined) return refused("settingsInvalid", problem);
     if (
@@ -394,6 +398,8 @@ export class Catalog {
       return refused("invalidArgument", "A queue was deleted while it was being restored");
     }
     const shadows = staged.filter((queue) => this.#restorations.isShadow(queue));
+    const rejection = shadows.map(({ info }) => this.#protectionOf(info.name)).find(Boolean);
+    if (rejection !== undefined) return rejection;
     const problem = replacementProblem(
       this.list(),
       shadows.map(({ info }) => info),
@@ -532,8 +538,19 @@ export class Catalog {
     if (queueId !== queue.info.id || revision !== queue.info.revision) {
       return refused("invalidArgument", `Queue "${name}" was changed or replaced`);
     }
+    // An id without a revision follows a retirement, which its shard allowed and cannot undo.
+    const isRetired = only.queueId !== undefined && only.revision === undefined;
+    const rejection = isRetired ? undefined : this.#protectionOf(name);
+    if (rejection !== undefined) return rejection;
     this.#delete(queue);
     return OK;
+  }
+
+  /** Rejects the deletion of a protected queue. A restored queue is protected from its commit on. */
+  #protectionOf(name: string): Reply | undefined {
+    const queue = this.#queues.get(name);
+    if (queue === undefined || queue.info.state === "deleting" || isStaged(queue)) return undefined;
+    return protectionRejection(name, queue.info.settings);
   }
 
   /** Starts deleting the temporary queues of a session. */

@@ -204,6 +204,8 @@ export const FEATURES = {
   localPermissions: 4,
   /** Users can have the `backup` permission (`access.ts`). */
   backupPermission: 4,
+  /** A queue can be protected from deletion (`deletion_protection.ts`). */
+  deletionProtection: 4,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -33,6 +33,7 @@ export type RejectionReason =
   | "queueLocked"
   | "queueNotEmpty"
   | "queueInUse"
+  | "queueProtected"
   | "settingsInvalid"
   /** A setting or the number of queues is above the limit of a policy. */
   | "policyViolation"

@@ -209,6 +209,8 @@ export interface QueueSettings {
    * @default {{}}
    */
   readonly amqpDeclaration: Tags;
+  /** Reject requests to delete the queue, or to replace it by a restore. Purging stays allowed. @default {false} */
+  readonly deletionProtection: boolean;
 }
 
 /** The settings that the SQS and AMQP ports maintain. */
@@ -294,6 +296,7 @@ export const QUEUE_SETTINGS = {
   ),
   sqsAttributes: since("portSettings", textMap()),
   amqpDeclaration: since("portSettings", textMap()),
+  deletionProtection: since("deletionProtection", booleanSetting()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { protectionRejection } from "../catalog/deletion_protection.ts";
 import {
   admittedCount,
   deadLettersRejected,
@@ -415,7 +416,10 @@ export function retirePartition(tables: ShardTables, command: CommandOf<"retireP
   const { partitionId, ifEmpty, ifUnused } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
-  const { queueName, settings: { partitions } } = partition.identity;
+  const { queueName, settings } = partition.identity;
+  const rejection = protectionRejection(queueName, settings);
+  if (rejection !== undefined) return rejection;
+  const { partitions } = settings;
   const { ready, delayed, leased, consumers } = partition.stats();
   const what = `Cannot delete queue "${queueName}"`;
   if (partitions > 1) {

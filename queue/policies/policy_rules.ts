@@ -31,6 +31,7 @@ const WITHOUT_DEFAULT: ReadonlySet<SettingName> = new Set([
   "forDeadLetters",
   "feedsOnly",
   "autoDelete",
+  "deletionProtection",
 ]);
 
 /** The settings for which a policy can have a default. */

@@ -91,6 +91,7 @@ const QUEUE_SETTINGS: Table<GivenSettings> = {
   maxPriority: oneOf(0, 3, 15),
   sqsAttributes: oneOf({}, { DeduplicationScope: "queue" }),
   amqpDeclaration: oneOf({}, { durable: "true" }),
+  deletionProtection: oneOf(false, true),
 };
 
 const TOPIC_OPTIONS: Table<TopicOptions> = {

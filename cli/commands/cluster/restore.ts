@@ -135,6 +135,8 @@ export const restore = clusterCommand({
       const abandoned = present.filter(({ restoration }) => restoration !== undefined);
       const replaced = present.filter(({ restoration }) => restoration === undefined);
       if (replaced.length > 0 && !replace) throw queuesExistError(replaced);
+      const kept = replaced.find(({ settings }) => settings.deletionProtection);
+      if (kept !== undefined) throw protectedError(kept);
       const problem = plan.conflictWith(all);
       if (problem !== undefined) {
         throw new CommandError(
@@ -375,6 +377,14 @@ async function prepareDeletion(
   terminal.stderr.line(`warning: ${reason}: the existing queues are deleted first`);
   using file = await openBackup(name, terminal);
   await withFileErrors((await readPlan(file, choice)).verify());
+}
+
+function protectedError({ name }: QueueInfo): CommandError {
+  return new CommandError(
+    `queue ${JSON.stringify(name)} has deletion protection, so nothing was restored. Use --as, ` +
+      "or turn it off with: flowmq queue edit QUEUE --no-deletion-protection",
+    ExitCode.refused,
+  );
 }
 
 function queuesExistError(queues: readonly QueueInfo[]): CommandError {

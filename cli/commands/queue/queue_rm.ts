@@ -63,7 +63,7 @@ export const queueRm = clusterCommand({
   synonyms: ["queue remove", "queue delete", "queue del"],
   description: [
     "This cannot be undone, and there is no confirmation prompt. Deleting a queue that does " +
-    "not exist is not an error.",
+    "not exist is not an error. A queue with --deletion-protection cannot be deleted.",
     "The output has the number of messages just before the deletion, the subscriptions that " +
     "were removed with the queue, and the topics that used it as their fallback.",
   ],
