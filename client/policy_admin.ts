@@ -15,6 +15,8 @@ import { waitOf, type WaitOptions } from "./common/options.ts";
 export interface PolicyDefinition {
   /** The queue names that it covers. `*` matches any characters, as in permissions. */
   readonly pattern: string;
+  /** Confines the pattern to one AMQP virtual host: `*` does not match `/`. @default {false} */
+  readonly local?: boolean | undefined;
   /** Settings for new queues that are created without them. @default {{}} */
   readonly defaults?: Partial<QueueSettings> | undefined;
   /** Upper bounds for numeric settings. "Unlimited" is above any bound. @default {{}} */
@@ -132,15 +134,19 @@ const REPORTED_FIELDS = ["name", "queues", "exceeding", "exceedingQueues", "chan
 
 /** Rejects unknown fields, because a misspelled one would silently remove a limit. */
 function checkedDefinition(definition: PolicyDefinition) {
-  const { pattern, defaults = {}, limits = {}, maxQueues = 0, ...others } = definition ?? {};
+  const { pattern, local = false, defaults = {}, limits = {}, maxQueues = 0, ...others } =
+    definition ?? {};
   const unknown = Object.keys(others).find((field) => !REPORTED_FIELDS.includes(field));
   if (unknown !== undefined) {
     throw argumentTypeError(
-      `A policy has no field "${unknown}". Its fields are pattern, defaults, limits and maxQueues`,
+      `A policy has no field "${unknown}". Its fields are pattern, local, defaults, limits and maxQueues`,
     );
   }
   if (typeof pattern !== "string") {
     throw argumentTypeError('A policy needs a pattern, such as "shop.*"');
+  }
+  if (typeof local !== "boolean") {
+    throw argumentTypeError(`local must be true or false: current value is ${String(local)}`);
   }
   if (!Number.isSafeInteger(maxQueues) || maxQueues < 0) {
     throw argumentTypeError(
@@ -149,6 +155,7 @@ function checkedDefinition(definition: PolicyDefinition) {
   }
   return {
     pattern,
+    ...(local && { local }),
     defaults: withoutUndefined(defaults),
     limits: withoutUndefined(limits),
     maxQueues,

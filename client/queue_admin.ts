@@ -147,7 +147,12 @@ export async function deleteQueue(
     const queue = await core.queues.refresh(name, wait, "manage");
     return await deleteQueueIf(core, queue, options);
   } catch (error) {
-    isKept = hasCode(error, ErrorCode.queueNotEmpty, ErrorCode.queueInUse, ErrorCode.queueProtected);
+    isKept = hasCode(
+      error,
+      ErrorCode.queueNotEmpty,
+      ErrorCode.queueInUse,
+      ErrorCode.queueProtected,
+    );
     throw error;
   } finally {
     if (!isKept) host.invalidate(name);

@@ -104,8 +104,9 @@ export function requestDetails(request: ClientRequest): LogFields {
     details["to"] = clipped(request.options.fallback);
   }
   if (request.kind === "setPolicy") {
-    const { pattern, defaults, limits, maxQueues } = request.policy;
+    const { pattern, local, defaults, limits, maxQueues } = request.policy;
     details["pattern"] = clipped(pattern);
+    if (local) details["local"] = local;
     details["settings"] = clipped(Object.keys(defaults));
     const numbers = Object.entries({ ...limits, maxQueues }).filter(([, one]) =>
       typeof one === "number"

@@ -58,7 +58,7 @@ export function Policies() {
 }
 
 function Row({ policy, onChange }: { policy: Policy; onChange: () => void }) {
-  const { name, pattern, queues, maxQueues, defaults, limits, exceeding } = policy;
+  const { name, pattern, local, queues, maxQueues, defaults, limits, exceeding } = policy;
   const remove = async () => {
     await fetchJson(endpoint("DELETE /v1/policies/{policy}", { policy: name }));
     onChange();
@@ -69,6 +69,7 @@ function Row({ policy, onChange }: { policy: Policy; onChange: () => void }) {
       <td>{name}</td>
       <td>
         <code>{pattern}</code>
+        {local && " (local)"}
       </td>
       <td>{count(queues)}{maxQueues > 0 && ` of ${count(maxQueues)}`}</td>
       <td>{formatSettings(defaults)}</td>
@@ -116,6 +117,7 @@ function PolicyForm({ policy, onChange }: { policy?: Policy; onChange: () => voi
     const name = policy?.name ?? field("policy").trim();
     const json = {
       pattern: field("pattern").trim(),
+      local: field("local") === "true",
       defaults: parseSettings(field("defaults")),
       limits: parseSettings(field("limits")),
       maxQueues: Number(field("maxQueues")),
@@ -146,6 +148,13 @@ function PolicyForm({ policy, onChange }: { policy?: Policy; onChange: () => voi
       <label>
         Pattern
         <input name="pattern" required placeholder="shop.*" defaultValue={policy?.pattern ?? ""} />
+      </label>
+      <label>
+        Virtual hosts
+        <select name="local">
+          <option value="false">All: * also matches /</option>
+          <option value="true" selected={policy?.local === true}>One: * does not match /</option>
+        </select>
       </label>
       <label>
         Defaults

@@ -23,6 +23,10 @@ function someSettings<T>(names: readonly (keyof QueueSettings)[], description: s
 }
 
 const pattern = annotate(text, "The queue names that it covers. * matches any characters.");
+const local = annotate(
+  boolean,
+  "Confines the pattern to one AMQP virtual host: * does not match /.",
+);
 
 const defaults = someSettings<PolicyInfo["defaults"]>(
   POLICY_DEFAULT_NAMES,
@@ -38,6 +42,7 @@ const maxQueues = annotate(uint, "The maximum number of queues and topics. 0 mea
 
 export const definition = {
   pattern,
+  "local?": local,
   "defaults?": defaults,
   "limits?": limits,
   "maxQueues?": maxQueues,
@@ -49,6 +54,7 @@ export const policy = named(
   record<PolicyInfo>({
     name: text,
     pattern,
+    "local?": local,
     defaults,
     limits,
     maxQueues,

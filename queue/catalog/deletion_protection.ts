@@ -26,7 +26,9 @@ export function protectionProblem(
   isTemporary: boolean,
 ): string | undefined {
   if (!deletionProtection) return undefined;
-  if (isTemporary) return "A temporary queue cannot have deletionProtection. Create a regular queue";
+  if (isTemporary) {
+    return "A temporary queue cannot have deletionProtection. Create a regular queue";
+  }
   if (!autoDelete && removeUnusedMs === 0) return undefined;
   const other = autoDelete ? "autoDelete" : `a removeUnusedMs of ${removeUnusedMs}`;
   return `Cannot combine deletionProtection with ${other}, which deletes the queue. ` +

@@ -125,6 +125,8 @@ export interface Policy {
   readonly name: string;
   /** The queue names that it covers. `*` matches any characters. */
   readonly pattern: string;
+  /** Confines the pattern to one AMQP virtual host: `*` does not match `/`. @default {false} */
+  readonly local?: boolean;
   /** Settings for new queues that are created without them. */
   readonly defaults: Partial<QueueSettings>;
   /** Upper bounds for numeric settings. */

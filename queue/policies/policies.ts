@@ -12,7 +12,6 @@ import type { Policy, PolicyInfo, QueueInfo } from "../format/queue_info.ts";
 import { limitReached, refused, type Reply } from "../format/replies.ts";
 import { isReplyQueue } from "../format/reply_queue.ts";
 import type { QueueSettings } from "../format/settings.ts";
-import { matches } from "../routing/glob.ts";
 import { invariant } from "../structures/invariant.ts";
 import {
   aliasOf,
@@ -21,6 +20,7 @@ import {
   type LimitName,
   limitsOf,
   magnitude,
+  matchesPolicy,
   normalPolicy,
   policyProblem,
   READY_LIMITS,
@@ -270,7 +270,7 @@ export class Policies {
       const { name } = entry;
       // An alias is a part of its name, so this cheap test rules out most entries.
       if (!name.includes(prefix)) continue;
-      if (!matches(policy.pattern, name) && !matches(policy.pattern, aliasOf(name))) continue;
+      if (!matchesPolicy(policy, name) && !matchesPolicy(policy, aliasOf(name))) continue;
       row.queues++;
       if (exceededLimit(policy, entry) !== undefined) row.exceeding.add(name);
     }
@@ -283,7 +283,7 @@ export class Policies {
     for (const text of new Set([name, aliasOf(name)])) {
       for (const [length, ofLength] of this.#byPrefix) {
         for (const row of ofLength.get(text.slice(0, length)) ?? NONE) {
-          if (matches(row.policy.pattern, text)) found.add(row);
+          if (matchesPolicy(row.policy, text)) found.add(row);
         }
       }
     }

@@ -187,3 +187,17 @@ Deno.test("every setting whose description gives 0 the meaning unlimited is abov
     POLICY_LIMIT_NAMES.filter((name) => unlimited.test(SETTING_DESCRIPTIONS[name])),
   );
 });
+
+Deno.test("a local policy covers only its own virtual host, also after a restart", () => {
+  const rig = new Rig();
+  rig.create("old");
+  rig.create("shop/old");
+  rig.set("root", "*", { local: true, defaults: { leaseMs: 500 } });
+  rig.restart();
+  const names = ["jobs", "jobs.dead", "topic:orders", "shop/jobs", "topic:shop/orders"];
+  const covered = names.filter((name) => rig.machine.catalog!.policies.of(name).length > 0);
+  assertEquals([covered, rig.counts("root")], [names.slice(0, 3), [1, 0]]);
+  rig.create("jobs");
+  rig.create("shop/jobs");
+  assertEquals([rig.settings("jobs").leaseMs, rig.settings("shop/jobs").leaseMs], [500, 30_000]);
+});

@@ -15,6 +15,7 @@ import {
   queueSettingsProblem,
 } from "../format/settings.ts";
 import { topicNameOf } from "../format/topic.ts";
+import { matches, matchesLocally } from "../routing/glob.ts";
 
 export type SettingName = keyof QueueSettings;
 export type LimitName = keyof PolicyLimits;
@@ -72,6 +73,11 @@ export function aliasOf(name: string): string {
   return topicNameOf(name) ?? withoutReplyPrefix(name) ?? sourceQueueOf(name);
 }
 
+/** Whether a policy's pattern matches a name or its alias. */
+export function matchesPolicy({ pattern, local }: Policy, text: string): boolean {
+  return local ? matchesLocally(pattern, text) : matches(pattern, text);
+}
+
 /** Sorts the most specific policy first: the one whose pattern has the most literal characters. */
 export function bySpecificity(a: Policy, b: Policy): number {
   const literals = ({ pattern }: Policy): number => pattern.replaceAll("*", "").length;
@@ -79,12 +85,21 @@ export function bySpecificity(a: Policy, b: Policy): number {
 }
 
 /** Puts the fields of a valid policy in a fixed order, so that equal policies encode identically. */
-export function normalPolicy({ name, pattern, defaults, limits, maxQueues }: Policy): Policy {
+export function normalPolicy(
+  { name, pattern, local, defaults, limits, maxQueues }: Policy,
+): Policy {
   const ordered = <T extends Partial<QueueSettings>>(values: T): T =>
     Object.fromEntries(
       SETTING_NAMES.filter((one) => values[one] !== undefined).map((one) => [one, values[one]]),
     ) as T;
-  return { name, pattern, defaults: ordered(defaults), limits: ordered(limits), maxQueues };
+  return {
+    name,
+    pattern,
+    ...(local && { local }),
+    defaults: ordered(defaults),
+    limits: ordered(limits),
+    maxQueues,
+  };
 }
 
 /** Validates a policy. Returns an error message, or `undefined` if it is valid. */

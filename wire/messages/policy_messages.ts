@@ -11,6 +11,7 @@ import { boolean, map, type Reader, record, text, uint } from "../format/readers
 const fields = {
   name: text,
   pattern: text,
+  "local?": boolean,
   defaults: map as Reader<Policy["defaults"]>,
   limits: map as Reader<PolicyLimits>,
   maxQueues: uint,

@@ -6,7 +6,7 @@
 
 import type { PolicyInfo, QueueSettings } from "../../../mod.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../queue/policies/policy_rules.ts";
-import { integerFlag, textFlag } from "../../flags/flags.ts";
+import { integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { assignmentsFlag, formatAssignments } from "../../messages/queue_settings.ts";
 import { UsageError } from "../../terminal/failures.ts";
@@ -28,6 +28,9 @@ const policySet = clusterCommand({
     pattern: textFlag({
       valueName: "PATTERN",
       help: "The queue names that it covers. * matches any characters. Required.",
+    }),
+    local: switchFlag({
+      help: "Confine the pattern to one AMQP virtual host: * does not match /.",
     }),
     default: assignmentsFlag(
       POLICY_DEFAULT_NAMES,
@@ -51,12 +54,12 @@ const policySet = clusterCommand({
   },
 
   async answer({ flags, positionals: [name] }, withCluster) {
-    const { pattern, maxQueues } = flags;
+    const { pattern, local, maxQueues } = flags;
     if (pattern === undefined) throw new UsageError("pass a pattern, such as --pattern 'shop.*'");
     const defaults = Object.fromEntries(flags.default);
     const limits = Object.fromEntries(flags.limit);
     const policy = await withCluster((client) =>
-      client.policies.set(name!, { pattern, defaults, limits, maxQueues })
+      client.policies.set(name!, { pattern, local, defaults, limits, maxQueues })
     );
     const outcome = policy.changed ? `set policy ${name}` : `policy ${name} is unchanged`;
     return { json: policy, text: `${outcome}: ${coverage(policy)}`, notes: warnings(policy) };
@@ -79,9 +82,9 @@ const policyLs = clusterCommand({
 
   async answer({ flags: { queue } }, withCluster, { stdout }) {
     const policies = await withCluster((client) => client.policies.list({ queue }));
-    const rows = policies.map(({ name, pattern, queues, maxQueues, exceeding, limits }) => [
+    const rows = policies.map(({ name, pattern, local, queues, maxQueues, exceeding, limits }) => [
       name,
-      oneLine(pattern, 48),
+      oneLine(pattern, 48) + (local ? " (local)" : ""),
       formatCount(queues),
       maxQueues === 0 ? "-" : formatCount(maxQueues),
       formatCount(exceeding),
@@ -140,9 +143,10 @@ const policyRm = clusterCommand({
   },
 });
 
-function coverage({ pattern, queues, maxQueues }: PolicyInfo): string {
+function coverage({ pattern, local, queues, maxQueues }: PolicyInfo): string {
   const maximum = maxQueues === 0 ? "" : ` of at most ${formatCount(maxQueues)}`;
-  return `${JSON.stringify(pattern)} covers ${formatMany(queues, "queue")}${maximum}`;
+  const scope = local ? " (local)" : "";
+  return `${JSON.stringify(pattern)}${scope} covers ${formatMany(queues, "queue")}${maximum}`;
 }
 
 function formatSettings(settings: Partial<QueueSettings>): string {
