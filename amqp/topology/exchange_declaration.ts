@@ -30,6 +30,8 @@ const BUILT_IN: ReadonlyMap<string, ExchangeType> = new Map([
   ["amq.match", "headers"],
 ]);
 
+export const BUILT_IN_NAMES: readonly string[] = [...BUILT_IN.keys()];
+
 /** Whether every virtual host has the exchange. Its topic is created with the first binding. */
 export function isBuiltIn(exchange: string): boolean {
   return BUILT_IN.has(exchange);

@@ -62,6 +62,11 @@ export type DeclaredName = "durable" | "auto_delete" | "x-queue-type" | keyof ty
 
 const COMPARED = ["durable", "auto_delete", ...Object.keys(ARGUMENTS)] as DeclaredName[];
 
+/** Whether an argument has an effect, or is a hint that FlowMQ does not need. */
+export function isKnownArgument(name: string): boolean {
+  return Object.hasOwn(ARGUMENTS, name) || Object.hasOwn(HINTS, name);
+}
+
 export function isDeclaredByAmqp(settings: Declared): boolean {
   return declaredArgument(settings, "durable") !== undefined;
 }

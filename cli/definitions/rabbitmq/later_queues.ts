@@ -1,0 +1,155 @@
+/**
+ * Translates RabbitMQ's policies to FlowMQ's, for the queues that are declared after the import.
+ *
+ * RabbitMQ applies one policy, chosen by priority, and FlowMQ merges the defaults of all that match,
+ * by specificity. Each pattern therefore becomes a policy with the values that RabbitMQ resolves for
+ * it, and resets those of the wider patterns. Where that could give a queue a TTL or limit that
+ * RabbitMQ would not, the queue gets none.
+ *
+ * Values become defaults, never limits, because a limit would make unchanged declarations fail.
+ *
+ * @module
+ */
+
+import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
+import type { QueueSettings } from "../../../queue/format/settings.ts";
+import { hashToken } from "../../../wire/format/token_hash.ts";
+import type { PolicyDefinition } from "../model.ts";
+import { queueTagsOf, rejectionOf } from "./declarations.ts";
+import type { RabbitPolicy } from "./export_file.ts";
+import { type Findings, quoted } from "./fields.ts";
+import { type Globs, globsOf, includes, overlaps } from "./globs.ts";
+import type { Namespace } from "./namespace.ts";
+import { appliesTo, argumentsOf, type PolicySet, QUEUE_TYPES } from "./policy_set.ts";
+
+type Defaults = Partial<QueueSettings>;
+
+/** The comparisons grow with the square of this. */
+const PATTERNS_MAX = 500;
+
+interface Translated extends Globs {
+  readonly policy: RabbitPolicy;
+}
+
+/** The names that match one pattern and no more specific one. */
+interface Region {
+  readonly glob: string;
+  /** The policy and the operator policy that RabbitMQ picks there. */
+  readonly winners: readonly [RabbitPolicy | undefined, RabbitPolicy | undefined];
+}
+
+export function policiesForLaterQueues(
+  set: PolicySet,
+  namespace: Namespace,
+  findings: Findings,
+): PolicyDefinition[] {
+  const noted = new Set<RabbitPolicy>();
+  const note = (policy: RabbitPolicy | undefined, reason: string): void => {
+    if (policy === undefined || noted.has(policy) || !hasEffect(policy)) return;
+    noted.add(policy);
+    findings.note(
+      policy.path,
+      `${set.subject(policy)} applies to the imported queues, but not to all that are declared ` +
+        `later: ${reason}. Declare those with arguments, or import them too`,
+    );
+  };
+  const translated = set.policies
+    .filter((policy) => QUEUE_TYPES.some((type) => appliesTo(policy, type)))
+    .map((policy): Translated => {
+      const all = globsOf(policy.pattern);
+      const globs = all.globs.filter((glob) => namespace.confines("queue", glob));
+      const isExact = all.isExact && globs.length === all.globs.length;
+      if (!isExact) note(policy, `${quoted(policy.pattern.source)} cannot be written with *`);
+      return { policy, globs, isExact };
+    });
+  const globs = [...new Set(translated.flatMap(({ globs }) => globs))];
+  if (globs.length > PATTERNS_MAX) {
+    for (const { policy } of translated) note(policy, `there are over ${PATTERNS_MAX} patterns`);
+    return [];
+  }
+  const regions = globs.map((glob): Region => {
+    const covering = translated.filter((one) => one.globs.some((outer) => includes(outer, glob)))
+      .map(({ policy }) => policy);
+    const winner = (isOperator: boolean) => covering.find((one) => one.isOperator === isOperator);
+    return { glob, winners: [winner(false), winner(true)] };
+  });
+  const values = regions.map((region) => {
+    let defaults: Defaults = {};
+    const obstacle = obstacleOf(region, regions, translated) ??
+      rejectionOf(() => defaults = defaultsOf(region, namespace));
+    if (obstacle !== undefined) { for (const policy of region.winners) note(policy, obstacle); }
+    if (defaults.overflow === "reject") {
+      const reason = "one with its own length limit and no x-overflow drops its oldest message";
+      note(region.winners.findLast((one) => one && "overflow" in one.definition), reason);
+    }
+    return defaults;
+  });
+  const neutral = settingsOf(queueTagsOf(true, {}), namespace);
+  return regions.flatMap(({ glob, winners }, at) => {
+    const inherited = values.filter((_, other) => overlaps(regions[other]!.glob, glob))
+      .flatMap((defaults) => Object.keys(defaults) as (keyof QueueSettings)[]);
+    if (inherited.length === 0) return [];
+    const { name, path } = winners[0] ?? winners[1]!;
+    const pattern = namespace.toNative(glob);
+    const resets = Object.fromEntries(inherited.map((setting) => [setting, neutral[setting]]));
+    return [{
+      path,
+      name: policyName(name, pattern),
+      pattern,
+      ...(namespace.isLocal && { local: true as const }),
+      defaults: { ...resets, ...values[at] },
+      limits: {},
+      maxQueues: 0,
+    }];
+  });
+}
+
+function hasEffect(policy: RabbitPolicy): boolean {
+  return Object.keys(argumentsOf(policy, undefined)).length > 0;
+}
+
+/** Why the queues of a region cannot get the values of its policies. */
+function obstacleOf(
+  { glob, winners }: Region,
+  regions: readonly Region[],
+  translated: readonly Translated[],
+): string | undefined {
+  // The other values alone would drop the messages that RabbitMQ dead-letters.
+  if ("x-dead-letter-exchange" in argumentsOf(...winners)) {
+    return "a FlowMQ policy cannot set a dead-letter exchange";
+  }
+  for (const winner of winners.filter((one) => one !== undefined)) {
+    if (!QUEUE_TYPES.every((type) => appliesTo(winner, type))) {
+      return `${quoted(winner.name)} depends on the queue type, and a FlowMQ policy cannot`;
+    }
+    const rival = translated.find(({ policy, isExact }) =>
+      !isExact && policy !== winner && policy.isOperator === winner.isOperator &&
+      policy.priority >= winner.priority
+    );
+    if (rival !== undefined) return `${quoted(rival.policy.name)} may take precedence`;
+  }
+  const isInside = (inner: string, outer: string): boolean =>
+    includes(outer, inner) && inner.replaceAll("*", "").length > outer.replaceAll("*", "").length;
+  const crossing = regions.find((other) =>
+    other.winners.some((winner, at) => winner !== winners[at]) && overlaps(other.glob, glob) &&
+    !isInside(other.glob, glob) && !isInside(glob, other.glob)
+  );
+  return crossing && `the patterns ${quoted(glob)} and ${quoted(crossing.glob)} partly overlap`;
+}
+
+/** The settings that the arguments of a region's policies choose. */
+function defaultsOf({ winners }: Region, namespace: Namespace): Defaults {
+  const { "x-dead-letter-routing-key": _, ...supplied } = argumentsOf(...winners);
+  const tags = queueTagsOf(true, supplied);
+  const settings = settingsOf(tags, namespace);
+  const stillImplied = impliedSettings(tags);
+  const chosen = impliedSettings(queueTagsOf(true, {}))
+    .filter((setting) => !stillImplied.includes(setting)) as (keyof QueueSettings)[];
+  return Object.fromEntries(chosen.map((setting) => [setting, settings[setting]]));
+}
+
+/** A valid name that is unique for the pattern, and the same in every import. */
+function policyName(name: string, pattern: string): string {
+  const readable = name.replace(/[^\w.-]/g, "_").slice(0, 60);
+  return `rabbitmq.${readable}.${hashToken(JSON.stringify(pattern)).slice(0, 8)}`;
+}

@@ -1,0 +1,66 @@
+/**
+ * Converts RabbitMQ's `definitions.json` to definitions. It is pure, and lists whatever it cannot
+ * map exactly (`docs/MIGRATING.md`).
+ *
+ * @module
+ */
+
+import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
+import type { PolicyDefinition, ReadDefinitions } from "../model.ts";
+import { type Entry, readExportFile } from "./export_file.ts";
+import { Findings, quoted } from "./fields.ts";
+import { policiesForLaterQueues } from "./later_queues.ts";
+import { Namespace } from "./namespace.ts";
+import { PolicySet } from "./policy_set.ts";
+import { Topology } from "./topology.ts";
+import { type ConvertedVhost, convertUsers } from "./users.ts";
+
+export { isRabbitMqDefinitions } from "./export_file.ts";
+
+/** @param value The parsed JSON of the export of a cluster, or of one virtual host. */
+export function convertRabbitMq(value: unknown): ReadDefinitions {
+  const findings = new Findings();
+  const { problems, unmapped } = findings;
+  const file = readExportFile(value, findings);
+  if (problems.length > 0) return { definitions: {}, problems, unmapped };
+
+  const all = Array.from(file.vhosts.keys(), (name) => new VirtualHost(name));
+  const vhosts = new Map<string, ConvertedVhost>();
+  const policies: PolicyDefinition[] = [];
+  for (const [name, path] of file.vhosts) {
+    const own = <T extends Entry>(entries: readonly T[]): T[] =>
+      entries.filter(({ vhost }) => vhost === name);
+    const namespace = new Namespace(name, all);
+    const set = new PolicySet(own(file.policies), namespace, file.majorVersion, findings);
+    const translated = policiesForLaterQueues(set, namespace, findings);
+    const supplied = new Set(translated.flatMap(({ defaults }) => Object.keys(defaults)));
+    const topology = new Topology(namespace, set, findings);
+    for (const queue of own(file.queues)) topology.addQueue(queue, supplied);
+    for (const exchange of own(file.exchanges)) topology.addExchange(exchange);
+    for (const binding of own(file.bindings)) topology.addBinding(binding);
+    topology.addBuiltInsWithAlternates(path);
+    policies.push(...translated);
+    vhosts.set(name, { namespace, topology });
+    if (namespace.isLocal && (translated.length > 0 || own(file.permissions).length > 0)) {
+      findings.note(
+        path,
+        `In virtual host ${
+          quoted(name)
+        }, wildcards do not match "/", so that they reach no other ` +
+          'virtual host. Grant permissions by name for later names with "/", and declare the ' +
+          'dead-letter exchange "" with a routing key',
+      );
+    }
+  }
+  // This can add built-in exchanges.
+  const users = convertUsers(file, vhosts, findings);
+  const topologies = Array.from(vhosts.values(), ({ topology }) => topology);
+  const definitions = {
+    policies,
+    queues: topologies.flatMap(({ queues }) => queues),
+    topics: topologies.flatMap(({ topics }) => topics),
+    subscriptions: topologies.flatMap(({ subscriptions }) => [...subscriptions.values()]),
+    ...(users.length > 0 && { users }),
+  };
+  return { definitions, problems, unmapped };
+}

@@ -1,0 +1,209 @@
+/**
+ * The files in `testdata/` are three exports of one RabbitMQ 4.2.5: by `rabbitmqctl`, by the
+ * management API, and of its virtual host `shop`. Each password is the user's name and `-secret`.
+ *
+ * @module
+ */
+
+import { assert, assertEquals, assertMatch, assertObjectMatch } from "@std/assert";
+import { matchesPassword } from "../../../wire/format/password_hash.ts";
+import type { Finding, Located, ReadDefinitions } from "../model.ts";
+import { convertRabbitMq, isRabbitMqDefinitions } from "./mod.ts";
+
+function exported(name: string): ReadDefinitions {
+  const url = new URL(`testdata/${name}-4.2.5.json`, import.meta.url);
+  const value = JSON.parse(Deno.readTextFileSync(url));
+  assert(isRabbitMqDefinitions(value));
+  const converted = convertRabbitMq(value);
+  assertEquals(converted.problems, []);
+  return converted;
+}
+
+function byName<T extends Located & { name: string }>(items: readonly T[] = []) {
+  return Object.fromEntries(items.map(({ path: _, ...item }) => [item.name, item]));
+}
+
+/** Checks that each finding matches one pattern, in any order. */
+function assertFindings(findings: readonly Finding[], patterns: readonly RegExp[]): void {
+  const lines = findings.map(({ path, message }) => `${path!.join(".")}: ${message}`);
+  assertEquals(lines.filter((line) => !patterns.some((pattern) => pattern.test(line))), []);
+  assertEquals(patterns.filter((pattern) => !lines.some((line) => pattern.test(line))), []);
+}
+
+Deno.test("queues get their arguments and policies, and keep their own declaration", () => {
+  const queues = byName(exported("management").definitions.queues);
+  assertEquals(
+    Object.keys(queues).sort(),
+    ["billing/invoices", "mail", "mail.copy", "shop/cart.1", "shop/orders", "shop/orders.failed"],
+  );
+  assertObjectMatch(queues["shop/orders"]!.settings, {
+    ttlMs: 60_000,
+    maxReady: 500,
+    overflow: "reject",
+    maxPriority: 5,
+    deadLetterTopic: "shop/dlx",
+    deadLetterExpired: true,
+  });
+  assertEquals(queues["shop/orders"]!.settings.amqpDeclaration, {
+    durable: "true",
+    auto_delete: "false",
+    "x-queue-type": "classic",
+    "x-message-ttl": "120000",
+    "x-max-priority": "5",
+  });
+  const cart = { ttlMs: 30_000, maxReady: 5, overflow: "dropOldest" };
+  assertObjectMatch(queues["shop/cart.1"]!.settings, cart);
+  // The same policy key applies to a quorum queue, and not to a classic one.
+  const limits = ["billing/invoices", "mail"].map((name) => queues[name]!.settings.maxDeliveries);
+  assertEquals(limits, [4, 0]);
+});
+
+Deno.test("exchanges and bindings become topics and subscriptions", () => {
+  const { topics, subscriptions } = exported("management").definitions;
+  const named = byName(topics);
+  assertEquals(
+    Object.keys(named).sort(),
+    ["amq.direct", "shop/amq.fanout", "shop/audit", "shop/dlx", "shop/events"],
+  );
+  assertEquals(named["shop/events"], {
+    name: "shop/events",
+    options: { fallback: "topic:shop/amq.fanout", autoDelete: false },
+    amqpDeclaration: { type: "topic", durable: "true" },
+  });
+  assertEquals(subscriptions!.map(({ path: _, ...subscription }) => subscription), [
+    {
+      topic: "shop/audit",
+      target: "shop/cart.1",
+      headers: { level: "3", region: "eu" },
+      match: "any",
+    },
+    { topic: "shop/events", target: "topic:shop/audit", pattern: "cart.#" },
+    { topic: "shop/amq.fanout", target: "shop/orders.failed" },
+    { topic: "shop/dlx", target: "shop/orders.failed" },
+    { topic: "shop/events", target: "shop/orders", pattern: "order.*" },
+    { topic: "amq.direct", target: "mail", routingKey: "mail" },
+  ]);
+});
+
+Deno.test("users keep their passwords, except guest, and no administrator becomes admin", () => {
+  const users = byName(exported("management").definitions.users);
+  assert(matchesPassword(users.shop!.passwordHash!, "shop-secret"));
+  assertEquals([users.guest!.passwordHash, users.cert!.passwordHash], [undefined, undefined]);
+  assertEquals(users.ops!.allow, ["monitor"]);
+  assertEquals(users.sensor!.allow, ["publish=topic:shop/audit"]);
+  const all = (patterns: string[]): string[] =>
+    ["consume", "manage", "publish"].flatMap((verb) => patterns.map((one) => verb + one));
+  assertEquals(users.shop!.allow, all(["=shop/*", "=topic:shop/*"]));
+  assertEquals(users.mailer!.allow, all([":local=*", ":local=topic:*"]));
+  assert(users.billing!.allow.includes("publish=billing/*"));
+});
+
+Deno.test("whatever is not mapped is listed, without secrets", () => {
+  const { unmapped } = exported("management");
+  assertFindings(unmapped, [
+    /^vhosts.1: In virtual host "\/", wildcards/,
+    /^vhosts.2: The default queue type/,
+    /^parameters.1.value: The limits of virtual host "shop"/,
+    /^parameters.2: .* no federation/,
+    /^parameters.3: .* no shovels/,
+    /^policies.0: .* cannot set a dead-letter exchange/,
+    /^parameters.0: Operator policy "cap" .* declared later/,
+    /^policies.1: .* only to the imported exchanges/,
+    /^policies.2: .* no ack timeout/,
+    /^policies.2: .* cannot be written with \*/,
+    /^policies.4: .* depends on the queue type/,
+    /^queues.1: Queue "log" .* "stream" is not supported/,
+    /^queues.2: Queue "live" .* auto-delete/,
+    /^queues.3.arguments.x-custom: /,
+    /^exchanges.3: .*x-consistent-hash/,
+    /^bindings.5: .* queue "log" is not imported/,
+    /^users.0.limits: /,
+    /^users.1: User "cert" is imported without a password/,
+    /^users.2: User "guest" is imported without a password/,
+    /^users.[24]: .* is an administrator/,
+    /^permissions.2: User "billing" .* can no longer bind/,
+    /^permissions.5: User "sensor" .* can no longer publish to "events"/,
+  ]);
+  assert(!JSON.stringify(unmapped).includes("secret"));
+});
+
+Deno.test("the other exports give the same result, as far as they have it", () => {
+  const [whole, ctl, shop] = ["management", "rabbitmqctl", "vhost"].map(exported);
+  const queues = byName(whole!.definitions.queues);
+  assertEquals(byName(ctl!.definitions.queues), queues);
+  assertEquals(byName(ctl!.definitions.users).shop, byName(whole!.definitions.users).shop);
+  assertMatch(JSON.stringify(ctl!.unmapped), /omits internal exchanges/);
+  const inShop = Object.entries(queues).filter(([name]) => name.startsWith("shop/"));
+  assertEquals(byName(shop!.definitions.queues), Object.fromEntries(inShop));
+  assertEquals(shop!.definitions.users, undefined);
+});
+
+Deno.test("a quorum queue follows the policy's overflow, and RabbitMQ 4's delivery limit", () => {
+  const settingsIn = (version: string) =>
+    convertRabbitMq({
+      rabbit_version: version,
+      vhosts: [{ name: "q", default_queue_type: "quorum" }, { name: "c" }],
+      policies: ["q", "c"].map((vhost) => (
+        { vhost, name: "p", pattern: "", definition: { overflow: "drop-head" } }
+      )),
+      queues: ["q", "c"].map((vhost) => (
+        { vhost, name: "jobs", arguments: { "x-overflow": "reject-publish" } }
+      )),
+    }).definitions.queues!.map(({ settings }) => [settings.overflow, settings.maxDeliveries]);
+  assertEquals(settingsIn("4.0.1"), [["dropOldest", 21], ["reject", 0]]);
+  assertEquals(settingsIn("3.13.7"), [["dropOldest", 0], ["reject", 0]]);
+});
+
+Deno.test("names that are invalid or belong to another virtual host are listed", () => {
+  const { definitions, unmapped } = convertRabbitMq({
+    vhosts: [{ name: "shop", extra: 1 }, { name: "shop/eu" }],
+    queues: [
+      ...["shop/jobs", "topic:a", "a\n", "x".repeat(256), "a/b"].map((name) => ({
+        vhost: "/",
+        name,
+      })),
+      { vhost: "shop", name: "eu/jobs" },
+      { vhost: "shop/eu", name: "jobs" },
+      { vhost: "shop", name: "late", arguments: { "x-message-ttl": "soon" } },
+    ],
+    users: [{ name: "admin" }, { name: "a b" }, {
+      name: "app",
+      password: "x",
+      tags: "impersonator",
+    }],
+    permissions: [{ user: "none", vhost: "shop/eu", configure: "", write: "", read: "" }],
+  });
+  assertEquals(definitions.queues!.map(({ name }) => name).sort(), ["a/b", "shop/eu/jobs"]);
+  assertEquals(definitions.users!.map(({ name }) => name), ["app"]);
+  assert(matchesPassword(definitions.users![0]!.passwordHash!, "x"));
+  assertFindings(unmapped, [
+    /^vhosts.0.extra: Unknown key/,
+    /^queues.0: .* belongs to virtual host "shop"/,
+    /^queues.1: .* is reserved/,
+    /^queues.2: .* control characters/,
+    /^queues.3: .* 255 bytes/,
+    /^queues.5: .* belongs to virtual host "shop\/eu"/,
+    /^queues.7: .* invalid arg 'x-message-ttl'/,
+    /^users.0: .* own admin/,
+    /^users.1: .* not a valid user name/,
+    /^users.2: .* "impersonator"/,
+    /^permissions.0: .* no user "none"/,
+  ]);
+});
+
+Deno.test("a malformed file has problems, and yields no definitions", () => {
+  const { definitions, problems } = convertRabbitMq({
+    exchanges: {},
+    queues: [{ name: "a" }, { vhost: "/", name: "b", durable: "yes" }, { vhost: "/", name: "b" }],
+    users: [{ tags: [] }],
+  });
+  assertEquals(definitions, {});
+  assertFindings(problems, [
+    /^exchanges: "exchanges" must be a list/,
+    /^queues.0: .*"original_vhost_name"/,
+    /^queues.1.durable: /,
+    /^queues.2: Duplicate queue "b"/,
+    /^users.0: Missing key "name"/,
+  ]);
+  assert(!isRabbitMqDefinitions({ queues: [{ name: "jobs" }], users: [], policies: [] }));
+});

@@ -1,0 +1,70 @@
+/**
+ * The names that belong to one virtual host.
+ *
+ * A virtual host is only a prefix, so `/` contains the names of all others, and `shop` those of
+ * `shop/eu`. The import gives each name to the innermost one.
+ *
+ * @module
+ */
+
+import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
+import { queueNameProblem } from "../../../queue/format/queue_name.ts";
+import { isReplyQueue } from "../../../queue/format/reply_queue.ts";
+import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../queue/format/topic.ts";
+import { quoted } from "./fields.ts";
+import { overlaps } from "./globs.ts";
+
+export type ResourceKind = "queue" | "exchange";
+
+export class Namespace extends VirtualHost {
+  /** Whether its wildcards must be local, so that they reach no other virtual host. */
+  readonly isLocal: boolean;
+  /** The AMQP names of what was imported. */
+  readonly imported: Readonly<Record<ResourceKind, Set<string>>> = {
+    queue: new Set(),
+    exchange: new Set(),
+  };
+  readonly #inner: readonly VirtualHost[];
+
+  /** @param all Every virtual host of the file. */
+  constructor(name: string, all: readonly VirtualHost[]) {
+    super(name);
+    this.#inner = all.filter((other) =>
+      other.name !== name && other.prefix.startsWith(this.prefix)
+    );
+    // The cluster may have virtual hosts that the file does not mention.
+    this.isLocal = this.prefix === "" || this.#inner.length > 0;
+  }
+
+  /** The name or pattern as permissions and subscriptions write it. */
+  target(kind: ResourceKind, name: string): string {
+    return kind === "queue" ? this.toNative(name) : topicTarget(this.toNative(name));
+  }
+
+  /** Why a name cannot be imported; `undefined` if it can. */
+  nameProblem(kind: ResourceKind, name: string): string | undefined {
+    if (name === "") return "its name is empty";
+    const native = this.toNative(name);
+    const owner = this.#inner.find(({ prefix }) => native.startsWith(prefix));
+    if (owner !== undefined) {
+      return `its FlowMQ name ${quoted(native)} belongs to virtual host ${quoted(owner.name)}`;
+    }
+    if (kind === "exchange") return topicNameProblem(native);
+    const isReserved = native.startsWith(TOPIC_PREFIX) || isReplyQueue(native);
+    return isReserved ? `the start of ${quoted(native)} is reserved` : queueNameProblem(native);
+  }
+
+  /** Whether a pattern is valid, and reaches only this virtual host's resources of one kind. */
+  confines(kind: ResourceKind, glob: string): boolean {
+    const native = this.toNative(glob);
+    // A local `*` matches no slash, so only a slash of the pattern leads into another virtual host.
+    const escapes = glob.includes("/") &&
+      this.#inner.some(({ prefix }) => overlaps(native, `${prefix}*`));
+    return !escapes && !this.prefix.includes("*") && this.nameProblem(kind, glob) === undefined;
+  }
+
+  /** The start of a message about an entry: `Queue "jobs" of virtual host "/"`. */
+  subject(kind: string, name: string): string {
+    return `${kind} ${quoted(name)} of virtual host ${quoted(this.name)}`;
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * Converts the queues, exchanges and bindings of one virtual host.
+ *
+ * @module
+ */
+
+import { bindingFilter } from "../../../amqp/topology/binding_filter.ts";
+import {
+  BUILT_IN_NAMES,
+  builtInDeclaration,
+  declarationOf,
+  type ExchangeDeclaration,
+  tagsOf,
+} from "../../../amqp/topology/exchange_declaration.ts";
+import { isKnownArgument } from "../../../amqp/topology/queue_declaration.ts";
+import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
+import type { GivenSettings } from "../../../queue/format/settings.ts";
+import type { Tags } from "../../../queue/format/tags.ts";
+import { subscriptionKey, subscriptionProblem } from "../../../queue/format/topic.ts";
+import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
+import type { Path, QueueDefinition, SubscriptionDefinition, TopicDefinition } from "../model.ts";
+import { queueTagsOf, rejectionOf, tableOf } from "./declarations.ts";
+import type { RabbitBinding, RabbitExchange, RabbitQueue } from "./export_file.ts";
+import { type Findings, quoted } from "./fields.ts";
+import type { Namespace, ResourceKind } from "./namespace.ts";
+import { type PolicySet, QUEUE_TYPES } from "./policy_set.ts";
+
+const EXCHANGE_ARGUMENTS = ["alternate-exchange", "x-delayed-type"];
+
+function storedDeclaration(kind: EntryKind, tags: Tags): Tags {
+  return withoutReservedTags<GivenSettings>(kind, { tags }, true).amqpDeclaration!;
+}
+
+export class Topology {
+  readonly queues: QueueDefinition[] = [];
+  readonly topics: TopicDefinition[] = [];
+  /** By `subscriptionKey()`. */
+  readonly subscriptions = new Map<string, SubscriptionDefinition>();
+  readonly #namespace: Namespace;
+  readonly #policies: PolicySet;
+  readonly #findings: Findings;
+  readonly #declarations = new Map<string, ExchangeDeclaration>();
+  /** The targets that the file has, but that were not imported. */
+  readonly #skipped = new Set<string>();
+
+  constructor(namespace: Namespace, policies: PolicySet, findings: Findings) {
+    this.#namespace = namespace;
+    this.#policies = policies;
+    this.#findings = findings;
+  }
+
+  /** @param supplied The settings for which the translated policies have defaults. */
+  addQueue(queue: RabbitQueue, supplied: ReadonlySet<string>): void {
+    const { name, path, durable } = queue;
+    const type = QUEUE_TYPES.find((one) => one === queue.type);
+    if (type === undefined) {
+      const reason = `the type ${quoted(queue.type)} is not supported. Keep it on RabbitMQ`;
+      return this.#skip("queue", queue, reason);
+    }
+    if (queue.autoDelete) {
+      // Without a first consumer, it would never be deleted, and its bindings would fill it.
+      return this.#skip("queue", queue, "it is auto-delete. Its consumer must declare it");
+    }
+    this.#add("queue", queue, () => {
+      const declared = queueTagsOf(durable, { ...queue.arguments, "x-queue-type": type });
+      const resolved = this.#policies.effectiveArguments(queue, type);
+      const effective = queueTagsOf(durable, { ...resolved, "x-queue-type": type });
+      const { tags: _, ...settings } = settingsOf(effective, this.#namespace);
+      this.queues.push({
+        path,
+        name: this.#namespace.toNative(name),
+        // Redeclarations are compared with the arguments alone, without the policies.
+        settings: { ...settings, amqpDeclaration: storedDeclaration("queue", declared) },
+        // RabbitMQ's policies are already resolved, so their translations must not apply again.
+        implied: impliedSettings(effective).filter((setting) => !supplied.has(setting)),
+      });
+      this.#noteArguments("Queue", queue, isKnownArgument);
+    });
+  }
+
+  addExchange(exchange: RabbitExchange): void {
+    const { name, path } = exchange;
+    if (name === "" || this.addBuiltIn(name, path)) return;
+    if (name.startsWith("amq.")) {
+      return this.#skip("exchange", exchange, "FlowMQ does not publish its logs or events");
+    }
+    this.#add("exchange", exchange, () => {
+      const declaration = declarationOf({
+        ...exchange,
+        kind: "exchange.declare",
+        exchange: name,
+        passive: false,
+        noWait: false,
+        arguments: tableOf(exchange.arguments),
+      }, this.#namespace);
+      this.#addTopic(name, declaration, path);
+      this.#noteArguments(
+        "Exchange",
+        exchange,
+        (argument) => EXCHANGE_ARGUMENTS.includes(argument),
+      );
+    });
+  }
+
+  /**
+   * Adds an exchange such as `amq.topic`, which exports omit.
+   *
+   * @returns Whether the name is that of such an exchange.
+   */
+  addBuiltIn(name: string, path: Path): boolean {
+    const declaration = builtInDeclaration(name);
+    if (declaration === undefined) return false;
+    if (!this.#declarations.has(name)) {
+      this.#add("exchange", { name, path }, () => this.#addTopic(name, declaration, path));
+    }
+    return true;
+  }
+
+  /** Adds the built-in exchanges that route by a policy, even without bindings. */
+  addBuiltInsWithAlternates(path: Path): void {
+    for (const name of BUILT_IN_NAMES) {
+      if (this.#policies.alternateOf(name)) this.addBuiltIn(name, path);
+    }
+  }
+
+  addBinding(binding: RabbitBinding): void {
+    const { path, source, destination, routingKey } = binding;
+    const kind = binding.destinationType === "exchange" ? "exchange" : "queue";
+    // Every queue has this binding.
+    if (source === "" && kind === "queue" && routingKey === destination) return;
+    let reason = this.#absence("exchange", source, path) ?? this.#absence(kind, destination, path);
+    if (reason === undefined) {
+      const rejection = rejectionOf(() => {
+        const { type } = this.#declarations.get(source)!;
+        const subscription = {
+          topic: this.#namespace.toNative(source),
+          target: this.#namespace.target(kind, destination),
+          ...bindingFilter(type, routingKey, tableOf(binding.arguments)),
+        };
+        reason = subscriptionProblem(subscription);
+        if (reason !== undefined) return;
+        this.subscriptions.set(subscriptionKey(subscription), { ...subscription, path });
+      });
+      reason ??= rejection;
+    }
+    if (reason === undefined) return;
+    const subject = this.#namespace.subject(
+      `The binding of ${quoted(destination)} to exchange`,
+      source,
+    );
+    this.#findings.note(path, `${subject} is not imported: ${reason}`);
+  }
+
+  /** Why an end of a binding is missing; `undefined` if it was imported. */
+  #absence(kind: ResourceKind, name: string, path: Path): string | undefined {
+    if (kind === "exchange") this.addBuiltIn(name, path);
+    if (this.#namespace.imported[kind].has(name)) return undefined;
+    if (this.#skipped.has(`${kind} ${name}`)) return `${kind} ${quoted(name)} is not imported`;
+    return `the file has no ${kind} ${quoted(name)}. ` +
+      (kind === "queue"
+        ? "If it is exclusive, its consumer binds it again"
+        : "rabbitmqctl omits internal exchanges: export with the management API instead");
+  }
+
+  #addTopic(name: string, declaration: ExchangeDeclaration, path: Path): void {
+    const alternate = declaration["alternate-exchange"] ?? this.#policies.alternateOf(name);
+    this.#declarations.set(name, declaration);
+    this.topics.push({
+      path,
+      name: this.#namespace.toNative(name),
+      options: {
+        ...(alternate && { fallback: this.#namespace.target("exchange", alternate) }),
+        autoDelete: declaration.auto_delete,
+      },
+      amqpDeclaration: storedDeclaration("topic", tagsOf(declaration)),
+    });
+  }
+
+  #add(kind: ResourceKind, entry: { name: string; path: Path }, convert: () => void): void {
+    const problem = this.#namespace.nameProblem(kind, entry.name);
+    const reason = problem === undefined ? rejectionOf(convert) : `${problem}. Rename it`;
+    if (reason === undefined) this.#namespace.imported[kind].add(entry.name);
+    else this.#skip(kind, entry, reason);
+  }
+
+  #skip(kind: ResourceKind, { name, path }: { name: string; path: Path }, reason: string): void {
+    this.#skipped.add(`${kind} ${name}`);
+    const subject = this.#namespace.subject(kind === "queue" ? "Queue" : "Exchange", name);
+    this.#findings.note(path, `${subject} is not imported: ${reason}`);
+  }
+
+  #noteArguments(kind: string, entry: RabbitQueue, isKnown: (argument: string) => boolean): void {
+    for (const argument of Object.keys(entry.arguments).filter((one) => !isKnown(one))) {
+      this.#findings.note(
+        [...entry.path, "arguments", argument],
+        `${this.#namespace.subject(kind, entry.name)} has the argument ${quoted(argument)}, ` +
+          "which FlowMQ ignores. Check whether you depend on it",
+      );
+    }
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Converts users: their names, passwords, tags and permissions.
+ *
+ * @module
+ */
+
+import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
+import { PASSWORD_SALT_BYTES, passwordHashProblem } from "../../../queue/format/users.ts";
+import { userNameProblem } from "../../../queue/tables/access.ts";
+import { hashPassword } from "../../../wire/format/password_hash.ts";
+import { hashToken } from "../../../wire/format/token_hash.ts";
+import type { UserDefinition } from "../model.ts";
+import type { RabbitFile, RabbitPermission, RabbitUser } from "./export_file.ts";
+import { type Findings, quoted } from "./fields.ts";
+import type { Namespace } from "./namespace.ts";
+import { type Grant, translatePermission } from "./permissions.ts";
+import type { Topology } from "./topology.ts";
+
+export interface ConvertedVhost {
+  readonly namespace: Namespace;
+  readonly topology: Topology;
+}
+
+/** The first user of every secured cluster. */
+const ADMIN = "admin";
+
+/** The tags that show all virtual hosts, and those that show the user's own. */
+const MONITORING_TAGS = ["administrator", "monitoring"];
+const MANAGEMENT_TAGS = ["management", "policymaker"];
+
+export function convertUsers(
+  file: RabbitFile,
+  vhosts: ReadonlyMap<string, ConvertedVhost>,
+  findings: Findings,
+): UserDefinition[] {
+  const permissions = Map.groupBy(file.permissions, ({ user }) => user);
+  const topicPermissions = Map.groupBy(file.topicPermissions, ({ user }) => user);
+  const names = new Set(file.users.map(({ name }) => name));
+  for (const { user, path } of [...file.permissions, ...file.topicPermissions]) {
+    if (names.has(user)) continue;
+    findings.note(path, `This permission is not imported: the file has no user ${quoted(user)}`);
+  }
+
+  const grantsOf = (entry: RabbitPermission, seesAll: boolean): readonly Grant[] => {
+    const { user, vhost, path } = entry;
+    const { namespace, topology } = vhosts.get(vhost)!;
+    const byKey = topicPermissions.get(user)?.filter((one) => one.vhost === vhost) ?? [];
+    const { grants, losses, builtIns } = translatePermission(entry, byKey, namespace, seesAll);
+    for (const name of builtIns) topology.addBuiltIn(name, path);
+    if (losses.length > 0) {
+      findings.note(
+        path,
+        `${namespace.subject("User", user)} can no longer ${losses.join("; or ")}. If it needs ` +
+          "to, add permissions with flowmq user edit",
+      );
+    }
+    return grants;
+  };
+
+  return file.users.flatMap((user) => {
+    const { name, path, tags } = user;
+    const note = (text: string): void => findings.note(path, `User ${quoted(name)} ${text}`);
+    const problem = name === ADMIN
+      ? "the cluster's own admin has that name"
+      : userNameProblem(name);
+    if (problem !== undefined) {
+      note(`and its permissions are not imported: ${problem}. Rename it`);
+      return [];
+    }
+    for (const tag of tags) {
+      if (tag === "administrator") {
+        note(
+          "is an administrator, and only gets monitor for that. Grant admin with flowmq user edit",
+        );
+      } else if (tag === "policymaker") note("can no longer set policies, which requires admin");
+      else if (tag !== "monitoring" && tag !== "management") {
+        note(`has the tag ${quoted(tag)}, which has no equivalent. Check whether you depend on it`);
+      }
+    }
+    const monitors = tags.some((tag) => MONITORING_TAGS.includes(tag));
+    const seesAll = !monitors && tags.some((tag) => MANAGEMENT_TAGS.includes(tag));
+    const grants = [
+      ...monitors ? [{ permission: "monitor", isUsed: true }] : [],
+      ...(permissions.get(name) ?? []).flatMap((entry) => grantsOf(entry, seesAll)),
+    ].sort((a, b) => Number(b.isUsed) - Number(a.isUsed)).map(({ permission }) => permission);
+    const { permissionsMax } = COMMAND_BOUNDS;
+    if (grants.length > permissionsMax) {
+      note(
+        `needs ${grants.length} permissions, and gets only ${permissionsMax}, the maximum: the first ` +
+          `that it lacks is ${quoted(grants[permissionsMax]!)}. Replace them with flowmq user edit`,
+      );
+    }
+    const passwordHash = passwordHashOf(user, note);
+    const allow = grants.slice(0, permissionsMax).sort();
+    return [{ path, name, allow, ...(passwordHash !== undefined && { passwordHash }) }];
+  });
+}
+
+function passwordHashOf(user: RabbitUser, note: (text: string) => void): string | undefined {
+  const { name, password, passwordHash, hashingAlgorithm } = user;
+  const omit = (reason: string): undefined => {
+    note(`is imported without a password: ${reason}. Give it a password or a token`);
+  };
+  // By default, RabbitMQ accepts this user, whose password is well known, only from localhost.
+  if (name === "guest") return omit("it would be valid from every host");
+  if (passwordHash === "" && password === "") return omit("it has none");
+  if (passwordHash === "") {
+    // A salt from the name gives the same hash in every import.
+    return hashPassword(
+      password,
+      Uint8Array.fromHex(hashToken(name)).slice(0, PASSWORD_SALT_BYTES),
+    );
+  }
+  const stored = `${hashingAlgorithm.replace(/^rabbit_password_hashing_/, "")}:${passwordHash}`;
+  if (passwordHashProblem(stored) === undefined) return stored;
+  return omit(`its hash is not a supported one of ${quoted(hashingAlgorithm)}`);
+}
