@@ -40,59 +40,83 @@ export async function startFlowMq(program: SelfCommand): Promise<Broker> {
   };
 }
 
+export interface RabbitMqNode {
+  readonly name: string;
+  /** The AMQP port on 127.0.0.1. */
+  readonly port: number;
+  readonly pid: number;
+  /** The variables with which `rabbitmqctl` finds the node. */
+  readonly environment: Readonly<Record<string, string>>;
+  readonly shell: Shell;
+}
+
 /**
- * Starts RabbitMQ with its defaults, and without plug-ins.
+ * Starts a RabbitMQ cluster on the loopback address, without plug-ins.
  *
  * @param bin The directory with `rabbitmq-server` and Erlang.
+ * @param erlangFlags Further flags for the nodes and their tools.
  */
-export async function startRabbitMq(bin: string): Promise<Broker> {
+export async function startRabbitMqNodes(
+  bin: string,
+  count: number,
+  erlangFlags = "",
+): Promise<AsyncDisposable & { readonly nodes: readonly RabbitMqNode[] }> {
   await using stack = new AsyncDisposableStack();
   const directory = await Deno.makeTempDir({ prefix: "flowmq-peer-" });
   stack.defer(() => Deno.remove(directory, { recursive: true }));
   await Deno.writeTextFile(`${directory}/plugins`, "[].\n");
   const epmdPort = freePort();
-  const ports = [freePort(), freePort(), freePort()];
-  const names = ports.map((port) => `rabbit${port}@localhost`);
-  const loopback = "-kernel inet_dist_use_interface {127,0,0,1}";
-  const shells = ports.map((port, node) =>
-    Shell.withoutProgram(directory, {
+  const flags = `-kernel inet_dist_use_interface {127,0,0,1} ${erlangFlags}`;
+  const nodes: RabbitMqNode[] = [];
+  for (let node = 0; node < count; node++) {
+    const port = freePort();
+    const name = `rabbit${port}@localhost`;
+    const environment = {
       HOME: directory,
       PATH: `${bin}:${Deno.env.get("PATH")}`,
       ERL_EPMD_PORT: String(epmdPort),
-      RABBITMQ_NODENAME: names[node]!,
+      RABBITMQ_NODENAME: name,
       RABBITMQ_NODE_IP_ADDRESS: "127.0.0.1",
       RABBITMQ_NODE_PORT: String(port),
       RABBITMQ_DIST_PORT: String(freePort()),
-      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: loopback,
-      RABBITMQ_CTL_ERL_ARGS: loopback,
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: flags,
+      RABBITMQ_CTL_ERL_ARGS: flags,
       RABBITMQ_ENABLED_PLUGINS_FILE: `${directory}/plugins`,
       RABBITMQ_MNESIA_BASE: `${directory}/data-${node}`,
       RABBITMQ_LOG_BASE: `${directory}/log-${node}`,
       // With these, the script replaces itself with the Erlang VM, whose process is measured.
       RUNNING_UNDER_SYSTEMD: "true",
       NOTIFY_SOCKET: "",
-    })
-  );
-  stack.use(shells[0]!.start(`exec epmd -address 127.0.0.1 -port ${epmdPort}`));
-  await until("epmd listens", () => !isPortFree(epmdPort));
-  const pids: number[] = [];
-  for (const [node, shell] of shells.entries()) {
+    };
+    const shell = Shell.withoutProgram(directory, environment);
+    if (node === 0) {
+      stack.use(shell.start(`exec epmd -address 127.0.0.1 -port ${epmdPort}`));
+      await until("epmd listens", () => !isPortFree(epmdPort));
+    }
     const server = stack.use(shell.start("exec rabbitmq-server"));
-    pids.push(server.pid);
     await server.printed(/completed with/, 120);
-    if (node > 0) await shell.output(`rabbitmqctl join_cluster ${names[0]}`, 120);
+    if (node > 0) await shell.output(`rabbitmqctl join_cluster ${nodes[0]!.name}`, 120);
+    nodes.push({ name, port, pid: server.pid, environment, shell });
   }
   const running = stack.move();
+  return { nodes, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+/** Starts RabbitMQ with its defaults. */
+export async function startRabbitMq(bin: string): Promise<Broker> {
+  const cluster = await startRabbitMqNodes(bin, 3);
+  const { nodes } = cluster;
   return {
-    urls: ports.map((port) => `amqp://guest:guest@127.0.0.1:${port}`),
-    pids,
+    urls: nodes.map(({ port }) => `amqp://guest:guest@127.0.0.1:${port}`),
+    pids: nodes.map(({ pid }) => pid),
     async leaderOf(queue: string): Promise<number> {
-      const listing = await shells[0]!.output(
+      const listing = await nodes[0]!.shell.output(
         "rabbitmqctl -q list_queues --formatter json name leader",
       );
       const queues: { name: string; leader: string }[] = JSON.parse(listing);
-      return names.indexOf(queues.find(({ name }) => name === queue)!.leader);
+      const { leader } = queues.find(({ name }) => name === queue)!;
+      return nodes.findIndex(({ name }) => name === leader);
     },
-    [Symbol.asyncDispose]: () => running.disposeAsync(),
+    [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   };
 }

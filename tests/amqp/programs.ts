@@ -8,7 +8,7 @@ import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import { installClients } from "../process/client_programs.ts";
 import { Shell } from "../process/shell.ts";
 
-const amqplib = "amqplib@2.4.4";
+export const amqplib = "amqplib@2.4.4";
 const nestPackages = [
   "@nestjs/common@12.7.2",
   "@nestjs/core@12.7.0",

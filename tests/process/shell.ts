@@ -65,6 +65,10 @@ export class ShellCommand implements AsyncDisposable {
     return this.#child.pid;
   }
 
+  get hasEnded(): boolean {
+    return this.#ended;
+  }
+
   /** Waits until stdout matches a pattern. */
   async printed(pattern: RegExp, seconds: number = waitSeconds): Promise<RegExpExecArray> {
     let match: RegExpExecArray | null = null;
