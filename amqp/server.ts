@@ -6,6 +6,7 @@
 
 import type { OpenPort, PortOptions } from "../broker/listeners/ports.ts";
 import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
+import { type Feature, hasFeature } from "../queue/format/feature_level.ts";
 import type { Renewable } from "../runtime/renewable.ts";
 import type { Address, Clock, ServerTls, TimerId } from "../runtime/runtime.ts";
 import { Scheduler } from "../runtime/scheduler.ts";
@@ -117,6 +118,13 @@ class Server implements AmqpServer, ConnectionHost {
       void this.close();
       throw error;
     }
+  }
+
+  hasFeature(feature: Feature): boolean {
+    // No shard raises its level before all nodes support it.
+    return this.node.status().shards.some(({ featureLevel = 0 }) =>
+      hasFeature(featureLevel, feature)
+    );
   }
 
   uniqueName(prefix: string): string {

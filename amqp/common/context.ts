@@ -11,6 +11,7 @@
 import type { Logger } from "../../broker/mod.ts";
 import type { ClientCore } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
+import type { Feature } from "../../queue/format/feature_level.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { Method, MethodKind } from "../codec/methods.ts";
 import type { AmqpCounters } from "./counters.ts";
@@ -25,6 +26,8 @@ export interface PortContext {
   readonly counters: AmqpCounters;
   /** The maximum total size of a message's key, headers and body. */
   readonly messageBytesMax: number;
+  /** Whether all nodes support a feature. */
+  hasFeature(feature: Feature): boolean;
   /** Returns `prefix` plus 22 unguessable characters, as in `amq.gen-…` and `amq.ctag-…`. */
   uniqueName(prefix: string): string;
 }

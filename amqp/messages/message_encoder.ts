@@ -6,6 +6,7 @@
 
 import type { MessageHeaders } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
+import { EXCHANGE_DELAY_HEADER } from "../../queue/ports/exchange_delay.ts";
 import { utf8Length } from "../../wire/mod.ts";
 import {
   AmqpError,
@@ -17,6 +18,7 @@ import {
   SHORT_STRING_BYTES_MAX,
   splitTable,
 } from "../codec/mod.ts";
+import { delayOf, X_DELAY } from "./delay_header.ts";
 import { CACHED_BYTES_MAX, PROPERTIES_HEADER, viewsOf } from "./views.ts";
 
 /** The values that publishing needs. */
@@ -25,6 +27,8 @@ export interface EncodedMessage {
   readonly headers: MessageHeaders;
   /** From `expiration`. It may be 0. */
   readonly ttlMs: number | undefined;
+  /** Whether `x-delay` is a string that is no integer, which a delayed exchange rejects. */
+  readonly hasInvalidDelay: boolean;
   readonly priority: number | undefined;
   readonly replyTo: string | undefined;
   readonly userId: string | undefined;
@@ -102,8 +106,11 @@ function encode(
   headers[PROPERTIES_HEADER] = properties.toBase64({ omitPadding: true });
   if (topic !== undefined) headers[TOPIC_HEADER] = topic;
   headers[ROUTING_KEY_HEADER] = routingKey;
+  const delayMs = delayOf(table?.get(X_DELAY));
+  if (delayMs > 0) headers[EXCHANGE_DELAY_HEADER] = String(delayMs);
   return {
     headers,
+    hasInvalidDelay: Number.isNaN(delayMs),
     ttlMs: ttlOf(propertyOf(properties, "expiration")),
     priority: propertyOf(properties, "priority"),
     replyTo: propertyOf(properties, "replyTo"),

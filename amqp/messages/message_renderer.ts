@@ -9,6 +9,7 @@
 
 import type { MessageHeaders } from "../../client/mod.ts";
 import { ROUTING_KEY_HEADER, TOPIC_HEADER } from "../../queue/format/topic.ts";
+import { appliedDelayMs } from "../../queue/ports/exchange_delay.ts";
 import { newBytes } from "../../wire/format/new_bytes.ts";
 import { type MessageOptions, utf8Length } from "../../wire/mod.ts";
 import {
@@ -26,6 +27,7 @@ import {
 } from "../codec/mod.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
 import { deathHeadersOf } from "./death_headers.ts";
+import { negatedDelay, X_DELAY } from "./delay_header.ts";
 import {
   amqpHeaderName,
   isInternal,
@@ -137,6 +139,8 @@ export class MessageRenderer {
       if (priority !== undefined) edits.changes.priority = priority;
       if (ttlMs !== undefined) edits.changes.expiration = String(ttlMs);
     }
+    const delayMs = appliedDelayMs(headers);
+    if (delayMs !== undefined) edits.table.set(X_DELAY, negatedDelay(delayMs));
     const deaths = deathHeadersOf(headers, properties, this.#vhost);
     if (deaths !== undefined) {
       for (const [name, value] of deaths) edits.table.set(name, value);

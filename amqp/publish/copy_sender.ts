@@ -12,8 +12,15 @@ import {
   hostOf,
 } from "../../client/internal.ts";
 import { type Client, MessageTooLargeError } from "../../client/mod.ts";
-import { measureMessage, messageTimeMsMax } from "../../wire/mod.ts";
-import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority } from "../messages/mod.ts";
+import { requestedDelayMs, withAppliedDelay } from "../../queue/ports/exchange_delay.ts";
+import {
+  encodeMessageOptions,
+  measureMessage,
+  type MessageOptions,
+  messageTimeMsMax,
+} from "../../wire/mod.ts";
+import { AmqpError } from "../common/errors.ts";
+import { CACHED_BYTES_MAX, type EncodedMessage, nativePriority, X_DELAY } from "../messages/mod.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** Called once for each copy. Without an error, a majority has synced it. */
@@ -55,7 +62,9 @@ export class CopySender {
       message = { ...message, headers: { ...message.headers, ...target.headers } };
     }
     const priority = nativePriority(message.priority ?? 0);
-    const checked = this.#check(message, priority);
+    const checked = target.isDelayed
+      ? this.#checkDelayed(message, priority)
+      : this.#check(message, priority);
     const bytesMax = coreOf(this.#client).cluster.messageBytesMax;
     const bytes = measureMessage(body, undefined, checked.headers, bytesMax);
     if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax);
@@ -74,14 +83,35 @@ export class CopySender {
     if (isSame) return last.checked;
     const checked = checkMessage(coreOf(this.#client), "", {
       headers: message.headers,
-      priority: priority === 0 ? undefined : priority,
-      // The command that stores a message also delivers it, so 1 ms means "now or never".
-      ttlMs: message.ttlMs === undefined
-        ? undefined
-        : Math.max(1, Math.min(message.ttlMs, messageTimeMsMax)),
+      ...optionsOf(message, priority),
     });
     const isSmall = checked.headers!.length <= CACHED_BYTES_MAX;
     this.#last = isSmall ? { message, priority, checked } : undefined;
     return checked;
   }
+
+  #checkDelayed(message: EncodedMessage, priority: number): CheckedMessage {
+    if (message.hasInvalidDelay) {
+      throw new AmqpError(
+        "PRECONDITION_FAILED",
+        `invalid x-delay '${message.headers[X_DELAY]}': it must be a whole number of milliseconds`,
+      );
+    }
+    const delayMs = requestedDelayMs(message.headers);
+    if (delayMs === undefined) return this.#check(message, priority);
+    const headers = withAppliedDelay(message.headers, delayMs);
+    return {
+      ...checkMessage(coreOf(this.#client), "", { headers }),
+      // The client would reject a TTL below the delay, but this message's TTL starts after it.
+      options: encodeMessageOptions({ ...optionsOf(message, priority), delayMs }),
+    };
+  }
+}
+
+function optionsOf({ ttlMs }: EncodedMessage, priority: number): MessageOptions {
+  return {
+    ...(priority > 0 && { priority }),
+    // The command that stores a message also delivers it, so 1 ms means "now or never".
+    ...(ttlMs !== undefined && { ttlMs: Math.max(1, Math.min(ttlMs, messageTimeMsMax)) }),
+  };
 }

@@ -35,4 +35,6 @@ export interface Target {
   readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Set if `name` is `topic:NAME`. */
   readonly isTopic?: boolean;
+  /** Set if the message reaches it through a delayed exchange. */
+  readonly isDelayed?: boolean;
 }

@@ -10,13 +10,19 @@
  */
 
 import { coreOf, ifQueueExists } from "../../client/internal.ts";
-import { TopicNotFoundError } from "../../client/mod.ts";
+import { type Route, TopicNotFoundError } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { PROPERTIES_HEADER } from "../messages/mod.ts";
-import { isBuiltIn, isDeleted, isInternal, noExchange } from "../topology/exchange_declaration.ts";
+import {
+  isBuiltIn,
+  isDelayed,
+  isDeleted,
+  isInternal,
+  noExchange,
+} from "../topology/exchange_declaration.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
 
 /** The targets of a message, or the error that closes its channel. */
@@ -31,10 +37,20 @@ function keysOf({ method, message }: Publication): readonly string[] {
   return [method.routingKey, ...message.extraRoutingKeys];
 }
 
-/** A queue gets one copy, however many of the message's routing keys reach it. */
+/** A queue gets one copy, however many of the message's routing keys reach it. An undelayed route wins. */
 function union(routes: readonly (readonly Target[])[]): readonly Target[] {
   if (routes.length === 1) return routes[0]!;
-  return [...new Map(routes.flat().map((target) => [target.name, target])).values()];
+  const byName = new Map<string, Target>();
+  for (const target of routes.flat()) {
+    if (!target.isDelayed || !byName.has(target.name)) byName.set(target.name, target);
+  }
+  return [...byName.values()];
+}
+
+/** The queues of a route; `undefined` without the permission for all, when only the topic reaches them. */
+function targetsOf({ queues, delayed, canPublish }: Route): readonly Target[] | undefined {
+  if (!canPublish) return undefined;
+  return delayed ? queues.map(({ name }) => ({ name, isDelayed: delayed.has(name) })) : queues;
 }
 
 export class Routing {
@@ -132,9 +148,13 @@ export class Routing {
       this.#usingHeaders.add(exchange);
       return await this.#byBindings(exchange, group);
     }
-    // Without the permission for all queues of a route, only the topic can reach them.
-    const routes = reply.routes.map(({ queues, canPublish }) => canPublish ? queues : undefined);
-    const viaTopic = [{ name: topicTarget(topic), isTopic: true }];
+    const routes = reply.routes.map(targetsOf);
+    // Copies keep their original's delay. The outbox applies that of exchanges further on.
+    const viaTopic = [{
+      name: topicTarget(topic),
+      isTopic: true,
+      isDelayed: isDelayed(reply.topic),
+    }];
     let usesTopic = this.#usingTopic.has(exchange) || this.#usingTopic.size >= HINTS_MAX;
     if (!usesTopic && routes.includes(undefined)) {
       usesTopic = true;

@@ -12,11 +12,16 @@ import type { VirtualHost } from "../common/virtual_host.ts";
 
 export const TYPES = ["direct", "fanout", "topic", "headers"] as const;
 
+export const DELAYED_TYPE = "x-delayed-message";
+
 export type ExchangeType = typeof TYPES[number];
 
 /** The fields have the names that RabbitMQ's errors use, and are compared in this order. */
 export interface ExchangeDeclaration {
+  /** How it routes. For a delayed exchange, that is its `x-delayed-type`. */
   readonly type: ExchangeType;
+  /** Whether it was declared with the type `x-delayed-message`. */
+  readonly delayed: boolean;
   readonly durable: boolean;
   readonly auto_delete: boolean;
   readonly internal: boolean;
@@ -42,16 +47,29 @@ export function builtInDeclaration(exchange: string): ExchangeDeclaration | unde
   return type && declarationIn({ tags: {}, amqpDeclaration: { type, durable: "true" } });
 }
 
-/** Validates an `exchange.declare`. */
+/**
+ * Validates an `exchange.declare`.
+ *
+ * @param current The existing exchange. As in RabbitMQ, a delayed one keeps its `x-delayed-type`,
+ *   whatever a redeclaration says.
+ */
 export function declarationOf(
   method: MethodOf<"exchange.declare">,
   virtualHost: VirtualHost,
+  current?: ExchangeDeclaration,
 ): ExchangeDeclaration {
-  const type = TYPES.find((one) => one === method.type);
+  const delayed = method.type === DELAYED_TYPE;
+  const wanted = delayed ? current?.type ?? method.arguments.get("x-delayed-type") : method.type;
+  const type = TYPES.find((one) => one === wanted);
   if (type === undefined) {
+    const described = virtualHost.describe("exchange", method.exchange);
     throw new AmqpError(
       "PRECONDITION_FAILED",
-      `unknown exchange type '${method.type}': FlowMQ has ${TYPES.join(", ")}, and no plug-ins`,
+      delayed
+        ? `invalid arg 'x-delayed-type' for ${described}: it must be one of ${TYPES.join(", ")}`
+        : `unknown exchange type '${method.type}': FlowMQ has ${
+          TYPES.join(", ")
+        } and ${DELAYED_TYPE}`,
     );
   }
   const alternate = method.arguments.get("alternate-exchange") ?? "";
@@ -68,6 +86,7 @@ export function declarationOf(
   // An empty name means none: the default exchange has no bindings to fall back to.
   return {
     type,
+    delayed,
     durable,
     auto_delete: autoDelete,
     internal,
@@ -77,7 +96,7 @@ export function declarationOf(
 
 /** The tags that store a declaration, in a request with `portTags`. */
 export function tagsOf(declaration: ExchangeDeclaration): Tags {
-  const set = FIELDS.filter((field) => declaration[field]);
+  const set = [...FIELDS, "delayed" as const].filter((field) => declaration[field]);
   const fields = Object.fromEntries(set.map((field) => [field, String(declaration[field])]));
   return asPortTags("amqpDeclaration", fields);
 }
@@ -87,11 +106,16 @@ export function declarationIn(topic: Declared): ExchangeDeclaration | undefined 
   const type = TYPES.find((one) => one === amqpField(topic, "type"));
   return type && {
     type,
+    delayed: isDelayed(topic),
     durable: amqpField(topic, "durable") === "true",
     auto_delete: amqpField(topic, "auto_delete") === "true",
     internal: isInternal(topic),
     "alternate-exchange": amqpField(topic, "alternate-exchange"),
   };
+}
+
+export function isDelayed(topic: Declared): boolean {
+  return amqpField(topic, "delayed") === "true";
 }
 
 /** Whether only other exchanges may route to the exchange. */
@@ -110,10 +134,14 @@ export function checkEquivalent(
   received: ExchangeDeclaration,
   current: ExchangeDeclaration,
 ): void {
-  const field = FIELDS.find((one) => received[one] !== current[one]);
+  const valueOf = (declaration: ExchangeDeclaration, field: typeof FIELDS[number]) =>
+    field === "type" && declaration.delayed ? DELAYED_TYPE : declaration[field];
+  const field = FIELDS.find((one) => valueOf(received, one) !== valueOf(current, one));
   if (field === undefined) return;
-  const show = ({ [field]: value }: ExchangeDeclaration) =>
-    value === undefined ? "none" : `'${value}'`;
+  const show = (declaration: ExchangeDeclaration) => {
+    const value = valueOf(declaration, field);
+    return value === undefined ? "none" : `'${value}'`;
+  };
   throw new AmqpError(
     "PRECONDITION_FAILED",
     `inequivalent arg '${field}' for ${described}: ` +

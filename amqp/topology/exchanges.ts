@@ -18,6 +18,7 @@ import {
   checkEquivalent,
   declarationIn,
   declarationOf,
+  DELAYED_TYPE,
   type ExchangeDeclaration,
   type ExchangeType,
   isBuiltIn,
@@ -88,11 +89,15 @@ async function declare(
   method: MethodOf<"exchange.declare">,
 ): Promise<void> {
   const { exchange } = method;
-  const declaration = declarationOf(method, channel.virtualHost);
-  const described = channel.virtualHost.describe("exchange", exchange);
+  const { virtualHost } = channel;
+  const described = virtualHost.describe("exchange", exchange);
   const builtIn = builtInDeclaration(exchange);
-  if (builtIn !== undefined) return checkEquivalent(described, declaration, builtIn);
+  if (builtIn !== undefined) {
+    return checkEquivalent(described, declarationOf(method, virtualHost, builtIn), builtIn);
+  }
   let topic = await findTopic(channel, exchange, "manage");
+  const declaration = declarationOf(method, virtualHost, topic && declarationIn(topic));
+  if (declaration.delayed) checkCanDelay(channel, described, topic);
   if (topic === undefined && exchange.startsWith("amq.")) {
     const text = `exchange name '${exchange}' contains reserved prefix 'amq.*'`;
     throw new AmqpError("ACCESS_REFUSED", text);
@@ -105,10 +110,27 @@ async function declare(
   }
   const current = declarationIn(topic);
   if (current !== undefined) checkEquivalent(described, declaration, current);
+  else if (declaration.delayed) checkCanDelay(channel, described, topic);
   else channel.connection.part(NativeTypes).set(topic.name, declaration.type);
   if (current?.auto_delete && topic.subscriptions > 0) {
     channel.connection.part(UnboundExchanges).add(topic.name, declaration);
   }
+}
+
+/** Rejects a delayed exchange that would deliver its messages at once. */
+function checkCanDelay(
+  { port }: ChannelContext,
+  described: string,
+  topic: TopicInfo | undefined,
+): void {
+  const problem = topic !== undefined && declarationIn(topic) === undefined
+    ? "it is a topic that no AMQP client has created. Delete it, or choose another name"
+    : topic === undefined && !port.hasFeature("delayedExchanges")
+    ? "that requires FlowMQ 0.5.0 or later on all nodes. Finish the upgrade"
+    : undefined;
+  if (problem === undefined) return;
+  const text = `${described} cannot have the type '${DELAYED_TYPE}': ${problem}`;
+  throw new AmqpError("PRECONDITION_FAILED", text);
 }
 
 export async function deleteExchange(

@@ -36,6 +36,7 @@ import {
   PublishBatch,
 } from "../../wire/mod.ts";
 import { describeCorruptTransit } from "../../text/corruption_advice.ts";
+import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { LaneScheduler } from "./lane_scheduler.ts";
@@ -91,6 +92,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
   readonly #queues = new Map<string, QueueInfo>();
   readonly #routing = new KeyRouting(this.shard);
+  readonly #delayedCopies = new DelayedCopies(() => this.shard.machine.catalog);
   /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
   readonly #countsMax = new WeakMap<TransferLane, number>();
 
@@ -373,7 +375,15 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       lastIndex = entryIndex;
       const data = this.#readMessage(reader, transfer, ids.length === 0);
       if (data === undefined) break;
-      addTransferred(messages, this.shard, transfer, data, reader.bounds, firstPartitionId);
+      addTransferred(
+        messages,
+        this.shard,
+        transfer,
+        data,
+        reader.bounds,
+        firstPartitionId,
+        this.#delayedCopies,
+      );
       ids.push(id);
       const replyQueue = mayReply ? replyQueueFor(transfer, data, reader.bounds) : undefined;
       if (replyQueue !== undefined) replyQueues.set(id, replyQueue);

@@ -7,6 +7,7 @@
 import { TOPIC_HEADER } from "../../queue/format/topic.ts";
 import { originOf, type Transfer, type TransferKind } from "../../queue/format/transfer.ts";
 import { declarationOf, isReplyQueue } from "../../queue/mod.ts";
+import { requestedDelayMs, withAppliedDelay } from "../../queue/ports/exchange_delay.ts";
 import {
   commandPartitionId,
   commandTimestampMs,
@@ -28,6 +29,7 @@ import {
   withoutRequestHeaders,
   withReplayHeader,
 } from "../../wire/mod.ts";
+import type { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogDates } from "../common/running_shard.ts";
 import { withRouteHeaders } from "./routed_dead_letters.ts";
 
@@ -78,6 +80,7 @@ export function isReturn(transfer: Transfer): boolean {
  * @param source The shard that the message comes from.
  * @param data The log entry that holds the message.
  * @param firstPartitionId The id of the target queue's partition 0; see `redrivenHeaders()`.
+ * @param delayedCopies Without it, no copy gets the delay of an AMQP exchange.
  */
 export function addTransferred(
   messages: PublishBatch,
@@ -86,6 +89,7 @@ export function addTransferred(
   data: Uint8Array,
   bounds: MessageBounds,
   firstPartitionId = 0,
+  delayedCopies?: DelayedCopies,
 ): void {
   const origin = originOf(transfer);
   const kept = KEPT[origin.kind];
@@ -106,11 +110,18 @@ export function addTransferred(
   let options = kept.options(original);
 
   switch (origin.kind) {
-    case "copy":
+    case "copy": {
+      const delayMs = requestedDelayMs(headers);
+      if (delayMs !== undefined && delayedCopies?.isDelayed(transfer, headers)) {
+        const { atMs: _, ...others } = options;
+        options = { ...others, delayMs };
+        headers = withAppliedDelay(headers, delayMs);
+      }
       if (origin.topic !== undefined && headers[TOPIC_HEADER] !== origin.topic) {
         headers = { ...headers, [TOPIC_HEADER]: origin.topic };
       }
       break;
+    }
     case "deadLetter": {
       const { ttlMs, unique } = original;
       const publishedAtMs = movedPublishTime(data, transfer.position) ??

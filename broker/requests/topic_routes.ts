@@ -8,6 +8,7 @@ import { routingKeyProblem } from "../../queue/format/topic.ts";
 import type { QueueInfo } from "../../queue/mod.ts";
 import { routeThrough, type TopicGraph } from "../../queue/routing/topic_graph.ts";
 import type { ReplyOf, RequestOf } from "../../wire/mod.ts";
+import { isDelayedExchange, undelayedQueues } from "../common/delayed_routes.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** The most queues that one route lists. */
@@ -37,11 +38,13 @@ export function routeMessages(
   const routes: RouteReply["routes"][number][] = [];
   const known = new Map<string, KnownQueue | undefined>();
   let usesHeaders = false;
+  let meetsDelay = false;
   let steps = 0;
   const graph: TopicGraph = {
     topicNode(target) {
       const node = catalog.topics.topicNode(target);
       if (node?.router.readsHeaders) usesHeaders = true;
+      if (node !== undefined) meetsDelay ||= isDelayedExchange(catalog, target);
       steps++;
       return node;
     },
@@ -68,11 +71,12 @@ export function routeMessages(
       canPublish &&= found.canPublish;
     }
     const unlisted = matched.length - listed.length;
-    routes.push(
-      unlisted === 0
-        ? { queues: listed, canPublish }
-        : { queues: listed, unlisted, canPublish: false },
-    );
+    const undelayed = meetsDelay ? undelayedQueues(catalog, name, message) : undefined;
+    routes.push({
+      queues: listed,
+      ...(undelayed && { delayed: listed.filter((at) => !undelayed.has(queues[at]!.name)) }),
+      ...(unlisted === 0 ? { canPublish } : { unlisted, canPublish: false }),
+    });
     if (steps >= STEPS_MAX || clock.monotonic() >= endMs) break;
   }
   const declared = Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration };

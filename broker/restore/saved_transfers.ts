@@ -28,6 +28,7 @@ import {
   PublishBatch,
   readMessageDetails,
 } from "../../wire/mod.ts";
+import { DelayedCopies } from "../common/delayed_routes.ts";
 import { addTransferred, isReturn } from "../reconcilers/transferred_message.ts";
 import { PendingCopies, UNSENT_ID } from "../backup/pending_copies.ts";
 import { completeTasks } from "./catalog_tasks.ts";
@@ -56,6 +57,7 @@ export class SavedTransfers {
   readonly #newestIds: number[];
   /** By shard: the number of pending copies that are collected, and the last entry with any. */
   readonly #collected: { count: number; index: number }[];
+  readonly #delayedCopies = new DelayedCopies(() => this.#shards[0]!.machine.catalog);
   #reroutedId = 0;
 
   /** Quiesces the shards, and collects the saved transfers plus any that quiescing creates. */
@@ -161,7 +163,15 @@ export class SavedTransfers {
     const messages = new PublishBatch(new PublishArena());
     const bounds: MessageBounds = { start: 0, end: 0 };
     messageBoundsIn(data, position, bounds);
-    addTransferred(messages, source, transfer, data, bounds, queue.partitions[0]!.id);
+    addTransferred(
+      messages,
+      source,
+      transfer,
+      data,
+      bounds,
+      queue.partitions[0]!.id,
+      this.#delayedCopies,
+    );
     const comesBack = isReturn(transfer);
     let from = isDiverted || id === UNSENT_ID
       ? this.#nextRerouted()

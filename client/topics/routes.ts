@@ -22,6 +22,12 @@ export interface MessageToRoute {
 export interface Route {
   /** The queues that the user may see, with their ids. */
   readonly queues: readonly { readonly name: string; readonly id: number }[];
+  /**
+   * The names of those that only a delayed AMQP exchange leads to.
+   *
+   * @ignore
+   */
+  readonly delayed?: ReadonlySet<string>;
   /** The number of further queues: those that the user may not see, and any beyond 10,000. */
   readonly unlisted: number;
   /** Whether all queues are listed, and the user may publish to each of them directly. */
@@ -57,8 +63,13 @@ export async function routeMessages(
     const request = { kind: "route", topic, messages: nextMessages(given, routes.length) } as const;
     const reply = await topicRequest(core, "route through", request, options);
     usesHeaders ||= reply.usesHeaders;
-    for (const { queues, unlisted = 0, canPublish } of reply.routes) {
-      routes.push({ queues: queues.map((at) => reply.queues[at]!), unlisted, canPublish });
+    for (const { queues, delayed, unlisted = 0, canPublish } of reply.routes) {
+      routes.push({
+        queues: queues.map((at) => reply.queues[at]!),
+        ...(delayed && { delayed: new Set(delayed.map((at) => reply.queues[at]!.name)) }),
+        unlisted,
+        canPublish,
+      });
     }
     if (routes.length >= given.length) return { topic: reply.topic, usesHeaders, routes };
   }

@@ -174,6 +174,10 @@ export const FEATURES = {
   portSettings: 4,
   /** A deleted AMQP exchange delivers its pending copies before its topic is removed (`topics.ts`). */
   drainedTopicDeletion: 4,
+  /** AMQP exchanges can delay messages, whose TTL then starts when they are due (`exchange_delay.ts`). */
+  delayedExchanges: 4,
+  /** Messages above 8 MiB, and the frames and log entries that hold them (`wire/format/limits.ts`). */
+  largeMessages: 4,
   /** Default settings and limits by name pattern (`policies.ts`). */
   policies: 4,
   /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */

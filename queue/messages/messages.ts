@@ -383,7 +383,8 @@ export class Messages {
 
   /**
    * Applies the delay, priority, TTL and key of each new message. `isDuplicate` returns whether
-   * deduplication discards a message, and `debounce` when a debounced message is due.
+   * deduplication discards a message, `debounce` when a debounced message is due, and
+   * `startsTtlWhenDue` whether the TTL of a delayed message excludes its delay.
    */
   applyDetails(
     firstOffset: number,
@@ -393,6 +394,7 @@ export class Messages {
     { level, calendarAheadMs }: ClusterClockState,
     isDuplicate: (offset: number, unique: string, options: MessageDetails) => boolean,
     debounce: (offset: number, options: MessageDetails) => number,
+    startsTtlWhenDue: (offset: number) => boolean,
   ): void {
     if (this.#keyed !== undefined) this.#keyed.nowMs = nowMs;
     for (let offset = firstOffset; offset < this.nextOffset; offset++) {
@@ -410,9 +412,12 @@ export class Messages {
       const effectiveTtlMs = ttlMs > 0 && settings.ttlMs > 0
         ? Math.min(ttlMs, settings.ttlMs)
         : ttlMs || settings.ttlMs;
+      const ttlFromMs = effectiveTtlMs > 0 && options.delayMs && startsTtlWhenDue(offset)
+        ? nowMs + delayMs
+        : nowMs;
       if (ttlMs > 0 && settings.retroactiveTtl) {
-        this.#ranges.ownExpiries.append(offset, nowMs + effectiveTtlMs, true);
-      } else this.expireAfter(offset, effectiveTtlMs, nowMs);
+        this.#ranges.ownExpiries.append(offset, ttlFromMs + effectiveTtlMs, true);
+      } else this.expireAfter(offset, effectiveTtlMs, ttlFromMs);
       let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
       if (debounceMs !== undefined) dueMs = debounce(offset, options);
       const hasKey = this.#usesKeys && key !== undefined;

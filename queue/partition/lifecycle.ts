@@ -39,6 +39,7 @@ import {
   SHARED_CONSUMER_ID,
 } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { appliedDelayMs } from "../ports/exchange_delay.ts";
 import type { JobResult } from "../format/job_record.ts";
 import { jobOrigin } from "../format/job_record.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
@@ -280,7 +281,7 @@ export class Lifecycle implements FeatureHost {
   }
 
   #applyDetails(batch: PublishedBatch, settings: QueueSettings): void {
-    const { given: { details, entryIndex: index, term }, firstOffset, nowMs } = batch;
+    const { given: { details, labels, entryIndex: index, term }, firstOffset, nowMs } = batch;
     const newest = { partition: this.identity.number, firstOffset, index, term, nowMs };
     const isDuplicate = (offset: number, key: string, options: MessageDetails): boolean => {
       const found = this.features.ensure(DEDUPLICATION).duplicateOf(offset, key, options, newest);
@@ -293,7 +294,20 @@ export class Lifecycle implements FeatureHost {
     const debounce = (offset: number, options: MessageDetails): number =>
       (debouncer ??= new Debouncer(this, nowMs)).add(offset, term, options);
     const { messages, shard } = this;
-    messages.applyDetails(firstOffset, details, settings, nowMs, shard, isDuplicate, debounce);
+    // In RabbitMQ, a message waits in a delayed exchange, and enters its queue when it is due.
+    const startsTtlWhenDue = (offset: number): boolean =>
+      labels !== undefined && hasFeature(shard.level, "delayedExchanges") &&
+      appliedDelayMs(labels.headersOf(offset - firstOffset)) !== undefined;
+    messages.applyDetails(
+      firstOffset,
+      details,
+      settings,
+      nowMs,
+      shard,
+      isDuplicate,
+      debounce,
+      startsTtlWhenDue,
+    );
     batch.replacements = debouncer?.replacements;
   }
 

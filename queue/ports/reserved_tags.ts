@@ -57,6 +57,7 @@ const EXCHANGE_FIELDS = [
   // Written only from level 4 on.
   "binding_type",
   "deleted",
+  "delayed",
 ] as const;
 
 /** An attribute in `sqsAttributes`. */

@@ -138,6 +138,8 @@ export const topicReplies = {
     routes: [{
       /** Indexes into `queues`. */
       queues: [uint],
+      /** Those of them that only a delayed AMQP exchange leads to. */
+      "delayed?": [uint],
       /** The number of further queues, which the user may not see or which exceed the size limit. */
       "unlisted?": uint,
       /** Whether all queues are listed, and the user may publish to each of them. */
