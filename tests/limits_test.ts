@@ -19,6 +19,7 @@ import { clientLimits } from "../client/common/options.ts";
 import { HOMES_MAX, translateId } from "../queue/tables/foreign_ids.ts";
 import { COMMAND_BOUNDS, DEFAULT_LIMITS as MACHINE_LIMITS } from "../queue/format/limits.ts";
 import { QUEUE_SETTINGS } from "../queue/format/settings.ts";
+import { DEATH_HISTORY_BOUNDS } from "../queue/format/transfer.ts";
 import { recordBytes, recordDataBytesMax } from "../storage/files/record.ts";
 import {
   type ClientRequest,
@@ -30,6 +31,7 @@ import {
   frameBytesMax,
   frameHeaderBytes,
   helloBytesMax,
+  legacyLimits,
   messageTimeMsMax,
   peerFrameBytesMax,
   reasonBytesMax,
@@ -55,7 +57,12 @@ Deno.test("a frame holds the largest message with all its metadata", () => {
   };
   const message = { key: "k", headers: { a: "b" }, body: "", options };
   const head = encodePublishCommand({ ...consumer, baseSequence: big }, [message]);
-  assert(frameHeaderBytes + head.length + MESSAGE_BYTES_MAX <= frameBytesMax);
+  // A response to `receive` has up to 4 MiB before its last message, and other batches 1 MiB.
+  const othersBytes = 4 << 20;
+  const deathBytes = 3 * DEATH_HISTORY_BOUNDS.lengthMax + 8 * 1024;
+  assert(
+    frameHeaderBytes + head.length + othersBytes + deathBytes + MESSAGE_BYTES_MAX <= frameBytesMax,
+  );
 });
 
 Deno.test("a frame holds the largest batch of a client, and an ack that publishes as much", () => {
@@ -63,6 +70,7 @@ Deno.test("a frame holds the largest batch of a client, and an ack that publishe
     COMMAND_BOUNDS;
   const { batchBytesMax, batchCountSoft, settleCountSoft } = clientLimits;
   assert(batchCountSoft <= batchCountMax && settleCountSoft <= settleCountMax);
+  const { frameBytesMax } = legacyLimits;
   assert(1_024 + 4 * batchCountMax + batchBytesMax <= frameBytesMax);
   const targetBytes = queueNameBytesMax + 10;
   const ackBytes = 12 * settleCountMax + settlePublishCountMax * (4 + targetBytes);
@@ -115,7 +123,7 @@ Deno.test("a frame holds all users, as they are listed and copied", () => {
   const user = { name: "\uffff".repeat(100), allow, tokens: new Array(tokensMax).fill(token) };
   const users = new Array(MACHINE_LIMITS.users).fill(user);
   const frame = encodeReply({ kind: "userList", users }, 0, 1);
-  assert(frame.length + 1_024 <= frameBytesMax);
+  assert(frame.length + 1_024 <= legacyLimits.frameBytesMax);
 });
 
 Deno.test("the client's limits are within those of the queue machine", () => {

@@ -19,10 +19,14 @@ import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
 import { FramePool } from "./frame_pool.ts";
 import { MessageCopier } from "./message_copier.ts";
+import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** A frame that has reached this size is sent and another one begun. */
 const FRAME_BYTES_SOFT = 1 << 20;
+
+/** More than the headers of a frame and of one delivery. */
+const FRAMING_BYTES = 128;
 
 /**
  * Shared by a thread's shards. Each buffer has slack for a last message that exceeds the soft
@@ -305,8 +309,13 @@ export class DeliverySender {
       const copier = new MessageCopier(this.#shard);
       const firstBytes = this.#sizeOfNext(batch, copier);
       if (firstBytes === undefined) return true;
+      const readableBytes = frameBytesMaxOf(link) - FRAMING_BYTES;
+      if (firstBytes > readableBytes) {
+        this.#endConsumer(link, batch, firstBytes);
+        return true;
+      }
       const { credit } = link;
-      const bytesMax = credit?.bytesFor(firstBytes) ?? Infinity;
+      const bytesMax = Math.min(credit?.bytesFor(firstBytes) ?? Infinity, readableBytes);
       if (bytesMax === 0) {
         this.#resumeAfter(this.#withheld, link, () => credit!.whenAvailable(firstBytes));
         return false;
@@ -326,6 +335,22 @@ export class DeliverySender {
       link.send(encodePush({ kind: "drained", term, consumerId, partitionId }, shard));
     }
     return true;
+  }
+
+  /**
+   * Ends a consumer whose client cannot read its next message. Its messages are released without a
+   * failed attempt, so other consumers get them.
+   */
+  #endConsumer(link: ClientLink, batch: DeliveryBatch, messageBytes: number): void {
+    const { sessionId, consumerId, partitionId } = batch;
+    const message = `message ${batch.offset(batch.next)}`;
+    // Older clients put "The partition no longer exists:" before the reason.
+    const reason = `for this consumer, because ${describeUnreadable(message, messageBytes)}`;
+    const ended = { kind: "consumerEnded", consumerId, partitionId, reason } as const;
+    link.send(encodePush(ended, this.#shard.id));
+    this.#shard.propose(
+      encodeCommand({ kind: "detachConsumer", sessionId, consumerId, partitionId }),
+    );
   }
 
   /** The size of a batch's next message; `undefined` if it is corrupt. */

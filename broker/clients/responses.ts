@@ -13,6 +13,7 @@ import {
   type ErrorName,
   type Frame,
   frameBytesMax,
+  legacyLimits,
   MalformedFrameError,
   type ServerReply,
   type WireLimits,
@@ -28,15 +29,28 @@ export type Applied = Outcome & { readonly kind: "applied" };
 /** The maximum number of partitions per request. */
 export const STATS_COUNT_MAX = 10_000;
 
+/** The largest frame that a client reads. */
+export function frameBytesMaxOf(link: ClientLink): number {
+  return link.readsLargeFrames ? frameBytesMax : legacyLimits.frameBytesMax;
+}
+
+/** Why a client before 0.5.0 cannot get a message or a response. */
+export function describeUnreadable(what: string, bytes: number): string {
+  return `${what} has ${bytes} bytes, but this client reads at most 16 MiB. ` +
+    "Upgrade it to FlowMQ 0.5.0 or later";
+}
+
 /** Sends a reply, or an error if the reply is too large for a frame. */
 export function respond(link: ClientLink, frame: Frame, reply: ServerReply): void {
   const bytes = encodeReply(reply, frame.shard, frame.correlationId);
-  if (bytes.length <= frameBytesMax) return link.send(bytes);
+  if (bytes.length <= frameBytesMaxOf(link)) return link.send(bytes);
   rejectRequest(
     link,
     frame,
     "limitReached",
-    `The response is ${bytes.length} bytes, which exceeds the maximum frame size`,
+    bytes.length <= frameBytesMax
+      ? describeUnreadable("The response", bytes.length)
+      : `The response is ${bytes.length} bytes, which exceeds the maximum frame size`,
   );
 }
 

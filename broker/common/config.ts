@@ -7,7 +7,6 @@
 import type { MachineLimits } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { SegmentedLogOptions } from "../../storage/mod.ts";
-import { frameBytesMax } from "../../wire/mod.ts";
 import type { Renewable } from "../../runtime/renewable.ts";
 import type { Address, NodeRuntime, ServerTls } from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -192,8 +191,8 @@ export function memoryLimitOf(
   return config.memoryLimitBytes ?? runtime.memoryBytesMax ?? Infinity;
 }
 
-/** The highest configurable message size. The rest of the frame needs space too. */
-export const MESSAGE_BYTES_MAX: number = frameBytesMax / 2;
+/** The highest configurable message size. It holds a body of 16 MiB, RabbitMQ's default, and its properties. */
+export const MESSAGE_BYTES_MAX: number = 17 << 20;
 
 /** Backlog limits, each with what happens when it is exceeded. */
 export const WAITING_BYTES_MAX = {

@@ -60,7 +60,7 @@ const LINGER_MS_MAX = 5_000;
  * How much input is discarded after the final error. A client that sends more is ignoring the
  * error, so its connection is closed at once.
  */
-const LINGER_BYTES_MAX = 24 * 1024 * 1024;
+const LINGER_BYTES_MAX = 32 * 1024 * 1024;
 
 /** How often the node signals liveness to a client that is sending a large frame. */
 const PART_INTERVAL_MS = 1_000;
@@ -71,6 +71,7 @@ export class ClientConnection implements ClientLink {
   readonly keepsNoFrames = true;
   readonly localAddress: string | undefined;
   tokenHash: string | undefined;
+  readsLargeFrames = false;
   readonly credit: SendBuffer;
   readonly #account: BufferAccount;
   readonly #stream: AcceptedStream;
@@ -244,6 +245,7 @@ export class ClientConnection implements ClientLink {
         ErrorCode.unsupportedProtocol,
       );
     }
+    this.readsLargeFrames = hello.largeFrames === true;
     if (hello.token !== undefined) this.tokenHash = this.#events.logins.hashOf(hello.token);
     this.#clientName = hello.clientName;
     if (this.#events.logins.accepts(this.tokenHash)) this.#sendWelcome(frame.correlationId);

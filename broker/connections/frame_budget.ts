@@ -12,11 +12,10 @@
  * @module
  */
 
-import { frameBytesMax } from "../../wire/mod.ts";
 import { type BufferAccount, BufferPool } from "../listeners/buffer_pool.ts";
 
-/** The largest budget: sixteen frames of the maximum size. */
-const LONG_FRAMES_BYTES_MAX: number = 16 * frameBytesMax;
+/** The largest budget. */
+const LONG_FRAMES_BYTES_MAX: number = 256 << 20;
 
 interface Waiting {
   readonly bytes: number;

@@ -12,7 +12,9 @@ import {
   encodeRelayHead,
   encodeRelayLogin,
   type Frame,
+  legacyLimits,
 } from "../../wire/mod.ts";
+import { rejectTooLarge } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { EXEMPT_BYTES } from "../listeners/buffer_pool.ts";
@@ -34,6 +36,8 @@ export class OutgoingRelay {
   readonly #nodesOf = new Map<ClientLink, Map<number, NodeId>>();
   /** The bytes of all unsent requests. */
   #requestBytes = 0;
+  /** The size of the largest request so far. One such frame must not stop the relaying of others. */
+  #largestBytes = 0;
   readonly #backpressureWaiters: (() => void)[] = [];
   /** Clients whose deliveries are paused because of their backlog. */
   readonly #slow = new Set<ClientLink>();
@@ -58,9 +62,19 @@ export class OutgoingRelay {
   #forward(link: ClientLink, to: NodeId, frame: Frame, routeKey: number): boolean {
     if (
       !this.#connections.connected(to) ||
-      this.#connections.waitingBytes(to) > WAITING_BYTES_MAX.relayed
+      this.#connections.waitingBytes(to) >
+        Math.max(WAITING_BYTES_MAX.relayed, 2 * this.#largestBytes)
     ) {
       return false;
+    }
+    if (frame.payload.length > legacyLimits.frameBytesMax) {
+      const level = this.#levels.of(to);
+      if (level === undefined) return false;
+      if (!hasFeature(level, "largeMessages")) {
+        // The frame would end the peer stream, and with it the relays of all clients.
+        rejectTooLarge(link, frame, 0, legacyLimits);
+        return true;
+      }
     }
     // Responses use the stream that the other node dials. Without it they would be lost, and with
     // no stream to break, the client would wait forever.
@@ -84,7 +98,9 @@ export class OutgoingRelay {
       this.#sendCredit(id, to, EXEMPT_BYTES);
     }
     const { bytes } = frame;
-    const address = { connectionId: id, toLeader: true, isNode: link.isNode === true };
+    const { isNode = false, readsLargeFrames = false } = link;
+    const address = { connectionId: id, toLeader: true, isNode, readsLargeFrames };
+    this.#largestBytes = Math.max(this.#largestBytes, bytes.length);
     const head = encodeRelayHead(address, bytes.length);
     if (!this.#connections.send(to, [head, bytes])) return false;
     void this.#count(to, bytes.length);

@@ -99,6 +99,10 @@ class ResponseTracker implements ClientLink {
     return this.#link.isNode === true;
   }
 
+  get readsLargeFrames(): boolean | undefined {
+    return this.#link.readsLargeFrames;
+  }
+
   get waitingBytes(): number {
     return this.#link.waitingBytes;
   }

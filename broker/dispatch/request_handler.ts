@@ -15,6 +15,7 @@ import {
 import { rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { InternalFrameType, isInternal } from "../cluster/internal_client.ts";
+import { rejectLargeFrame } from "../requests/large_messages.ts";
 import type { ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
@@ -87,6 +88,7 @@ export class RequestHandler {
     }
     if (frame.type === InternalFrameType.command) return proposeForNode(link, frame, shard);
     if (isFromNode) return serveLastUses(link, frame, shard);
+    if (rejectLargeFrame(link, frame, shard)) return;
     const request = readRequest(link, frame);
     if (request !== undefined) this.#dispatcher.serve(link, frame, shard, request);
   }

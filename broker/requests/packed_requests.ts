@@ -42,12 +42,12 @@ import {
   rejectOverloaded,
   rejectRequest,
   rejectShortage,
-  rejectTooLarge,
   rejectWithReply,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations, PackedKind } from "./declaration.ts";
+import { limitsAtLevel, rejectOversized } from "./large_messages.ts";
 import { featureLevelMessage, rejectUnsupported, type ServingHost } from "./shard_call.ts";
 import type { Shortage } from "../cluster/backpressure.ts";
 
@@ -64,11 +64,11 @@ export const packedDeclarations: Declarations<PackedKind> = {
 function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
   if (rejectWithoutCapacity(link, frame, shard)) return;
   const partitionId = commandPartitionId(frame.payload);
-  const limits = limitsFor(shard, partitionId, host.limits);
+  const limits = limitsFor(shard, partitionId, limitsAtLevel(shard, host.limits));
   const tooLarge = checkPublishCommand(frame.payload, limits);
   if (tooLarge >= 0) {
     shard.counters.publishRejected("messageTooLarge");
-    return rejectTooLarge(link, frame, tooLarge, limits);
+    return rejectOversized(link, frame, shard, tooLarge, limits);
   }
   const feature = missingForPublish(frame.payload, shard.machine.level);
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
@@ -228,8 +228,9 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
 
 function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
   if (rejectWithoutCapacity(link, frame, shard)) return;
-  const tooLarge = checkSettleAndPublish(frame.payload, host.limits);
-  if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
+  const limits = limitsAtLevel(shard, host.limits);
+  const tooLarge = checkSettleAndPublish(frame.payload, limits);
+  if (tooLarge >= 0) return rejectOversized(link, frame, shard, tooLarge, limits);
   const feature = missingForSettleAndPublish(frame.payload, shard.machine.level);
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
   const hasAnyResult = publishesWithResults(frame.payload);

@@ -11,16 +11,17 @@ import { hasFeature, jobSettingsOf, type Reply, SettleOperation } from "../../qu
 import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../wire/mod.ts";
 import type { receiveRequests } from "../../wire/messages/receive_messages.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
+import { describeUnreadable, frameBytesMaxOf } from "../clients/responses.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
 
-/**
- * No more messages are added once a response reaches this size. A single message can be up to half
- * a frame.
- */
+/** No more messages are added once a response reaches this size. */
 const RECEIVED_BYTES_SOFT = 4 << 20;
+
+/** More than the fields of a response beside its messages. */
+const OTHER_FIELDS_BYTES = 64 << 10;
 
 type Received = Extract<Reply, { kind: "received" }>;
 
@@ -97,12 +98,17 @@ function sendReceived(
   const target = { shard: shard.id, term: shard.term, consumerId: 0, partitionId };
   const builder = new DeliverBuilder(target, messages.length);
   const copier = new MessageCopier(shard);
+  const bytesMax = frameBytesMaxOf(link) - OTHER_FIELDS_BYTES;
   let sent = 0;
   let damage: unknown;
+  let unreadable: string | undefined;
   try {
     while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
       const { offset, deliveryCount, entryIndex, position } = messages[sent]!;
-      copier.add(builder, offset, deliveryCount, entryIndex, position);
+      if (!copier.add(builder, offset, deliveryCount, entryIndex, position, bytesMax)) {
+        unreadable = describeUnreadable(`Message ${offset}`, copier.sizeOf(entryIndex, position));
+        break;
+      }
       sent++;
     }
   } catch (error) {
@@ -122,6 +128,7 @@ function sendReceived(
     });
   }
   if (damage !== undefined && sent === 0) return call.rejectDamaged(damage);
+  if (unreadable !== undefined && sent === 0) return call.reject("messageTooLarge", unreadable);
   const deliveries = builder.finish().subarray(frameHeaderBytes);
   const { receiveWaitMs: waitMs = 0 } = shard.machine.identity(partitionId)?.settings ?? {};
   const wait = sent === 0 && waitMs > 0 ? { waitMs } : {};

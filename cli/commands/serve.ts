@@ -140,7 +140,8 @@ export const nodeSettings = {
     default: 1,
   }),
   messageBytesMax: sizeFlag({
-    help: "Maximum message size, including key, headers and body.",
+    help:
+      "Maximum message size, including key, headers and body. 17MiB admits bodies of 16MiB, RabbitMQ's default.",
     default: "1MiB",
     minimum: 1,
     maximum: MESSAGE_BYTES_MAX,

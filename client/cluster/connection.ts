@@ -169,6 +169,7 @@ export class Connection {
         kind: "hello",
         protocol: clientProtocolVersion,
         clientName: settings.name,
+        largeFrames: true,
         ...(settings.token === undefined ? {} : { token: settings.token }),
       }, 0);
       connection.#welcome = await untilAborted(welcome, attempt.signal);

@@ -36,7 +36,7 @@ export const recordHeaderBytes = 32;
 /** Records begin at multiples of this, counted from the start of the file. */
 export const recordAlignment = 8;
 
-/** Four times the largest frame. A greater length indicates corruption. */
+/** Well above the largest frame. A greater length indicates corruption. */
 export const recordDataBytesMax = 64 * 1024 * 1024;
 
 /** The kind byte of a mark. `EntryKind` lists the kinds of entries. */

@@ -22,14 +22,18 @@ export interface Broker extends AsyncDisposable {
   leaderOf(queue: string): Promise<number>;
 }
 
-/** Starts FlowMQ with its defaults. */
-export async function startFlowMq(program: SelfCommand): Promise<Broker> {
+/** Starts FlowMQ. `servers` has the client addresses. */
+export async function startFlowMq(
+  program: SelfCommand,
+  serveArguments: readonly string[] = [],
+): Promise<Broker & { readonly servers: readonly string[] }> {
   await using stack = new AsyncDisposableStack();
-  const options = { ...allocateAddresses(3), program, adapt: withAmqp };
+  const options = { ...allocateAddresses(3), program, serveArguments, adapt: withAmqp };
   const cluster = stack.use(await LocalCluster.start(options));
   const client = stack.use(await connect(cluster.servers));
   const running = stack.move();
   return {
+    servers: cluster.servers,
     urls: cluster.servers.map(amqpUrlOf),
     pids: cluster.nodes.map(({ pid }) => pid!),
     async leaderOf(queue: string): Promise<number> {

@@ -12,8 +12,17 @@ import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 
 export { COMMAND_BOUNDS };
 
-/** The maximum value of a client frame's length field. */
-export const frameBytesMax = 16 * 1024 * 1024;
+/**
+ * The maximum value of a client frame's length field. It holds the largest message after a few
+ * megabytes of others, because batches end only once they have reached their size.
+ */
+export const frameBytesMax = 24 * 1024 * 1024;
+
+/** The limits of nodes and clients before 0.5.0. A larger frame would end their connection. */
+export const legacyLimits = {
+  frameBytesMax: 16 * 1024 * 1024,
+  messageBytesMax: 8 * 1024 * 1024,
+} as const;
 
 /** The limit for a frame between brokers: a relayed client frame plus its envelope. */
 export const peerFrameBytesMax = frameBytesMax + 64 * 1024;

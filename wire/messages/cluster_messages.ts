@@ -472,6 +472,8 @@ export const clusterRequests = {
       clientName: text,
       /** The authentication token. An open cluster ignores it. */
       "token?": text,
+      /** Whether the client reads frames above 16 MiB. Sent since 0.5.0. */
+      "largeFrames?": boolean,
     },
     "welcome",
     "reads",

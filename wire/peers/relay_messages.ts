@@ -3,7 +3,7 @@
  *
  * ```text
  *  0 u64 connectionId | 8 u8 direction (0 to the leader, 1 back) | 9 u8 1 if the client is a node
- * 10 u8 × 6 reserved, 0
+ * 10 u8 1 if the client reads large frames | 11 u8 × 5 reserved, 0
  * 16 relayFrame: a complete client frame; relayLogin: the SHA-256 of the client's token, in hex;
  *    relayRoom: u8 1 if the client can accept more deliveries, else 0
  * 17 relayRoom, optional: u32 bytes of credit. To the leader, a grant; back, a request for one
@@ -30,6 +30,8 @@ export interface RelayAddress {
   readonly toLeader: boolean;
   /** Whether the client is the relaying node's own internal client. Not sent by version 0.1.0. */
   readonly isNode?: boolean;
+  /** See `largeFrames` in the hello. Set only in relayed requests. */
+  readonly readsLargeFrames?: boolean;
 }
 
 const headBytes = 16;
@@ -75,6 +77,7 @@ function encodeRelay(type: number, relay: RelayAddress, following: number): Uint
   writeU64(frame, frameHeaderBytes, relay.connectionId);
   frame[frameHeaderBytes + 8] = relay.toLeader ? 0 : 1;
   if (relay.isNode) frame[frameHeaderBytes + 9] = 1;
+  if (relay.readsLargeFrames) frame[frameHeaderBytes + 10] = 1;
   return frame;
 }
 
@@ -88,7 +91,13 @@ export function decodeRelayAddress(payload: Uint8Array): RelayAddress {
     throw new MalformedFrameError(`Cannot read a relay frame of ${payload.length} bytes`);
   }
   const isNode = payload[9] === 1;
-  return { connectionId: readU64(payload, 0), toLeader: payload[8] === 0, isNode };
+  const readsLargeFrames = payload[10] === 1;
+  return {
+    connectionId: readU64(payload, 0),
+    toLeader: payload[8] === 0,
+    isNode,
+    readsLargeFrames,
+  };
 }
 
 /**

@@ -16,7 +16,12 @@ import {
 Deno.test("relay frames carry a whole client frame in either direction", () => {
   const clientFrame = encodeFrame(20, 3, 77, new Uint8Array([1, 2, 3]));
   for (const toLeader of [true, false]) {
-    const relay = { connectionId: 2 ** 40, toLeader, isNode: toLeader };
+    const relay = {
+      connectionId: 2 ** 40,
+      toLeader,
+      isNode: toLeader,
+      readsLargeFrames: !toLeader,
+    };
     const frame = decodeFrame(
       concatBytes([encodeRelayHead(relay, clientFrame.length), clientFrame]),
     );
@@ -36,7 +41,12 @@ Deno.test("relay frames carry a whole client frame in either direction", () => {
 Deno.test("a relay login carries the token hash", () => {
   const { type, payload } = decodeFrame(encodeRelayLogin(7, "5d".repeat(32)));
   assertEquals(type, PeerFrameType.relayLogin);
-  assertEquals(decodeRelayAddress(payload), { connectionId: 7, toLeader: true, isNode: false });
+  assertEquals(decodeRelayAddress(payload), {
+    connectionId: 7,
+    toLeader: true,
+    isNode: false,
+    readsLargeFrames: false,
+  });
   assertEquals(relayedLogin(payload), "5d".repeat(32));
 });
 

@@ -149,8 +149,8 @@ Deno.test("flowmq pub --whole stops reading at the maximum message size", async 
       },
     });
     const { code, stderr } = await call("pub q --whole", new MemoryTerminal({ stdin }));
-    assertEquals([code, chunks < 20], [ExitCode.refused, true]);
-    assertMatch(stderr.join(), /the input is over 16,777,216 bytes, the largest message/);
+    assertEquals([code, chunks < 28], [ExitCode.refused, true]);
+    assertMatch(stderr.join(), /the input is over 25,165,824 bytes, the largest message/);
   });
 });
 

@@ -1,0 +1,46 @@
+/** Messages with a body of 16 MiB. `deno task test:large` follows one through more parts. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { MESSAGE_BYTES_MAX } from "../../broker/common/config.ts";
+import { MessageTooLargeError } from "../../mod.ts";
+import { until } from "../waiting.ts";
+import { AmqpCluster, type AmqpMessage } from "./amqp_cluster.ts";
+import { TestClient, TestCluster } from "./test_cluster.ts";
+
+const body = Buffer.alloc(16 << 20, "0123456789a");
+
+Deno.test("an AMQP message of 16 MiB is relayed, but not to a client that cannot read it", async () => {
+  await using amqp = await AmqpCluster.start(3, { shards: 1, messageBytesMax: MESSAGE_BYTES_MAX });
+  const follower = await amqp.cluster.leader() % 3 + 1;
+  const channel = await amqp.channel(follower);
+  await channel.assertQueue("large");
+  const headers = { note: "x".repeat(60_000) };
+  channel.sendToQueue("large", body, { headers });
+  await channel.waitForConfirms();
+
+  await using client = await amqp.cluster.connect();
+  const { partitionId } = (await client.queue("large").info()).partitions[0]!;
+  // Like clients before 0.5.0, this one does not announce large frames.
+  await using old = await TestClient.connect(amqp.cluster.address(follower));
+  const reply = await old.request({ kind: "receive", partitionId, countMax: 1, leaseMs: 1_000 });
+  assertMatch(reply.kind === "error" ? reply.message : reply.kind, /reads at most 16 MiB/);
+
+  const received: AmqpMessage[] = [];
+  await channel.consume("large", (message) => void (message && received.push(message)));
+  await until("it is delivered", () => received.length > 0);
+  assert(body.equals(received[0]!.content));
+  assertEquals(received[0]!.properties.headers, headers);
+});
+
+Deno.test("messages above 8 MiB are rejected below feature level 4", async () => {
+  const settings = { holdsUpgrade: true, heldLevel: 3, messageBytesMax: MESSAGE_BYTES_MAX };
+  await using cluster = await TestCluster.start(1, settings);
+  await using client = await cluster.connect();
+  const queue = client.queue("large");
+  for (const bytes of [body, body.subarray(0, (8 << 20) + 1)]) {
+    await assertRejects(() => queue.publish(bytes), MessageTooLargeError, "over 8388608 bytes");
+  }
+  await queue.publish("small");
+  assertEquals((await queue.info()).ready, 1);
+});
