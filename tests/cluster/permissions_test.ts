@@ -241,6 +241,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Users.edit": [({ name }, { users }) => users.edit(name, ["consume"])],
   "Users.remove": [({ name }, { users }) => users.remove(name)],
   "Users.addToken": [({ name }, { users }) => users.addToken(name)],
+  "Users.setPassword": [({ name }, { users }) => users.setPassword(name, `md5:${"A".repeat(27)}=`)],
   "Users.removeToken": [async ({ name }, { users }) => {
     const { user } = await users.addToken(name);
     await users.removeToken(name, user.tokens[0]!.hash);
