@@ -152,6 +152,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     pauseSchedule: "publish manage admin",
     resumeSchedule: "publish manage admin",
     listSchedules: whoSees,
+    exportSchedules: everybody,
     createBatch: "publish admin",
     sealBatch: "publish admin",
     listConnections: "monitor admin",

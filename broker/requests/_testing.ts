@@ -139,6 +139,7 @@ export function requestsOf(
     pauseSchedule: { kind: "pauseSchedule", partitionId, id: "daily" },
     resumeSchedule: { kind: "resumeSchedule", partitionId, id: "daily" },
     listSchedules: { kind: "listSchedules", partitionId },
+    exportSchedules: { kind: "exportSchedules", partitionIds: [partitionId] },
     createBatch: {
       kind: "createBatch",
       partitionId,

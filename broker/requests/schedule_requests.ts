@@ -11,12 +11,14 @@ import {
   hasFeature,
   isSameSchedule,
   levelOfScheduled,
+  type QueueSettings,
   type Schedule,
   type ScheduleInfo,
   type ScheduleTiming,
   scheduleTimingProblem,
 } from "../../queue/mod.ts";
 import { VERBS } from "../../queue/tables/access.ts";
+import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
 import { ROUTING_KEY_HEADER } from "../../queue/format/topic.ts";
 import { encodeHeaders, measureMessage, type RequestOf } from "../../wire/mod.ts";
 import type { scheduleRequests } from "../../wire/messages/schedule_messages.ts";
@@ -25,6 +27,10 @@ import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import { rejectUnsupported, type ShardCall } from "./shard_call.ts";
+
+/** The most partitions in one `exportSchedules`, and the approximate size of its pages. */
+const EXPORT_PARTITIONS_MAX = 10_000;
+const EXPORT_PAGE_BYTES = 512 << 10;
 
 export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> = {
   addSchedule: {
@@ -56,6 +62,12 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
     serve: resumeSchedule,
   },
   listSchedules: { permission: ["partition", ...VERBS], isBulky: true, serve: listSchedules },
+  exportSchedules: {
+    permission: ["login"],
+    isBulky: true,
+    belowLevel: "unknown",
+    serve: exportSchedules,
+  },
 };
 
 /** Rejects a message whose options need a higher feature level. Returns whether it did. */
@@ -77,7 +89,9 @@ export function addSchedule(
   call: ShardCall,
   request: RequestOf<"addSchedule" | "ensureSchedule">,
 ): void {
-  const problem = sizeProblem(call.shard, request);
+  const identity = call.shard.machine.identity(request.partitionId);
+  const problem = identity &&
+    scheduleSizeProblem(identity.queueName, identity.settings, request.message);
   if (problem !== undefined) return call.reject("messageTooLarge", problem);
   withNextMs(call, () => timingOf(call.shard, request), (nextMs, timing) => {
     proposeSchedule(call, { ...request, kind: "addSchedule", timing, nextMs });
@@ -88,12 +102,11 @@ export function addSchedule(
  * Checks the message against the queue's size limit now, because no client would see the error when
  * the schedule fires.
  */
-function sizeProblem(
-  { machine }: Shard,
-  { partitionId, message: { body, key, headers } }: RequestOf<"addSchedule" | "ensureSchedule">,
+export function scheduleSizeProblem(
+  queueName: string,
+  { messageBytesMax: bytesMax }: QueueSettings,
+  { body, key, headers }: Schedule["message"],
 ): string | undefined {
-  const { queueName, settings } = machine.identity(partitionId) ?? {};
-  const bytesMax = settings?.messageBytesMax ?? 0;
   const encoded = Object.keys(headers).length === 0 ? undefined : encodeHeaders(headers);
   const bytes = measureMessage(body, key, encoded, bytesMax);
   if (bytesMax === 0 || bytes <= bytesMax) return undefined;
@@ -128,6 +141,40 @@ function listSchedules(
       kind: "scheduleList",
       schedules: machine.schedules.list(partitionId).map(infoOf),
       ...(hasFeature(machine.level, "keyRouting") ? { routesKeys: true } : {}),
+    });
+  });
+}
+
+function exportSchedules(call: ShardCall, request: RequestOf<"exportSchedules">): void {
+  const { partitionIds, after = 0 } = request;
+  if (partitionIds.length > EXPORT_PARTITIONS_MAX) {
+    return call.reject(
+      "invalidArgument",
+      `Cannot export the schedules of more than ${EXPORT_PARTITIONS_MAX} partitions at once: ` +
+        `current count is ${partitionIds.length}`,
+    );
+  }
+  call.read(() => {
+    const { machine, authorizer } = call.shard;
+    const wanted = new Set(partitionIds);
+    // A partition that is frozen for a move has an identity here, but no schedules.
+    const present = call.visible([...wanted])
+      .filter((id) => machine.identity(id) !== undefined && machine.locationOf(id) !== "closed");
+    const remaining = present.flatMap((id) => machine.schedules.list(id))
+      .filter(({ number }) => number > after).sort((a, b) => a.number - b.number);
+    let bytes = 0;
+    const page = remaining.filter(({ message }, at) =>
+      (bytes += scheduleBytes(message)) <= EXPORT_PAGE_BYTES || at === 0
+    );
+    call.respond({
+      kind: "scheduleExport",
+      schedules: page.map(({ partitionId, id, timing, message }) => {
+        const { queueName } = machine.identity(partitionId)!;
+        const mayRead = authorizer.allows(call.link, "consume", queueName);
+        return { partitionId, id, timing, ...(mayRead && { message }) };
+      }),
+      missing: wanted.size - present.length,
+      ...(page.length < remaining.length && { next: page.at(-1)!.number }),
     });
   });
 }

@@ -278,6 +278,7 @@ const requests: ClientRequest[] = [
   { kind: "pauseSchedule", partitionId: 9, id: "daily" },
   { kind: "resumeSchedule", partitionId: 9, id: "daily" },
   { kind: "listSchedules", partitionId: 9 },
+  { kind: "exportSchedules", partitionIds: [9, 11], after: 4 },
   {
     kind: "peek",
     partitionId: 3,
@@ -715,6 +716,17 @@ const replies: ServerReply[] = [
     }],
   },
   { kind: "scheduleReply", schedule, created: true },
+  {
+    kind: "scheduleExport",
+    schedules: [{
+      partitionId: 9,
+      id: "daily",
+      timing: { everyMs: 1_000 },
+      message: { headers: { a: "b" }, body: Uint8Array.of(1) },
+    }],
+    missing: 1,
+    next: 5,
+  },
   { kind: "scheduleList", schedules: [schedule, { ...schedule, timing: { everyMs: 1_000 } }] },
   {
     kind: "error",

@@ -83,6 +83,14 @@ export const scheduleRequests = {
   pauseSchedule: [62, name, "scheduleReply"],
   resumeSchedule: [63, name, "scheduleReply"],
   listSchedules: [64, { partitionId: u32 }, "scheduleList", "reads"],
+  /** Lists a page of the schedules of many partitions of a shard, with their messages. */
+  exportSchedules: [
+    69,
+    { partitionIds: [uint], "after?": uint },
+    "scheduleExport",
+    "reads",
+    { needs: "policies" },
+  ],
 } as const;
 
 export const scheduleReplies = {
@@ -99,5 +107,13 @@ export const scheduleReplies = {
      * first partition.
      */
     "routesKeys?": boolean,
+  }],
+  scheduleExport: [189, {
+    /** `message` is absent unless the user may consume from the queue. */
+    schedules: [{ ...name, timing: scheduleTiming, "message?": scheduledMessage }],
+    /** The number of the requested partitions that are not in this shard, or not visible. */
+    missing: uint,
+    /** If there are more schedules, the `after` of the next page. */
+    "next?": uint,
   }],
 } as const;
