@@ -10,7 +10,11 @@
 export { coreOf, hostOf, invalidateQueue } from "./client.ts";
 export type { Connection } from "./cluster/connection.ts";
 export type { ClientCore } from "./cluster/core.ts";
-export { type PartitionLocation, requestEachShard } from "./cluster/partitions.ts";
+export {
+  type PartitionLocation,
+  requestEachShard,
+  requestPartition,
+} from "./cluster/partitions.ts";
 export type { ClientPart } from "./cluster/parts.ts";
 export { deleteQueueIf } from "./cluster/queue_deletion.ts";
 export { QueueWatch } from "./cluster/queue_watch.ts";

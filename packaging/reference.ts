@@ -16,6 +16,7 @@ import {
 } from "../broker/common/config.ts";
 import { commandSections } from "../cli/commands/mod.ts";
 import { nodeSettings } from "../cli/commands/serve.ts";
+import { FILE_SCHEMA } from "../cli/definitions/file_schema.ts";
 import { flagForm, usageLine } from "../cli/flags/arguments.ts";
 import type { Command } from "../cli/flags/command.ts";
 import { clientFlags, flagGroups } from "../cli/flags/common_arguments.ts";
@@ -517,6 +518,7 @@ export async function referencePages(): Promise<Readonly<Record<string, string>>
     "docs/reference/limits.md": limitsPage(),
     "docs/reference/protocol.md": protocolPage(),
     "docs/reference/exit-codes.md": exitCodesPage(),
+    "docs/reference/definitions.schema.json": JSON.stringify(FILE_SCHEMA, null, 2) + "\n",
     "docs/reference/client-options.md": clientOptionsPage(await clientSymbols()),
   };
 }

@@ -26,6 +26,7 @@ import { completion } from "./completion.ts";
 import { connectionCommands } from "./cluster/connection.ts";
 import { configCheck } from "./config_check.ts";
 import { configPrint } from "./config_print.ts";
+import { definitionsCommands } from "./cluster/definitions.ts";
 import { demo } from "./demo.ts";
 import { dev } from "./dev.ts";
 import { explain } from "./queue/explain.ts";
@@ -80,6 +81,7 @@ export const commandSections: readonly HelpSection[] = [
     commands: [queueAdd, queueLs, queueInfo, queueEdit, ...pauseCommands, queuePurge, queueRm],
   },
   { title: "Policies", commands: policyCommands },
+  { title: "Definitions as code", commands: definitionsCommands },
   { title: "Topics (pub/sub)", commands: [...topicCommands, ...subscriptionCommands] },
   {
     title: "Inspect and manage messages",

@@ -23,9 +23,19 @@ export interface Located {
 /** A problem or a note about a place in a file. */
 export interface Finding extends Located {
   readonly message: string;
+  /** For a duplicate: the place of the original. */
+  readonly first?: Path;
 }
 
-export interface QueueDefinition extends Located {
+/** The checks that a queue or topic opts out of, so that every existing one can be exported. */
+export interface Exemptions {
+  /** It predates a policy that forbids it, so it is created before the file's policies. */
+  readonly exceedsPolicy?: boolean;
+  /** It may route messages to queues and topics that do not exist. */
+  readonly allowMissingTargets?: boolean;
+}
+
+export interface QueueDefinition extends Located, Exemptions {
   readonly name: string;
   /** An omitted setting has the value that a new queue would get, which policies may supply. */
   readonly settings: Partial<QueueSettings>;
@@ -33,7 +43,7 @@ export interface QueueDefinition extends Located {
   readonly implied?: readonly string[];
 }
 
-export interface TopicDefinition extends Located {
+export interface TopicDefinition extends Located, Exemptions {
   /** Without the prefix `topic:`. */
   readonly name: string;
   readonly options: Omit<TopicOptions, "changeTags">;
@@ -53,20 +63,24 @@ export interface ScheduleDefinition extends Located {
 
 export interface PolicyDefinition extends Policy, Located {}
 
-/** A token. `secret` is set for an SQS key whose secret is known. */
+/** A token. `secret` is the token itself, if it is known. Only an SQS key stores it. */
 export interface TokenDefinition
   extends Pick<StoredToken, "hash" | "label" | "endsAtMs" | "secret">, Located {
   /** Whether it is also a key for the SQS API. */
   readonly sqs?: boolean;
+  /** Why the secret could not be read. That is an error only if the token must be created. */
+  readonly secretProblem?: string;
 }
 
 export interface UserDefinition extends Located {
   readonly name: string;
   readonly allow: readonly string[];
-  /** If absent, the user's tokens are left alone, also when pruning. */
+  /** If absent, pruning leaves the user's tokens and password alone. */
   readonly tokens?: readonly TokenDefinition[];
-  /** A password in its stored form. If absent, the user's password is left alone. */
+  /** A password in its stored form. */
   readonly passwordHash?: string;
+  /** The same in plain text. */
+  readonly password?: string;
 }
 
 /** An absent section is left alone, also when pruning. */

@@ -1,0 +1,45 @@
+/**
+ * Reads the file of `flowmq definitions diff` and `apply`, and the secrets that it refers to.
+ *
+ * @module
+ */
+
+import { type LineFinding, parseText } from "../../definitions/document.ts";
+import type { Definitions, Finding } from "../../definitions/model.ts";
+import { readDefinitions, type SecretSource } from "../../definitions/read_file.ts";
+import { readFile, readSecret } from "../../node/secret_file.ts";
+import { dirname, resolve } from "../../terminal/paths.ts";
+import type { Terminal } from "../../terminal/terminal.ts";
+import { decodeText } from "../../terminal/text_input.ts";
+
+export interface Input {
+  /** The file's name in messages. */
+  readonly name: string;
+  readonly definitions: Definitions;
+  readonly problems: readonly LineFinding[];
+  readonly unmapped: readonly LineFinding[];
+  locate(finding: Finding): LineFinding;
+}
+
+export async function readInput(path: string, prune: boolean, terminal: Terminal): Promise<Input> {
+  const isStdin = path === "-";
+  const text = isStdin ? decodeText(await new Response(terminal.stdin).bytes()) : readFile(path);
+  const { value, problems: syntaxErrors, isComplete, lastLine, locate } = parseText(text);
+  const input = { name: isStdin ? "stdin" : path, locate };
+  if (syntaxErrors.length > 0) {
+    return { ...input, definitions: {}, problems: syntaxErrors, unmapped: [] };
+  }
+  const secretOf = ({ file, env }: SecretSource): string => {
+    if (file !== undefined) return readSecret(resolve(isStdin ? "." : dirname(path), file));
+    const secret = terminal.environment(env!)?.trim();
+    if (secret) return secret;
+    throw new Error(`the variable ${env} is not set, or empty: set it to the secret`);
+  };
+  const read = readDefinitions(value, secretOf);
+  const problems = read.problems.map(locate);
+  if (prune && !isComplete && problems.length === 0) {
+    const message = "--prune needs proof that the file is not truncated: end it with the line ...";
+    problems.push({ line: lastLine, message });
+  }
+  return { ...input, definitions: read.definitions, problems, unmapped: read.unmapped.map(locate) };
+}

@@ -1,0 +1,226 @@
+/**
+ * The work of the `flowmq definitions` commands.
+ *
+ * @module
+ */
+
+import { hasCode } from "../../../client/internal.ts";
+import type { Client } from "../../../mod.ts";
+import { topicTarget } from "../../../queue/format/topic.ts";
+import { ErrorCode } from "../../../wire/mod.ts";
+import { readState } from "../../definitions/cluster_state.ts";
+import { type LineFinding, writeText } from "../../definitions/document.ts";
+import { countMessages, execute, type Execution } from "../../definitions/execute.ts";
+import { exportDefinitions } from "../../definitions/export.ts";
+import { takeLock } from "../../definitions/lock.ts";
+import type { Definitions } from "../../definitions/model.ts";
+import { makePlan } from "../../definitions/plan.ts";
+import type { Plan } from "../../definitions/planner.ts";
+import { changeLines, summary } from "../../definitions/report.ts";
+import type { CommandResult } from "../../flags/command.ts";
+import type { WithCluster } from "../../messages/cluster_command.ts";
+import type { CommandOutput } from "../../terminal/command_output.ts";
+import { describeError } from "../../terminal/describe_error.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+import { UsageError } from "../../terminal/failures.ts";
+import { formatCount, formatMany } from "../../terminal/format.ts";
+import { writeNewFile } from "../../terminal/new_file.ts";
+import type { Terminal } from "../../terminal/terminal.ts";
+import { type Input, readInput } from "./definitions_input.ts";
+
+export interface PlanOptions {
+  readonly mode: "diff" | "dry run" | "apply";
+  readonly prune: boolean;
+  readonly deleteMessages: boolean;
+  readonly lockTimeout?: number;
+}
+
+/** `--json` has all of them. */
+const PROBLEMS_SHOWN_MAX = 50;
+
+/** How often an apply plans again because a client created a declared queue in the meantime. */
+const RETRIES_MAX = 5;
+
+export async function runExport(
+  path: string | undefined,
+  asJson: boolean,
+  withCluster: WithCluster,
+  terminal: Terminal,
+): Promise<CommandResult> {
+  const wait = { signal: terminal.interrupted };
+  const state = await withCluster((client) =>
+    readState(client, { names: [], withSchedules: true }, wait)
+  );
+  const content = exportDefinitions(state);
+  const notes = [
+    state.isAdmin
+      ? undefined
+      : "policies and users are omitted, because only an admin exports them",
+    state.users.some(({ tokens }) => tokens.some(({ accessKeyId }) => accessKeyId))
+      ? "the secrets of SQS keys cannot be exported: to create those keys in another cluster, " +
+        "set the SQS_SECRET variables that the file names"
+      : undefined,
+  ];
+  const text = () =>
+    new TextEncoder().encode(writeText(content, path?.endsWith(".json") ? "json" : "yaml"));
+  if (path === undefined) {
+    if (!asJson) await terminal.stdout.write(text());
+    return { json: content, text: [], notes };
+  }
+  await writeNewFile(path, terminal, (file) => file.write(text()));
+  const counts = Object.entries(content).map(([name, { length }]) => [name, length] as const);
+  return {
+    json: { file: path, ...Object.fromEntries(counts) },
+    text: `wrote ${path}: ${
+      counts.map(([name, count]) => `${name} ${formatCount(count)}`).join(", ")
+    }`,
+    notes,
+  };
+}
+
+export async function runPlan(
+  path: string,
+  options: PlanOptions,
+  withCluster: WithCluster,
+  terminal: Terminal,
+): Promise<CommandResult> {
+  if (options.deleteMessages && !options.prune) {
+    throw new UsageError("--delete-messages has no effect without --prune: add it");
+  }
+  const input = await readInput(path, options.prune, terminal);
+  if (input.problems.length > 0) return rejection(input, input.problems, ExitCode.usage);
+  const { interrupted: signal, stderr } = terminal;
+  return await withCluster(async (client) => {
+    const replan = () => readAndPlan(client, input.definitions, options, signal);
+    // Taking the lock is a write, so it is avoided if there is nothing to do.
+    let { plan, isLocked } = await replan();
+    const hasWork = plan.problems.length === 0 && plan.phases.length > 0;
+    if (options.mode !== "apply" || !hasWork && !isLocked) {
+      return planned(input, plan, options, terminal);
+    }
+
+    const lock = await takeLock(client, {
+      timeoutMs: options.lockTimeout!,
+      signal,
+      onWait: () => stderr.line("waiting for another apply to finish"),
+    });
+    ({ plan } = await replan());
+    if (plan.problems.length > 0) return planned(input, plan, options, terminal);
+    let execution = await execute(client, plan, lock, signal);
+    for (let retry = 0; retry < RETRIES_MAX; retry++) {
+      if (!hasCode(execution.error, ErrorCode.queueExists)) break;
+      // If planning fails, the report of what was done matters more than that error.
+      const next = await replan().catch(() => undefined);
+      if (next === undefined || next.plan.problems.length > 0) break;
+      const earlier = execution.outcomes.filter(({ status }) => status === "done");
+      const { outcomes, error } = await execute(client, plan = next.plan, lock, signal);
+      execution = { outcomes: [...earlier, ...outcomes], error };
+    }
+    return applied(input, plan, execution, terminal);
+  }, { ownsShutdown: true });
+}
+
+async function readAndPlan(
+  client: Client,
+  definitions: Definitions,
+  { prune, deleteMessages }: PlanOptions,
+  signal: AbortSignal,
+): Promise<{ plan: Plan; isLocked: boolean }> {
+  const { queues = [], topics = [], schedules } = definitions;
+  const names = [...queues.map(({ name }) => name), ...topics.map(({ name }) => topicTarget(name))];
+  const state = await readState(client, { names, withSchedules: !!schedules }, { signal });
+  const pruning = prune
+    ? { messages: await countMessages(client, { signal }), deleteMessages }
+    : undefined;
+  return { plan: makePlan(state, definitions, pruning), isLocked: state.isLocked };
+}
+
+function rejection(
+  { name }: Input,
+  problems: readonly LineFinding[],
+  exitCode: ExitCode,
+): CommandOutput {
+  const errors = problems.toSorted((a, b) => a.line - b.line);
+  return {
+    json: { file: name, errors },
+    text: [],
+    textNotes: errors.slice(0, PROBLEMS_SHOWN_MAX).map(({ line, message }) =>
+      `${name}:${line}: ${message}`
+    )
+      .concat(`flowmq: ${formatMany(errors.length, "error")} in ${name}; nothing was changed`),
+    exitCode,
+  };
+}
+
+/** What the plan leaves out, as JSON fields and as lines for stderr. */
+function remarksOf({ name, unmapped, locate }: Input, plan: Plan) {
+  const notes = plan.notes.map((note) => note.path ? locate(note) : { message: note.message });
+  return {
+    fields: { file: name, notes, unmapped },
+    lines: [
+      ...unmapped.map(({ line, message }) => `${name}:${line}: not mapped: ${message}`),
+      ...notes.map((one) => `${"line" in one ? `${name}:${one.line}: ` : ""}note: ${one.message}`),
+    ],
+  };
+}
+
+function planned(
+  input: Input,
+  plan: Plan,
+  { mode }: PlanOptions,
+  terminal: Terminal,
+): CommandOutput {
+  if (plan.problems.length > 0) {
+    return rejection(input, plan.problems.map(input.locate), ExitCode.refused);
+  }
+  const changes = plan.phases.flat().map(({ change }) => change);
+  const { fields, lines } = remarksOf(input, plan);
+  return {
+    json: { ...fields, changes },
+    text: [
+      ...changes.flatMap((change) => changeLines(change, terminal.stdout.paint)),
+      summary(changes, "planned") + (mode === "dry run" ? " (dry run)" : ""),
+    ],
+    textNotes: lines,
+    exitCode: mode === "diff" && changes.length > 0 ? ExitCode.failed : ExitCode.ok,
+  };
+}
+
+const STATUS_SUFFIXES = { done: "", failed: " (failed)", unknown: " (outcome unknown)" };
+
+function applied(
+  input: Input,
+  plan: Plan,
+  { outcomes, error }: Execution,
+  { stdout: { paint }, interrupted }: Terminal,
+): CommandOutput {
+  const { fields, lines } = remarksOf(input, plan);
+  const done = outcomes.filter(({ status }) => status === "done").map(({ step }) => step.change);
+  const output = {
+    json: { ...fields, changes: outcomes.map(({ step, status }) => ({ ...step.change, status })) },
+    text: outcomes.flatMap(({ step, status }) =>
+      status === "skipped" ? [] : changeLines(step.change, paint, STATUS_SUFFIXES[status])
+    ).concat(summary(done, "done")),
+    textNotes: lines,
+  };
+  if (error === undefined) return output;
+  const { line: message, exitCode } = error === interrupted.reason
+    ? { line: "interrupted", exitCode: ExitCode.interrupted }
+    : describeError(error);
+  const path = outcomes.find((one) => one.error === error)?.step.path;
+  const place = path && input.locate({ path, message });
+  return {
+    ...output,
+    json: { ...output.json, errors: [place ?? { message }] },
+    notes: [
+      ...lines,
+      place ? `${input.name}:${place.line}: ${message}` : `flowmq: ${message}`,
+      `flowmq: stopped after ${formatCount(done.length)} of ${
+        formatMany(outcomes.length, "change")
+      }: ` +
+      "run the command again to make the rest",
+    ],
+    textNotes: [],
+    exitCode,
+  };
+}

@@ -1,0 +1,293 @@
+import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
+import { type Client, connect } from "../../../mod.ts";
+import { until } from "../../../tests/waiting.ts";
+import { hasCode } from "../../../client/internal.ts";
+import { ErrorCode, hashToken } from "../../../wire/mod.ts";
+import { type Call, type CommandOutcome, withDirectory, withNode } from "../../_testing.ts";
+import { readState } from "../../definitions/cluster_state.ts";
+import { execute } from "../../definitions/execute.ts";
+import { LOCK_QUEUE } from "../../definitions/lock.ts";
+import type { Definitions } from "../../definitions/model.ts";
+import { makePlan } from "../../definitions/plan.ts";
+import type { Plan } from "../../definitions/planner.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
+
+const ADMIN = "fmq_admin-0123456789abcdefghij";
+const APP = "fmq_app-0123456789abcdefghijkl";
+const KEY = "fmq_key-0123456789abcdefghijkl";
+const SECRETS = { ADMIN, APP, KEY, PASSWORD: "correct horse" };
+
+/** Runs `flowmq definitions COMMAND -` with a file on stdin. */
+function definitions(
+  call: Call,
+  command: string,
+  stdin: string,
+  variables: Record<string, string> = SECRETS,
+): Promise<CommandOutcome> {
+  return call(`definitions ${command} -`, new MemoryTerminal({ stdin, variables }));
+}
+
+async function apply(call: Call, file: string, flags = ""): Promise<CommandOutcome> {
+  const outcome = await definitions(call, `apply${flags}`, file);
+  assertEquals(outcome.code, ExitCode.ok, outcome.stderr.join("\n"));
+  return outcome;
+}
+
+async function queueNames(client: Client): Promise<string[]> {
+  return (await client.queues()).map(({ name }) => name).filter((name) => name !== LOCK_QUEUE);
+}
+
+const EVERYTHING = `
+policies:
+  - { name: shop, pattern: "shop.*", defaults: { partitions: 2 }, limits: { maxBytes: 1GiB } }
+queues:
+  - { name: shop.orders, leaseMs: 5m, deadLetterQueue: shop.failed, tags: { team: shop } }
+  - { name: shop.failed, partitions: 1 }
+  - { name: work, deadLetterQueue: retry, ratePerSecond: 5/m }
+  - { name: retry, deadLetterQueue: work, ttlMs: 10s, deadLetterExpired: true }
+  - { name: audit, deadLetterTopic: events }
+topics:
+  - { name: events, fallback: audit, maxPendingBytes: 64MiB }
+subscriptions:
+  - { topic: events, target: shop.orders, pattern: "order.#" }
+  - { topic: events, target: work, headers: { urgent: null }, match: any }
+schedules:
+  - { queue: "topic:events", id: tick, cron: "@every 90m", routingKey: tick, bodyBase64: /wA= }
+  - { queue: work, id: nightly, cron: "0 3 * * *", headers: { a: b }, body: private }
+users:
+  - name: app
+    allow: [publish=shop.*]
+    password: { env: PASSWORD }
+    tokens:
+      - { secret: { env: APP }, label: web, expiresAt: 2999-01-01T00:00:00Z }
+      - { secret: { env: KEY }, sqs: true }
+  - { name: ops, allow: [admin], tokens: [{ secret: { env: ADMIN } }] }
+`;
+
+Deno.test("apply is idempotent, and an export applied to an empty cluster exports the same", () =>
+  withDirectory(async (directory) => {
+    const token = ` --token ${ADMIN}`;
+    let exported = "";
+    await withNode(async (call, server) => {
+      const diff = await definitions(call, "diff", EVERYTHING);
+      assertEquals(diff.code, ExitCode.failed, diff.stderr.join("\n"));
+      assertMatch(diff.stdout, /^\+ queue shop\.orders: leaseMs 5m, deadLetterQueue shop\.failed/m);
+      const dryRun = await apply(call, EVERYTHING, " --dry-run --json");
+      assertEquals((await call("queue ls")).stdout, "");
+      const { stdout } = await apply(call, EVERYTHING);
+      assertNotMatch(diff.stdout + dryRun.stdout + stdout, /fmq_|horse|private|sha256:/);
+
+      await using client = await connect(server, { token: ADMIN });
+      const orders = await client.queue("shop.orders").info();
+      assertEquals([orders.settings.partitions, orders.settings.maxBytes], [2, 1 << 30]);
+      // Queue ids count the creations, including those of the lock.
+      const { id } = await client.createQueue("shop.old", {
+        partitions: 3,
+        deadLetterTopic: "gone",
+      });
+      assertEquals((await apply(call, EVERYTHING, token)).stdout, "no changes\n");
+      assertEquals((await client.createQueue("next")).id, id + 1);
+      assertEquals((await definitions(call, `diff${token}`, EVERYTHING)).code, ExitCode.ok);
+
+      await client.policies.set("late", { pattern: "shop.old*", limits: { partitions: 1 } });
+      await call(`definitions export ${directory}/a.json${token}`);
+      assertEquals(Deno.statSync(`${directory}/a.json`).mode! & 0o077, 0);
+      assertEquals((await call(`definitions diff ${directory}/a.json --prune${token}`)).code, 0);
+      exported = (await call(`definitions export${token}`)).stdout;
+      assertMatch(exported, /exceedsPolicy: true\n +allowMissingTargets: true/);
+      assertNotMatch(exported, /fmq_|horse/);
+    });
+    await withNode(async (call, server) => {
+      const run = (flags: string, variables = {}) =>
+        definitions(call, `apply${flags}`, exported, variables);
+      assertMatch((await run("")).stderr[0]!, /^stdin:\d+: The cluster has no users.*lock you out/);
+      const variable = /SQS_SECRET_\w+/.exec(exported)![0];
+      assertMatch((await run(token)).stderr[0]!, new RegExp(`SQS key.*${variable} is not set`));
+      assertEquals((await call("queue ls")).stdout, "");
+      assertEquals((await run(token, { [variable]: KEY })).stderr, []);
+      assertEquals((await call(`definitions export${token}`)).stdout, exported);
+      await using app = await connect(server, { token: APP });
+      await app.queue("shop.orders").publish("still works");
+    }, { shards: 2 });
+  }));
+
+Deno.test("a file that the cluster would reject changes nothing", () =>
+  withNode(async (call) => {
+    const base =
+      "policies: [{ name: p, pattern: 'p.*', limits: { maxMessages: 9 }, maxQueues: 1 }]\n";
+    await apply(call, `${base}queues: [{ name: wide, partitions: 2 }]`);
+    const before = (await call("definitions export")).stdout;
+    const cases: Record<string, RegExp> = {
+      "- name: wide\n  partitions: 1": /^stdin:4: Cannot reduce the number of partitions/,
+      "- name: p.a\n  maxMessages: 10": /^stdin:4: Policy "p" limits maxMessages/,
+      "- name: p.a\n- name: p.b": /^stdin:4: Policy "p" has reached its limit of 1/,
+      "- name: a\n  deadLetterTopic: t": /^stdin:4: Topic "t" not found: declare it/,
+      "- name: a\n  maxResults: 5": /^stdin:4: maxResults has no effect/,
+      "- name: a\n  feeds: [{ queue: a }]": /^stdin:3: .*loop/,
+      "topics: [{ name: t }]\nsubscriptions:\n- topic: t\n  target: b": /^stdin:6: Queue "b" not/,
+      "schedules:\n- queue: fine\n  id: s\n  cron: 61 * * * *": /^stdin:6: Cannot read the cron/,
+      "schedules:\n- queue: fine\n  id: s\n  everyMs: 1h\n  priority: 99": /^stdin:7: The priority/,
+      "users:\n- { name: a, allow: [admin], tokens: [secret: { env: ADMIN }] }\n- { name: b, allow: [write] }":
+        /^stdin:5: "write" is not a valid permission/,
+    };
+    for (const [text, expected] of Object.entries(cases)) {
+      const { code, stderr } = await definitions(call, "apply", `queues:\n- name: fine\n${text}`);
+      assertMatch(stderr[0]!, expected);
+      assertEquals([code, stderr[1]], [
+        ExitCode.refused,
+        "flowmq: 1 error in stdin; nothing was changed",
+      ]);
+    }
+    assertEquals((await definitions(call, "diff", "queues: 1")).code, ExitCode.usage);
+    assertEquals((await call("definitions export")).stdout, before);
+  }));
+
+Deno.test("an omitted setting is reset, and a change that can lose messages has a warning", () =>
+  withNode(async (call, server) => {
+    await apply(
+      call,
+      "queues: [{ name: a, partitions: 2, historyMs: 1h, deadLetterQueue: b }, { name: b }]\n" +
+        "topics: [{ name: t, fallback: a, amqpDeclaration: { type: direct, durable: 'true' } }]",
+    );
+    const file = "policies: [{ name: p, pattern: a, defaults: { ttlMs: 1d } }]\n" +
+      "queues: [{ name: b, forDeadLetters: false }, { name: a }]\n" +
+      "topics: [{ name: t, amqpDeclaration: { type: fanout } }]";
+    const { stdout } = await apply(call, file);
+    assertMatch(stdout, /~ queue a: ttlMs 0 -> 1d, historyMs 1h -> 0, deadLetterQueue b -> ""\n/);
+    assertMatch(stdout, /warning: messages expire sooner\n +warning: older message history/);
+    assertEquals((await apply(call, file)).stdout, "no changes\n");
+    await using client = await connect(server);
+    assertEquals((await client.queue("a").info()).settings.partitions, 2);
+    const { fallback, amqpDeclaration, tags } = await client.topic("t").info();
+    assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {}]);
+  }));
+
+Deno.test("pruning spares messages, temporary and dead-letter queues, and the operator", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    const { token } = await client.users.add("me", ["admin"]);
+    const flags = ` --token ${token} --prune`;
+    await apply(call, EVERYTHING, ` --token ${token}`);
+    await client.queue("full").publish("keep me");
+    await client.createQueue("full.dead");
+    await client.createQueue("mine", { temporary: true });
+    await client.topics.create("live");
+    await client.topic("live").subscribe("mine");
+
+    const file =
+      "queues: [{ name: work, deadLetterQueue: retry }]\ntopics: []\nsubscriptions: []\n" +
+      "schedules: []\nusers: [{ name: app, allow: [], tokens: [secret: { env: KEY }] }]\n";
+    const refused = async (text: string) =>
+      (await definitions(call, `apply${flags}`, text)).stderr[0]!;
+    assertMatch(
+      await refused(file),
+      /^stdin:5: --prune needs proof that the file is not truncated/,
+    );
+    assertMatch(await refused("...\n"), /declares nothing/);
+    assertMatch(await refused(`${file}...`), /^stdin:5: Cannot change sqs of token/);
+    assertMatch(
+      await refused('{ "users": [{ "name": "me", "allow": [] }] }'),
+      /would lose the permission admin/,
+    );
+
+    const complete = `${
+      file.replace("[secret: { env: KEY }]", "[{ secret: { env: KEY }, sqs: true }]")
+    }...`;
+    const { stderr } = await apply(call, complete, flags);
+    assertMatch(stderr.join("\n"), /Keeping user me.*Keeping queue "full": it holds 1 message/s);
+    assertEquals(await queueNames(client), ["full", "full.dead", "mine", "retry", "work"]);
+    assertEquals((await client.topics.list()).map((one) => [one.name, one.subscriptions]), [[
+      "live",
+      1,
+    ]]);
+    assertEquals(await client.queue("work").schedules.list(), []);
+    assertEquals((await client.policies.list()).length, 1);
+    const users = await client.users.list();
+    assertEquals(users.map(({ name, tokens }) => [name, tokens.map(({ hash }) => hash)]), [
+      ["app", [hashToken(KEY)]],
+      ["me", [hashToken(token)]],
+    ]);
+    assertEquals((await apply(call, complete, flags)).stdout, "no changes\n");
+    const { stdout } = await apply(call, complete, `${flags} --delete-messages`);
+    assertMatch(
+      stdout,
+      /^- queue full\n +warning: deletes 1 message\n0 created, 0 updated, 1 deleted/,
+    );
+  }));
+
+Deno.test("a tenant applies its own queues under a policy that it cannot list", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.users.add("admin", ["admin"]);
+    await client.policies.set("all", { pattern: "*", limits: { maxMessages: 100 } });
+    const allow = ["manage=shop.*", "publish=shop.*", `manage=${LOCK_QUEUE}`];
+    const flags = ` --token ${(await client.users.add("shop", allow)).token}`;
+    const file = "queues:\n- name: shop.a\n";
+    const denied = await definitions(call, `apply${flags}`, `${file}- name: other\n  ttlMs: 1s`);
+    assertMatch(denied.stderr[0]!, /^stdin:3: User shop is not allowed.*manage=other/);
+    assertEquals(await queueNames(client), []);
+    await apply(call, file, flags);
+    assertEquals((await apply(call, file, flags)).stdout, "no changes\n");
+    await client.queue("shop.a").schedules.add({ id: "s", everyMs: 3_600_000, body: "private" });
+    assertMatch(
+      (await call(`definitions export${flags}`)).stderr[0]!,
+      /permission consume=shop\.a/,
+    );
+  }));
+
+Deno.test("an apply waits for the lock, and plans only once it has it", () =>
+  withNode(async (call, server) => {
+    await using holder = await connect(server);
+    await holder.createQueue(LOCK_QUEUE, { temporary: true });
+    const file = "queues: [{ name: a }, { name: b }]";
+    const impatient = await definitions(call, "apply --lock-timeout 0", file);
+    assertMatch(impatient.stderr.join(), /another apply still holds the lock/);
+    const terminals = [0, 1].map(() => new MemoryTerminal({ stdin: file }));
+    const running = terminals.map((terminal) => call("definitions apply -", terminal));
+    await until("both wait", () => terminals.every(({ stderr }) => stderr.all.includes("waiting")));
+    await holder.createQueue("a");
+    await holder.close();
+    const outputs = (await Promise.all(running)).map(({ stdout }) => stdout).sort();
+    assertEquals(outputs, ["+ queue b\n1 created, 0 updated, 0 deleted\n", "no changes\n"]);
+  }));
+
+Deno.test("schedules are exported in pages", () =>
+  withNode(async (call) => {
+    const schedules = Array.from({ length: 20 }, (_, at) => (
+      { queue: "a", id: `s${at + 10}`, everyMs: "1h", body: "x".repeat(40_000) }
+    ));
+    await apply(call, JSON.stringify({ queues: [{ name: "a" }], schedules }));
+    assertEquals(JSON.parse((await call("definitions export --json")).stdout).schedules, schedules);
+  }));
+
+Deno.test("a failure halfway reports each change, and the next apply converges", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.createQueue("old");
+    const file = { queues: [{ name: "a", settings: {} }], schedules: [] };
+    const plan = await makePlanFor(client, file);
+    await client.queue("old").publish("arrives after the plan");
+    const { outcomes, error } = await execute(client, plan, { check: async () => {} }, NEVER);
+    assertEquals(outcomes.map(({ step, status }) => [step.change.name, status]), [
+      ["a", "done"],
+      ["old", "failed"],
+    ]);
+    assert(hasCode(error, ErrorCode.queueNotEmpty));
+    const { stdout } = await apply(call, '{ "queues": [{ "name": "a" }] }', " --prune");
+    assertEquals(stdout, "no changes\n");
+
+    const lost = { check: () => Promise.reject(new Error("lost")) };
+    const next = await makePlanFor(client, { queues: [{ name: "b", settings: {} }] });
+    const stopped = await execute(client, next, lost, NEVER);
+    assert(stopped.outcomes.every(({ status }) => status === "skipped"));
+    await assertRejects(() => client.queue("b").info());
+  }));
+
+const NEVER = new AbortController().signal;
+
+/** Plans with pruning, as if all queues were empty. */
+async function makePlanFor(client: Client, file: Definitions): Promise<Plan> {
+  const state = await readState(client, { names: [], withSchedules: true }, {});
+  return makePlan(state, file, { messages: new Map(), deleteMessages: false });
+}

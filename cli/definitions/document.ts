@@ -1,0 +1,132 @@
+/**
+ * The text of a definitions file: YAML, or JSON, which is a subset of it.
+ *
+ * @module
+ */
+
+import {
+  isAlias,
+  isCollection,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  stringify,
+  visit,
+} from "npm:yaml@2.9.1";
+import type { Finding, Path } from "./model.ts";
+
+/** A finding whose line is known. */
+export interface LineFinding {
+  readonly line: number;
+  readonly message: string;
+}
+
+export interface ParsedDocument {
+  /** `undefined` if there are `problems`. */
+  readonly value: unknown;
+  /** Syntax errors and duplicate keys. */
+  readonly problems: readonly LineFinding[];
+  /** Whether the text cannot have been truncated: it is JSON, or ends with YAML's end marker. */
+  readonly isComplete: boolean;
+  readonly lastLine: number;
+  locate(finding: Finding): LineFinding;
+}
+
+/** Every queue of a cluster may use one anchor. */
+const ALIASES_MAX = 100_000;
+
+export function parseText(text: string): ParsedDocument {
+  const lineCounter = new LineCounter();
+  // Pretty errors would quote the file, which may contain secrets. The library's own check for
+  // duplicate keys takes quadratic time, and does not name the key.
+  const document = parseDocument(text, {
+    lineCounter,
+    merge: true,
+    prettyErrors: false,
+    stringKeys: true,
+    uniqueKeys: false,
+  });
+  const lineAt = (offset: number): number => Math.max(1, lineCounter.linePos(offset).line);
+  const lineOf = (node: unknown): number => lineAt(isNode(node) ? node.range?.[0] ?? 0 : 0);
+  // Later errors are mostly consequences of the first.
+  const problems: LineFinding[] = [...document.errors, ...document.warnings].slice(0, 1)
+    .map(({ code, pos, message }) => ({
+      line: lineAt(pos[0]),
+      message: code === "MULTIPLE_DOCS"
+        ? "The file has several YAML documents: merge them into one"
+        : `Invalid YAML or JSON: ${message.replace(/: .*/s, "")}`,
+    }));
+  const anchors = new Set<string>();
+  visit(document, (_, node) => {
+    if (isAlias(node) && !anchors.has(node.source)) {
+      const message = "Unknown YAML alias: put a value that starts with * in quotes";
+      problems.push({ line: lineOf(node), message });
+    }
+    if (isNode(node) && !isAlias(node) && node.anchor) anchors.add(node.anchor);
+    if (!isMap(node)) return;
+    const seen = new Map<unknown, unknown>();
+    for (const { key } of node.items) {
+      if (!isScalar(key)) continue;
+      const first = seen.get(key.value);
+      if (first === undefined) seen.set(key.value, key);
+      else {
+        const message = `Duplicate key ${
+          JSON.stringify(key.value)
+        }: remove one of the two (the first is on line ${lineOf(first)})`;
+        problems.push({ line: lineOf(key), message });
+      }
+    }
+  });
+  let value: unknown;
+  try {
+    if (problems.length === 0) value = document.toJS({ maxAliasCount: ALIASES_MAX });
+  } catch (error) {
+    problems.push({ line: 1, message: `Invalid YAML: ${(error as Error).message}` });
+  }
+  const { contents, directives } = document;
+  return {
+    value,
+    problems,
+    isComplete: directives.docEnd || isCollection(contents) && contents.flow === true,
+    lastLine: lineAt(text.trimEnd().length),
+    locate: ({ path = [], first, message }) => ({
+      line: lineOf(nodeAt(contents, path)),
+      message: first
+        ? `${message} (the first is on line ${lineOf(nodeAt(contents, first))})`
+        : message,
+    }),
+  };
+}
+
+/** The key or item at a path, or else the closest one that encloses it. */
+function nodeAt(root: unknown, path: Path): unknown {
+  let [found, value] = [root, root];
+  for (const part of path) {
+    if (isSeq(value) && typeof part === "number") {
+      found = value = value.items[part] ?? value;
+      continue;
+    }
+    if (!isMap(value)) break;
+    const pair = value.items.find(({ key }) => isScalar(key) && key.value === part);
+    if (pair === undefined) break;
+    [found, value] = [pair.key, pair.value];
+  }
+  return found;
+}
+
+export function writeText(value: unknown, format: "yaml" | "json"): string {
+  if (format === "json") return JSON.stringify(value, null, 2) + "\n";
+  // `compat` quotes words such as `no`, which tools like Helm would read as booleans.
+  const yaml = stringify(value, {
+    aliasDuplicateObjects: false,
+    blockQuote: false,
+    compat: "yaml-1.1",
+    doubleQuotedAsJSON: true,
+    lineWidth: 0,
+    singleQuote: false,
+  });
+  return `${yaml}...\n`;
+}

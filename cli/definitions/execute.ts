@@ -1,0 +1,116 @@
+/**
+ * Sends the steps of a plan to the cluster, and records the outcome of each.
+ *
+ * @module
+ */
+
+import { coreOf, hasCode, requestPartition } from "../../client/internal.ts";
+import { type Client, FlowMQError, type QueueReport, type WaitOptions } from "../../mod.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
+import { ErrorCode } from "../../wire/mod.ts";
+import { ExitCode } from "../terminal/exit_codes.ts";
+import { CommandError } from "../terminal/failures.ts";
+import type { Lock } from "./lock.ts";
+import { pipelined } from "./pipelined.ts";
+import type { Plan } from "./planner.ts";
+import type { Step } from "./step.ts";
+
+export interface Outcome {
+  readonly step: Step;
+  /** `unknown`: the response was lost. `skipped`: it was not sent, because of an earlier error. */
+  readonly status: "done" | "failed" | "unknown" | "skipped";
+  readonly error?: unknown;
+}
+
+export interface Execution {
+  /** One for each step, in the order of the plan. */
+  readonly outcomes: readonly Outcome[];
+  /** The error that stopped it. */
+  readonly error?: unknown;
+}
+
+/** Stops at the first error, after the requests in flight have ended. */
+export async function execute(
+  client: Client,
+  { phases }: Plan,
+  lock: Lock,
+  signal: AbortSignal,
+): Promise<Execution> {
+  const outcomes = new Map<Step, Outcome>(
+    phases.flat().map((step) => [step, { step, status: "skipped" }]),
+  );
+  try {
+    for (const steps of phases) {
+      await pipelined(steps, async (step) => {
+        await lock.check();
+        signal.throwIfAborted();
+        try {
+          // Without the signal: after Ctrl-C, the outcome of a request in flight is worth the wait.
+          await send(client, step);
+        } catch (error) {
+          if (!isAlreadyDone(step, error)) {
+            const isUnknown = error instanceof FlowMQError && error.maybeApplied;
+            outcomes.set(step, { step, status: isUnknown ? "unknown" : "failed", error });
+            throw error;
+          }
+        }
+        outcomes.set(step, { step, status: "done" });
+      });
+    }
+    return { outcomes: [...outcomes.values()] };
+  } catch (error) {
+    return { outcomes: [...outcomes.values()], error };
+  }
+}
+
+async function send(client: Client, step: Step): Promise<unknown> {
+  const core = coreOf(client);
+  const { request, change: { action, kind, name, of } } = step;
+  const what = `${action} ${kind} ${JSON.stringify(name)}`;
+  if (step.ifEmpty) return await deleteIfEmpty(client, name);
+  // Authentication is required as soon as the first user exists, which may be before the response.
+  if (step.token !== undefined) core.settings.token = step.token;
+  if (!("partitionId" in request)) return await core.shards.request(what, request);
+  const first = { queue: of!, partition: 0 };
+  return await requestPartition(
+    core,
+    first,
+    what,
+    (partitionId) => ({ ...request, partitionId }),
+    {},
+  );
+}
+
+async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
+  const report = await client.queue(name).info();
+  // The cluster checks the condition atomically only for a single partition.
+  if (report.partitions.length === 1) return await client.deleteQueue(name, { ifEmpty: true });
+  if (messagesIn(report) + (await client.queue(name).incoming()).count === 0) {
+    return await client.deleteQueue(name);
+  }
+  throw new CommandError(`queue ${JSON.stringify(name)} is no longer empty`, ExitCode.refused);
+}
+
+/** Whether an error means that the goal was reached: by a lost attempt, or by another client. */
+function isAlreadyDone({ change: { action } }: Step, error: unknown): boolean {
+  const { queueNotFound, topicNotFound, scheduleNotFound, userNotFound, tokenNotFound } = ErrorCode;
+  return action === "delete"
+    ? hasCode(error, queueNotFound, topicNotFound, scheduleNotFound, userNotFound, tokenNotFound)
+    : hasCode(error, ErrorCode.userExists) && error.maybeApplied;
+}
+
+/** By catalog name: the messages that deleting a queue or topic would destroy. */
+export async function countMessages(
+  client: Client,
+  wait: WaitOptions,
+): Promise<Map<string, number>> {
+  const [queues, topics] = await Promise.all([client.queueReports(wait), client.topics.list(wait)]);
+  return new Map([
+    ...queues.map((one) => [one.name, messagesIn(one) + (one.waitingInTransit ?? 0)] as const),
+    ...topics.map(({ name, pendingCopies }) => [topicTarget(name), pendingCopies] as const),
+  ]);
+}
+
+function messagesIn({ ready, leased, delayed }: QueueReport): number {
+  return ready + leased + delayed;
+}

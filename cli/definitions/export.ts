@@ -1,0 +1,131 @@
+/**
+ * Converts a cluster's state to the content of a definitions file. The result is sorted and has no
+ * ids or times of the cluster, so clusters with equal definitions export the same bytes.
+ *
+ * @module
+ */
+
+import { Buffer, isUtf8 } from "node:buffer";
+import type { QueueInfo } from "../../queue/format/queue_info.ts";
+import {
+  normalSubscription,
+  ROUTING_KEY_HEADER,
+  subscriptionKey,
+  topicNameOf,
+  topicTarget,
+} from "../../queue/format/topic.ts";
+import {
+  isPassword,
+  passwordOf,
+  type TokenRecord,
+  type UserRecord,
+} from "../../queue/format/users.ts";
+import type { Policies } from "../../queue/policies/policies.ts";
+import { isDeletedExchange } from "../../queue/topics/topics.ts";
+import { ExitCode } from "../terminal/exit_codes.ts";
+import { CommandError } from "../terminal/failures.ts";
+import {
+  type ClusterState,
+  isJoinUser,
+  type StoredSchedule,
+  unreadableScheduleMessage,
+} from "./cluster_state.ts";
+import { FILE_SCHEMA } from "./file_schema.ts";
+import { encode, type Mapping } from "./file_values.ts";
+import { LOCK_QUEUE } from "./lock.ts";
+import { NO_POLICIES, policyTable, shortestSettings, targetsOf } from "./settings.ts";
+
+/** The sections of a file. Policies and users are included only for an admin. */
+export function exportDefinitions(state: ClusterState): Readonly<Record<string, Mapping[]>> {
+  const entries = sorted(state.entries.values(), ({ name }) => name)
+    .filter((entry) => entry.owner === undefined && !isDeletedExchange(entry));
+  const names = new Set(entries.map(({ name }) => name));
+  const counted = [...state.entries.values()].filter(({ name }) =>
+    names.has(name) || name === LOCK_QUEUE
+  );
+  const policies = policyTable(state.policies, counted);
+  const exemptionsOf = (entry: QueueInfo) => ({
+    ...(exceedsPolicy(entry, policies) && { exceedsPolicy: true }),
+    ...(Object.keys(entry.settings.amqpDeclaration).length === 0 &&
+      targetsOf(entry).some(([, target]) => !names.has(target)) && { allowMissingTargets: true }),
+  });
+  const content = {
+    queues: entries.filter(({ topic }) => topic === undefined).map((queue) => {
+      const { name, settings } = queue;
+      const exemptions = exemptionsOf(queue);
+      const supplying = exemptions.exceedsPolicy ? NO_POLICIES : policies;
+      return { name, ...shortestSettings(name, settings, supplying), ...exemptions };
+    }),
+    topics: entries.filter(({ topic }) => topic !== undefined).map((entry) => {
+      const { name, topic, settings: { tags, amqpDeclaration } } = entry;
+      const maps = withoutEmpty({ tags, amqpDeclaration });
+      return { name: topicNameOf(name), ...topic, ...maps, ...exemptionsOf(entry) };
+    }),
+    subscriptions: sorted(state.subscriptions, subscriptionKey).map(normalSubscription)
+      .filter(({ topic, target }) => names.has(topicTarget(topic)) && names.has(target)),
+    schedules: sorted(state.schedules, ({ queue, id }) => `${queue}\0${id}`)
+      .filter(({ queue }) => names.has(queue)).map(exportSchedule),
+    ...(state.isAdmin && {
+      policies: policies.list().map((policy) => withoutEmpty({ ...policy })),
+      users: state.users.filter((user) => !isJoinUser(user)).map(exportUser),
+    }),
+  };
+  return encode(FILE_SCHEMA, content) as Record<string, Mapping[]>;
+}
+
+/** Whether the policies would reject the entry, or one of its peers, in an empty cluster. */
+function exceedsPolicy({ name, topic }: QueueInfo, policies: Policies): boolean {
+  return policies.pendingBytesRejection(name, topic?.maxPendingBytes) !== undefined ||
+    policies.of(name).some((policy) =>
+      policies.exceeding(policy.name).has(name) ||
+      policy.maxQueues > 0 && policies.info(policy.name)!.queues > policy.maxQueues
+    );
+}
+
+function exportSchedule(schedule: StoredSchedule): Mapping {
+  const { queue, id, timing, message } = schedule;
+  if (message === undefined) {
+    throw new CommandError(
+      `cannot export: ${unreadableScheduleMessage(schedule)}`,
+      ExitCode.refused,
+    );
+  }
+  const { headers: { [ROUTING_KEY_HEADER]: routingKey, ...headers }, body, ...options } = message;
+  const bytes = Buffer.from(body);
+  const content = isUtf8(bytes)
+    ? { body: bytes.toString() }
+    : { bodyBase64: bytes.toString("base64") };
+  return { queue, id, ...timing, ...options, routingKey, ...withoutEmpty({ ...content, headers }) };
+}
+
+function exportUser({ name, allow, tokens }: UserRecord): Mapping {
+  return {
+    name,
+    allow,
+    tokens: sorted(tokens.filter((one) => !isPassword(one)), ({ hash }) => hash).map(exportToken),
+    passwordHash: passwordOf({ tokens })?.passwordHash,
+  };
+}
+
+function exportToken({ hash, label, endsAtMs, accessKeyId }: TokenRecord): Mapping {
+  return {
+    hash,
+    label,
+    expiresAt: endsAtMs === undefined ? undefined : new Date(endsAtMs).toISOString(),
+    // The cluster never reveals the secret of an SQS key, and needs it to create the key again.
+    ...(accessKeyId !== undefined && { sqs: true, secret: { env: `SQS_SECRET_${accessKeyId}` } }),
+  };
+}
+
+function withoutEmpty(fields: Mapping): Mapping {
+  return Object.fromEntries(
+    Object.entries(fields).filter(([, value]) =>
+      typeof value === "object" ? Object.keys(value!).length > 0 : value
+    ),
+  );
+}
+
+function sorted<T>(items: Iterable<T>, keyOf: (item: T) => string): T[] {
+  return Array.from(items, (item) => ({ item, key: keyOf(item) }))
+    .sort((a, b) => a.key < b.key ? -1 : 1).map(({ item }) => item);
+}

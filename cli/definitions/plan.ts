@@ -1,0 +1,113 @@
+/**
+ * Plans the changes that make a cluster match a file, in the order of their dependencies. Planning
+ * has no I/O.
+ *
+ * @module
+ */
+
+import type { Policy } from "../../queue/format/queue_info.ts";
+import { topicTarget } from "../../queue/format/topic.ts";
+import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.ts";
+import type { ClusterState } from "./cluster_state.ts";
+import type { Mapping } from "./file_values.ts";
+import type { Definitions, PolicyDefinition } from "./model.ts";
+import { planPruning, type PruneOptions } from "./plan_pruning.ts";
+import { QueueSteps } from "./plan_queues.ts";
+import { scheduleStep } from "./plan_schedules.ts";
+import { missingTargetMessage, subscriptionStep, topicStep } from "./plan_topics.ts";
+import { planUsers } from "./plan_users.ts";
+import { type Plan, Planner } from "./planner.ts";
+import { policyTable, targetsOf } from "./settings.ts";
+import { fieldChanges, type Step } from "./step.ts";
+
+/** @param prune Absent unless undeclared items are to be deleted. */
+export function makePlan(
+  state: ClusterState,
+  definitions: Definitions,
+  prune?: PruneOptions,
+): Plan {
+  const { policies = [], topics = [], subscriptions = [], schedules = [] } = definitions;
+  const planner = new Planner(state, definitions);
+  const current = new Map(state.policies.map((policy) => [policy.name, policy]));
+  const declared = new Set(policies.map(({ name }) => name));
+  const undeclared = state.policies.filter(({ name }) => !declared.has(name));
+  const prunesPolicies = prune !== undefined && definitions.policies !== undefined;
+  const queues = new QueueSteps(
+    planner,
+    policyTable([
+      ...prunesPolicies ? [] : undeclared,
+      ...policies.filter((policy) => policyProblem(policy) === undefined),
+    ]),
+  );
+  const create = (exceeding: boolean): void => {
+    const isDue = ({ exceedsPolicy = false }) => exceedsPolicy === exceeding;
+    planner.phase(topics.filter(isDue), (topic) => topicStep(planner, topic));
+    queues.create(isDue);
+  };
+
+  create(true);
+  planner.phase(prunesPolicies ? undeclared : [], ({ name }) => ({
+    change: { action: "delete", kind: "policy", name },
+    request: { kind: "deletePolicy", name },
+    path: ["policies"],
+  }));
+  planner.phase(policies, (policy) => policyStep(policy, current.get(policy.name)));
+  create(false);
+  queues.edit();
+  // A rejected queue or topic would cause a second error at each reference to it.
+  if (planner.problems.length === 0) {
+    checkTargets(planner);
+    planner.phase(subscriptions, (subscription) => subscriptionStep(planner, subscription));
+    const stored = new Map(state.schedules.map((one) => [`${one.queue}\0${one.id}`, one]));
+    planner.phase(
+      schedules,
+      (one) => scheduleStep(planner, one, stored.get(`${one.queue}\0${one.id}`)),
+    );
+  }
+  planUsers(planner, prune !== undefined);
+  if (prune !== undefined && planner.problems.length === 0) planPruning(planner, prune);
+  return planner;
+}
+
+function policyStep(definition: PolicyDefinition, current: Policy | undefined): Step | undefined {
+  const policy = normalPolicy(definition);
+  const fields = fieldChanges(current ? flatten(current) : {}, flatten(policy));
+  if (fields.length === 0) return undefined;
+  return {
+    change: { action: current ? "update" : "create", kind: "policy", name: policy.name, fields },
+    request: { kind: "setPolicy", policy },
+    path: definition.path,
+  };
+}
+
+function flatten({ name: _, defaults, limits, maxQueues, ...others }: Policy): Mapping {
+  const prefixed = (prefix: string, values: object) =>
+    Object.fromEntries(Object.entries(values).map(([name, value]) => [`${prefix}.${name}`, value]));
+  return {
+    ...others,
+    ...(maxQueues > 0 && { maxQueues }),
+    ...prefixed("defaults", defaults),
+    ...prefixed("limits", limits),
+  };
+}
+
+/** The cluster accepts a route to a missing queue or topic, and then drops the messages. */
+function checkTargets(planner: Planner): void {
+  const { catalog, definitions: { queues = [], topics = [] } } = planner;
+  const entries = [...queues, ...topics.map((one) => ({ ...one, name: topicTarget(one.name) }))];
+  for (const { name, path = [], allowMissingTargets } of entries) {
+    const entry = catalog.find(name);
+    if (entry === undefined || allowMissingTargets) continue;
+    for (const [setting, target] of targetsOf(entry)) {
+      if (catalog.find(target) !== undefined) continue;
+      // RabbitMQ allows it, and AMQP clients often declare the target later.
+      const isAllowed = Object.keys(entry.settings.amqpDeclaration).length > 0;
+      (isAllowed ? planner.notes : planner.problems).push({
+        path: [...path, setting],
+        message: isAllowed
+          ? `The ${setting} of "${name}" is "${target}", which does not exist yet`
+          : `${missingTargetMessage(target)}, or set allowMissingTargets`,
+      });
+    }
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Plans the creation and the edits of queues.
+ *
+ * @module
+ */
+
+import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
+import { isReplyQueue } from "../../queue/format/reply_queue.ts";
+import { type QueueSettings, queueSettingsProblem } from "../../queue/format/settings.ts";
+import { topicNameOf } from "../../queue/format/topic.ts";
+import type { Policies } from "../../queue/policies/policies.ts";
+import { changesDestination, routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import { editWarnings } from "./edit_warnings.ts";
+import type { QueueDefinition } from "./model.ts";
+import type { Planner } from "./planner.ts";
+import { changedSettings, declaredSettings, shortestSettings } from "./settings.ts";
+import { fieldChanges, type Step } from "./step.ts";
+
+interface WantedQueue extends QueueDefinition {
+  readonly wanted: QueueSettings;
+}
+
+export class QueueSteps {
+  readonly #planner: Planner;
+  readonly #queues = new Map<string, WantedQueue>();
+  /** The queues that are another's `deadLetterQueue`, or will be. */
+  readonly #targets = new Set<string | undefined>();
+
+  /** @param policies The policies that the cluster will have. */
+  constructor(planner: Planner, policies: Policies) {
+    this.#planner = planner;
+    const { state: { entries }, definitions: { queues = [] } } = planner;
+    const declared = new Set(queues.map(({ name }) => name));
+    const others = [...entries.values()].filter(({ name }) => !declared.has(name));
+    for (const { settings } of [...queues, ...others]) this.#targets.add(settings.deadLetterQueue);
+    for (const queue of queues.filter((one) => this.#isValid(one))) {
+      const current = entries.get(queue.name)?.settings;
+      const wanted = declaredSettings(queue, policies, current, this.#targets.has(queue.name));
+      if (queue.settings.maxResults && wanted.resultTtlMs === 0) {
+        const message = "maxResults has no effect without job records: also set resultTtlMs";
+        planner.reject([...queue.path ?? [], "maxResults"], message);
+      }
+      this.#queues.set(queue.name, { ...queue, wanted });
+    }
+  }
+
+  #isValid({ name, settings, path = [] }: QueueDefinition): boolean {
+    const { problems, state: { entries } } = this.#planner;
+    const count = problems.length;
+    const entry = entries.get(name);
+    if (entry?.owner !== undefined || isReplyQueue(name)) {
+      this.#planner.reject(path, `"${name}" is the name of a temporary queue: choose another`);
+    } else if (topicNameOf(name) !== undefined && (!entry || entry.topic)) {
+      this.#planner.reject(path, `"${name}" is the name of a topic: declare it under topics`);
+    }
+    for (const [setting, value] of Object.entries(settings)) {
+      const problem = queueSettingsProblem({ [setting]: value });
+      if (problem !== undefined) this.#planner.reject([...path, setting], problem);
+    }
+    return problems.length === count;
+  }
+
+  /** Creates dead-letter queues before their sources, which would create them with defaults. */
+  create(isDue: (queue: QueueDefinition) => boolean): void {
+    const due = [...this.#queues.values()].filter(isDue);
+    for (const isTarget of [true, false]) {
+      const queues = due.filter(({ name }) => this.#targets.has(name) === isTarget);
+      this.#planner.phase(queues, (queue) => this.#creation(queue));
+    }
+  }
+
+  edit(): void {
+    this.#planner.phase(this.#queues.values(), (queue) => this.#edit(queue));
+  }
+
+  #creation({ name, wanted, path }: WantedQueue): Step | undefined {
+    const { catalog } = this.#planner;
+    if (catalog.find(name) !== undefined) return undefined;
+    // In a chain or cycle of dead-letter queues, the link is added once its target exists.
+    const { deadLetterQueue: target } = wanted;
+    const isEarly = this.#queues.has(target) && catalog.find(target) === undefined;
+    const initial = isEarly ? { ...wanted, deadLetterQueue: "" } : wanted;
+    const settings = shortestSettings(name, initial, catalog.policies);
+    const fields = fieldChanges({}, settings);
+    return {
+      change: { action: "create", kind: "queue", name, fields, ...this.#warnings([], settings) },
+      request: { kind: "createQueue", name, settings, acceptExisting: false },
+      path,
+    };
+  }
+
+  #edit({ name, wanted, path }: WantedQueue): Step | undefined {
+    const current = this.#planner.catalog.find(name)?.settings;
+    if (current === undefined) return undefined;
+    const changed = changedSettings(current, wanted);
+    if (Object.keys(changed).length === 0) return undefined;
+    const fields = fieldChanges({ ...current }, { ...current, ...changed });
+    const warnings = this.#warnings(editWarnings(current, wanted), changed);
+    // With a new destination, the cluster would otherwise choose `forDeadLetters` itself.
+    const { forDeadLetters } = wanted;
+    const settings = changesDestination(current, wanted) ? { ...changed, forDeadLetters } : changed;
+    return {
+      change: { action: "update", kind: "queue", name, fields, ...warnings },
+      request: { kind: "editQueue", name, settings },
+      path,
+    };
+  }
+
+  /** Adds a warning if the settings turn an existing work queue into a dead-letter queue. */
+  #warnings(
+    others: readonly string[],
+    { deadLetterQueue: name = "" }: Partial<QueueSettings>,
+  ): { warnings?: string[] } {
+    const target = this.#planner.state.entries.get(name)?.settings;
+    const final = this.#queues.get(name)?.wanted ?? target;
+    const isConverted = target && final && !isDeadLetterQueue(name, target) &&
+      final.deadLetterQueue === "" && routeTargetOf(final) === undefined;
+    const conversion = `"${name}" becomes a dead-letter queue, which drops rejected messages`;
+    const warnings = [...others, ...isConverted ? [conversion] : []];
+    return warnings.length === 0 ? {} : { warnings };
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * Plans the creation and the edits of schedules.
+ *
+ * @module
+ */
+
+import { scheduleSizeProblem } from "../../broker/requests/schedule_requests.ts";
+import { readTiming } from "../../broker/time/schedule_dialects.ts";
+import { ScheduleError, ScheduleTimes } from "../../broker/time/schedule_times.ts";
+import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
+import { ROUTING_KEY_HEADER, routingKeyProblem } from "../../queue/format/topic.ts";
+import { scheduleTimingProblem } from "../../queue/mod.ts";
+import { checkHeaders, isArgumentError } from "../../wire/mod.ts";
+import { type StoredSchedule, unreadableScheduleMessage } from "./cluster_state.ts";
+import type { Mapping } from "./file_values.ts";
+import type { ScheduleDefinition } from "./model.ts";
+import { missingTargetMessage } from "./plan_topics.ts";
+import type { Planner } from "./planner.ts";
+import { fieldChanges, type Step } from "./step.ts";
+
+export function scheduleStep(
+  planner: Planner,
+  definition: ScheduleDefinition,
+  current: StoredSchedule | undefined,
+): Step | undefined {
+  const { queue, id, message, path = [] } = definition;
+  const reject = (key: string, problem: string): undefined => {
+    planner.reject([...path, key], problem);
+  };
+  const entry = planner.catalog.find(queue);
+  if (entry === undefined) return reject("queue", missingTargetMessage(queue));
+  if (current && !current.message) return reject("id", unreadableScheduleMessage(current));
+  const before = current ? fieldsOf(current.timing, current.message!) : {};
+  // The stored form of an old expression may no longer be valid input.
+  if (fieldChanges(before, fieldsOf(definition.timing, message)).length === 0) return undefined;
+  let timing: ScheduleTiming;
+  try {
+    timing = storedTiming(definition.timing, planner.state.nowMs);
+    checkHeaders(message.headers);
+  } catch (error) {
+    if (isArgumentError(error)) return reject("headers", (error as Error).message);
+    if (!(error instanceof ScheduleError)) throw error;
+    const key = error.message.startsWith("Unknown time zone") ? "timeZone" : "cron";
+    return reject("cron" in definition.timing ? key : "everyMs", error.message);
+  }
+  // Bodies and headers often contain credentials.
+  const fields = fieldChanges(before, fieldsOf(timing, message))
+    .map((one) => one.field === "body" || one.field === "headers" ? { field: one.field } : one);
+  if (fields.length === 0) return undefined;
+  const keyProblem = routingKeyProblem(message.headers[ROUTING_KEY_HEADER]);
+  if (keyProblem !== undefined) return reject("routingKey", keyProblem);
+  const sizeProblem = scheduleSizeProblem(queue, entry.settings, message);
+  if (sizeProblem !== undefined) return reject("body", sizeProblem);
+  return {
+    change: {
+      action: current ? "update" : "create",
+      kind: "schedule",
+      name: id,
+      of: queue,
+      fields,
+    },
+    request: { kind: "ensureSchedule", partitionId: 0, id, timing, message, replace: true },
+    path,
+  };
+}
+
+/** Validates a timing and normalizes it, as the leader does. */
+function storedTiming(given: ScheduleTiming, nowMs: number): ScheduleTiming {
+  const problem = scheduleTimingProblem(given);
+  if (problem !== undefined) throw new ScheduleError(problem);
+  const timing = readTiming(given);
+  if (new ScheduleTimes(timing).after(nowMs) > 0) return timing;
+  throw new ScheduleError("The schedule has no future due time: correct it, or remove it");
+}
+
+function fieldsOf(timing: ScheduleTiming, message: ScheduledMessage): Mapping {
+  const { headers: { [ROUTING_KEY_HEADER]: routingKey, ...others }, body, ...options } = message;
+  const headers = Object.entries(others).sort(([a], [b]) => a < b ? -1 : 1);
+  return {
+    ...timing,
+    ...options,
+    priority: options.priority || undefined,
+    routingKey,
+    headers: headers.length === 0 ? undefined : headers,
+    body: body.join() || undefined,
+  };
+}

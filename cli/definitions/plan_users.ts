@@ -1,0 +1,216 @@
+/**
+ * Plans the changes of users and their tokens. Access is granted before any is revoked, and the
+ * operator always keeps the user, the token and the admin permission that the command runs with.
+ *
+ * @module
+ */
+
+import { randomHex } from "../../client/internal.ts";
+import {
+  isPassword,
+  PASSWORD_SALT_BYTES,
+  passwordOf,
+  type TokenRecord,
+} from "../../queue/format/users.ts";
+import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
+import { isJoinUser } from "./cluster_state.ts";
+import type { TokenDefinition, UserDefinition } from "./model.ts";
+import type { Planner } from "./planner.ts";
+import { type Change, fieldChanges, type Step } from "./step.ts";
+
+export function planUsers(planner: Planner, prune: boolean): void {
+  const { state, definitions: { users } } = planner;
+  if (users === undefined || users.length === 0 && !prune) return;
+  if (!state.isAdmin) {
+    const fix = "run the command as an admin, or remove the section";
+    return planner.reject(["users"], `Managing users requires the permission admin: ${fix}`);
+  }
+  const current = new Map(state.users.map((user) => [user.name, user]));
+  const stored = new Map(
+    state.users.flatMap(({ name, tokens }) => tokens.map((one) => [`${name} ${one.hash}`, one])),
+  );
+  const first = state.operator === undefined && users.length > 0
+    ? planFirstUser(planner)
+    : undefined;
+  if (first === false) return;
+
+  const problemCount = planner.problems.length;
+  planner.phase(
+    users.filter((user) => user !== first?.user),
+    (user) => userStep(planner, user, current.get(user.name)?.allow),
+  );
+  if (planner.problems.length > problemCount) return;
+  const tokens = users.flatMap(({ name, tokens = [] }) => tokens.map((token) => ({ name, token })));
+  planner.phase(tokens.filter(({ token }) => token !== first?.token), ({ name, token }) => {
+    const existing = stored.get(`${name} ${token.hash}`);
+    if (existing === undefined) return tokenStep(planner, name, token);
+    checkUnchanged(planner, token, existing);
+    return undefined;
+  });
+  planner.phase(
+    users,
+    (user) => passwordStep(user, passwordOf(current.get(user.name))?.passwordHash),
+  );
+  if (prune) pruneUsers(planner, users);
+}
+
+/**
+ * The first user enables authentication, so it must be an admin whose token the operator has.
+ * Returns `false` if there is none.
+ */
+function planFirstUser(planner: Planner): { user: UserDefinition; token: TokenDefinition } | false {
+  const { state: { tokenHash, nowMs }, definitions: { users = [] } } = planner;
+  const first = users.filter(({ allow }) => allow.includes("admin"))
+    .flatMap((user) => (user.tokens ?? []).map((token) => ({ user, token })))
+    .find(({ token: { hash, secret, endsAtMs = Infinity } }) =>
+      endsAtMs > nowMs && (hash === tokenHash || secret !== undefined)
+    );
+  if (first === undefined) {
+    planner.reject(
+      ["users"],
+      "The cluster has no users, and the first one would lock you out: pass the token of an admin " +
+        "in this file with --token-file, or first run: flowmq user add NAME --allow admin",
+    );
+    return false;
+  }
+  const { user, token } = first;
+  const problemCount = planner.problems.length;
+  planner.phase([user], () => {
+    const addition = tokenStep(planner, user.name, token)?.request;
+    if (addition?.kind !== "setUser" && addition?.kind !== "setUserWithKey") return undefined;
+    const { change, path } = userStep(planner, user, undefined)!;
+    const fields = [...change.fields!, { field: "token", to: idOf(token) }];
+    return {
+      change: { ...change, fields, warnings: ["all clients need a token from now on"] },
+      request: { ...addition, create: true, allow: user.allow },
+      path,
+      ...(token.secret !== undefined && { token: token.secret }),
+    };
+  });
+  return planner.problems.length === problemCount && first;
+}
+
+function userStep(
+  planner: Planner,
+  { name, allow: given, path = [] }: UserDefinition,
+  current: readonly string[] | undefined,
+): Step | undefined {
+  const allow = [...new Set(given)].sort();
+  const fields = fieldChanges({ allow: current }, { allow });
+  if (fields.length === 0) return undefined;
+  if (name === planner.state.operator?.name && !allow.includes("admin")) {
+    planner.reject(
+      [...path, "allow"],
+      `You are user ${name}, and would lose the permission admin: add it, or run the command as ` +
+        "another admin",
+    );
+    return undefined;
+  }
+  return {
+    change: { action: current ? "update" : "create", kind: "user", name, fields },
+    request: { kind: "setUser", name, create: current === undefined, allow },
+    path,
+  };
+}
+
+function tokenStep(planner: Planner, name: string, token: TokenDefinition): Step | undefined {
+  const { hash, label, endsAtMs, sqs, secret, secretProblem, path = [] } = token;
+  const addToken = {
+    hash,
+    createdAtMs: 0,
+    ...(label !== undefined && { label }),
+    ...(endsAtMs !== undefined && { endsAtMs }),
+  };
+  const fields = fieldChanges({}, { label, ...fixedFieldsOf(endsAtMs, sqs) });
+  const change: Change = { action: "create", kind: "token", name: idOf(token), of: name, fields };
+  const user = { name, create: false };
+  if (!sqs) return { change, request: { kind: "setUser", ...user, addToken }, path };
+  if (secret !== undefined) {
+    const request = { kind: "setUserWithKey", ...user, addToken: { ...addToken, secret } } as const;
+    return { change, request, path };
+  }
+  planner.reject(
+    [...path, "secret"],
+    `Cannot create an SQS key from its hash alone: ${secretProblem ?? "add its secret"}`,
+  );
+  return undefined;
+}
+
+function passwordStep(user: UserDefinition, current: string | undefined): Step | undefined {
+  const { name, password, path = [] } = user;
+  if (password !== undefined && matchesPassword(current ?? "", password)) return undefined;
+  const passwordHash = password === undefined
+    ? user.passwordHash
+    : hashPassword(password, crypto.getRandomValues(new Uint8Array(PASSWORD_SALT_BYTES)));
+  if (passwordHash === undefined || passwordHash === current) return undefined;
+  const addToken = { hash: randomHex({}, 32), createdAtMs: 0, passwordHash };
+  return {
+    change: { action: current === undefined ? "create" : "update", kind: "password", name },
+    request: { kind: "setUserWithPassword", name, create: false, addToken },
+    path: [...path, "passwordHash"],
+  };
+}
+
+/** Tokens are immutable, and replacing one would disconnect its clients. */
+function checkUnchanged(planner: Planner, token: TokenDefinition, stored: TokenRecord): void {
+  const { path = [] } = token;
+  const before = fixedFieldsOf(stored.endsAtMs, stored.accessKeyId !== undefined);
+  for (const { field } of fieldChanges(before, fixedFieldsOf(token.endsAtMs, token.sqs))) {
+    planner.reject(
+      [...path, field],
+      `Cannot change ${field} of token ${idOf(token)} from ${before[field] ?? "none"}: ` +
+        "declare a new token instead",
+    );
+  }
+  if (token.label !== undefined && token.label !== stored.label) {
+    planner.notes.push({ path, message: `Token ${idOf(token)} keeps its original label` });
+  }
+}
+
+function fixedFieldsOf(endsAtMs: number | undefined, sqs = false): Record<string, unknown> {
+  const expiresAt = endsAtMs === undefined ? undefined : new Date(endsAtMs).toISOString();
+  return { expiresAt, sqs: sqs || undefined };
+}
+
+function pruneUsers(planner: Planner, users: readonly UserDefinition[]): void {
+  const { state: { operator, tokenHash, users: current }, notes } = planner;
+  const declared = new Map(users.map((user) => [user.name, user]));
+  const revoked = current.flatMap(({ name, tokens }) => {
+    const { tokens: wanted, password, passwordHash = password, path } = declared.get(name) ?? {};
+    if (wanted === undefined) return [];
+    const isWanted = (token: TokenRecord): boolean =>
+      isPassword(token)
+        ? passwordHash !== undefined
+        : wanted.some(({ hash }) => hash === token.hash);
+    return tokens.filter((token) => !isWanted(token)).map((token) => ({ name, token, path }));
+  });
+  planner.phase(revoked, ({ name, token, path }) => {
+    if (token.hash !== tokenHash) {
+      return {
+        change: isPassword(token)
+          ? { action: "delete", kind: "password", name }
+          : { action: "delete", kind: "token", name: idOf(token), of: name },
+        request: { kind: "setUser", name, create: false, removeToken: token.hash },
+        path,
+      };
+    }
+    notes.push({ message: `Keeping token ${idOf(token)} of user ${name}: this command uses it` });
+    return undefined;
+  });
+  planner.phase(
+    current.filter((one) => !declared.has(one.name) && !isJoinUser(one)),
+    ({ name }) => {
+      if (name !== operator?.name) {
+        const request = { kind: "removeUser", name } as const;
+        return { change: { action: "delete", kind: "user", name }, request, path: ["users"] };
+      }
+      notes.push({ message: `Keeping user ${name}: this command runs as that user` });
+      return undefined;
+    },
+  );
+}
+
+/** The id that `flowmq user ls` shows. */
+function idOf({ hash }: { readonly hash: string }): string {
+  return hash.slice(0, 12);
+}
