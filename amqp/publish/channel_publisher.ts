@@ -21,6 +21,7 @@ import { Confirms } from "./confirms.ts";
 import { CopySender } from "./copy_sender.ts";
 import type { Publication, Target } from "./publication.ts";
 import { Routing } from "./routing.ts";
+import { userIdError } from "./user_id.ts";
 
 /** The memory of a message or a copy besides its bytes, so that empty messages are bounded too. */
 const OVERHEAD_BYTES = 400;
@@ -129,12 +130,9 @@ export class ChannelPublisher {
     const isRequest = propertyOf(properties, "replyTo") === REPLY_TO;
     const replyTo = isRequest ? this.#channel.part(ReplyAddress).address : undefined;
     const message = this.#encoder.encode(topic, routingKey, properties, replyTo);
-    if (message.userId !== undefined && message.userId !== user) {
-      throw new AmqpError(
-        "PRECONDITION_FAILED",
-        `user_id property set to '${message.userId}' but authenticated user was '${user}'`,
-      );
-    }
+    // For other exchanges, that depends on the topic, so routing checks it.
+    const error = exchange === "" ? userIdError(message, user) : undefined;
+    if (error !== undefined) throw error;
     return message;
   }
 

@@ -229,6 +229,8 @@ Deno.test("AMQP publishing", async (t) => {
       [(c) => c.bindQueue("a", "h", "", { "x-match": "most" }), /406.*x-match/],
       [(c) => publish(c, "inner", "", ""), /403.*internal exchange/],
       [(c) => publish(c, "", "a", "", { userId: "eve" }), /406.*user_id/],
+      [(c) => publish(c, "h", "", "", { userId: "eve" }), /406.*user_id/],
+      [(c) => publish(c, "amq.match", "", "", { userId: "eve" }), /406.*user_id/],
       [(c) => publish(c, "", "tiny", "x".repeat(2_000)), /406.*"tiny"/],
       [(c) => ["", "none", ""].map((to, i) => publish(c, to, "a", `${i}`)), /404.*no exchange/],
     ];
@@ -237,6 +239,20 @@ Deno.test("AMQP publishing", async (t) => {
     }
     assertEquals(await take(client, "a"), "0", "only the publish before the error is stored");
   });
+
+  await t.step(
+    "accepts any user-id from the impersonator of a topic, and from no other",
+    async () => {
+      for (const user of ["guest", "shovel"]) {
+        await client.topics.create(`for-${user}`, { tags: { "amqp.impersonator": user } });
+        await client.topic(`for-${user}`).subscribe("a");
+      }
+      const forge = (c: Channel) => publish(c, "for-shovel", "", "no", { userId: "eve" });
+      assertMatch(await errorOf(await connection.createConfirmChannel(), forge), /406.*user_id/);
+      assertEquals(await publish(channel, "for-guest", "", "yes", { userId: "eve" }), "ack");
+      assertEquals(await take(client, "a"), "yes");
+    },
+  );
 
   await t.step("fits a native topic, and deletes an exchange with its last binding", async () => {
     await client.topics.create("native");
