@@ -274,7 +274,8 @@ export class Connection implements ChannelOwner {
       await this.#login.start(method);
       if (this.#released !== undefined) return;
       const clientName = labelOf(this.#clientProperties) ?? "";
-      const full = this.#socket.logIn(this.#login.user, { protocol: "amqp", clientName });
+      const { user, tokenHash } = this.#login;
+      const full = this.#socket.logIn(user, { protocol: "amqp", clientName, tokenHash });
       if (full !== undefined) throw new AmqpError("NOT_ALLOWED", full);
       this.#socket.waitingSinceMs = undefined;
       this.#state = "connection.tune-ok";

@@ -57,6 +57,10 @@ export class Login {
     this.#remoteAddress = remoteAddress;
   }
 
+  get tokenHash(): string | undefined {
+    return this.#tokenHash;
+  }
+
   /** Returns an error if the token has expired or was revoked, or if one is now required. */
   check(): AmqpError | undefined {
     return this.#host.node.logins.accepts(this.#tokenHash) ? undefined : this.revocation();

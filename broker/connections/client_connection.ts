@@ -255,7 +255,8 @@ export class ClientConnection implements ClientLink {
   #sendWelcome(correlationId: number): void {
     const user = this.#events.logins.userOf(this.tokenHash);
     const protocol = this.#via?.portName === "http" ? "websocket" : "native";
-    const message = this.#via?.logIn(user, { protocol, clientName: this.#clientName });
+    const { tokenHash } = this;
+    const message = this.#via?.logIn(user, { protocol, clientName: this.#clientName, tokenHash });
     if (message !== undefined) {
       const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
       return void this.#sendFinal(encodeError(error, 0, 0));

@@ -31,7 +31,7 @@ const SEES_ALL: ReadonlySet<string> = new Set(["admin", "monitor", "monitor=*"])
 export interface ConnectionHandlerHost {
   readonly thread: number;
   readonly registry: ConnectionRegistry;
-  readonly logins: Pick<Logins, "whoAmI">;
+  readonly logins: Pick<Logins, "userOf" | "whoAmI">;
 }
 
 export class ConnectionHandler {
@@ -84,13 +84,19 @@ export class ConnectionHandler {
     const { user: caller, allow } = this.#host.logins.whoAmI(link.tokenHash);
     const seesAll = allow.some((permission) => SEES_ALL.has(permission));
     const wanted = search?.toLowerCase();
-    return (one) =>
-      (seesAll || caller !== undefined && one.user === caller) &&
-      (user === undefined || one.user === user) &&
-      (protocol === undefined || one.protocol === protocol) &&
-      (wanted === undefined ||
-        [one.user, one.stream.remoteAddress, one.clientName, one.virtualHost, one.protocol]
-          .some((field) => field?.toLowerCase().includes(wanted)));
+    return (one) => {
+      const owner = this.#userOf(one);
+      return (seesAll || caller !== undefined && owner === caller) &&
+        (user === undefined || owner === user) &&
+        (protocol === undefined || one.protocol === protocol) &&
+        (wanted === undefined ||
+          [owner, one.stream.remoteAddress, one.clientName, one.virtualHost, one.protocol]
+            .some((field) => field?.toLowerCase().includes(wanted)));
+    };
+  }
+
+  #userOf({ user, tokenHash }: RegisteredConnection): string | undefined {
+    return user ?? this.#host.logins.userOf(tokenHash);
   }
 
   #close(link: ClientLink, frame: Frame, id: string): void {
@@ -119,7 +125,8 @@ export class ConnectionHandler {
   }
 
   #infoOf(number: number, connection: RegisteredConnection): ConnectionInfo {
-    const { protocol, stream, user, clientName, virtualHost, connectedAtMs } = connection;
+    const { protocol, stream, clientName, virtualHost, connectedAtMs } = connection;
+    const user = this.#userOf(connection);
     return {
       id: this.#idOf(number),
       nodeId: this.#config.nodeId,

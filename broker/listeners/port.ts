@@ -102,6 +102,7 @@ interface Connection extends PortConnection, Holder {
   user: string | undefined;
   protocol: ClientDescription["protocol"];
   clientName: string;
+  tokenHash: string | undefined;
   /** Its number in the registry; 0 until it is listed. */
   number: number;
   hasEnded: boolean;
@@ -170,6 +171,7 @@ export class Port {
       user: undefined,
       protocol: "native",
       clientName: "",
+      tokenHash: undefined,
       number: 0,
       hasEnded: false,
       connectedAtMs: Math.floor(this.#host.clock.now()),
@@ -262,6 +264,7 @@ export class Port {
     connection.user = user;
     connection.protocol = client.protocol;
     connection.clientName = cleanClientName(client.clientName);
+    connection.tokenHash = client.tokenHash;
     connection.number ||= this.#host.registry.add(connection);
   }
 

@@ -205,6 +205,11 @@ export class Cluster {
     }
   }
 
+  /** The open connections to nodes. */
+  get connections(): Connection[] {
+    return [...this.#connections.values()];
+  }
+
   #throwIfAuthFailed(): void {
     // A node that has not learned of a new user yet may reject a client that other nodes accept.
     if (this.#authFailure === undefined || this.#connections.size > 0) return;

@@ -183,7 +183,11 @@ export async function closeConnection(
   return (await requestNode(core, what, nodeId, request, options)).connection;
 }
 
-/** Sends a request about a node through any node. */
+function isTooOld(version: string): boolean {
+  return /^0\.[1-4]\./.test(version);
+}
+
+/** Sends a request about a node to that node if it is connected, or else through another. */
 function requestNode<K extends "listConnections" | "closeConnection">(
   core: ClientCore,
   what: string,
@@ -192,13 +196,15 @@ function requestNode<K extends "listConnections" | "closeConnection">(
   options: WaitOptions,
 ): Promise<ReplyTo<K>> {
   const query = async (signal: AbortSignal): Promise<ReplyTo<K>> => {
-    const connection = await core.cluster.acquireAny(signal);
+    const upgraded = core.cluster.connections.filter(({ welcome }) => !isTooOld(welcome.version));
+    const connection = upgraded.find(({ welcome }) => welcome.nodeId === nodeId) ?? upgraded[0] ??
+      await core.cluster.acquireAny(signal);
     try {
       return await connection.request(request, 0);
     } catch (error) {
       if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
       const { nodeId: via, version } = connection.welcome;
-      const problem = via !== nodeId && /^0\.[1-4]\./.test(version)
+      const problem = via !== nodeId && isTooOld(version)
         ? `node ${via} runs FlowMQ ${version}, and cannot forward the request. ` +
           "Connect to a node that runs 0.5.0 or later"
         : "the node runs a version older than FlowMQ 0.5.0. Upgrade it";

@@ -19,7 +19,7 @@ const TYPING_MS = 300;
 
 const COLUMNS: readonly Column<Connection>[] = [
   { name: "Client", cell: ({ clientName }) => <Untrusted text={clientName} /> },
-  { name: "User", cell: ({ user }) => <Untrusted text={user} /> },
+  { name: "User", width: 120, cell: ({ user }) => <Untrusted text={user} /> },
   {
     name: "Address",
     isWide: true,
@@ -82,7 +82,7 @@ export function Connections() {
         <ErrorMessage error={error} />
         {value?.missingNodes.map(({ nodeId, reason }) => (
           <p key={nodeId} class="error-text" role="alert">
-            The connections of node {nodeId} are missing: {reason}.
+            Node {nodeId} is missing: {reason}.
           </p>
         ))}
         {value?.next !== undefined && (

@@ -13,7 +13,7 @@ export const connection = named(
   timestamped(fieldsOf(connectionInfo, {
     id: "Ids are never reused.",
     protocol: "native, websocket, http, sqs or amqp. Later versions may add values.",
-    user: "Absent if the client connected to a cluster without users.",
+    user: "Absent in a cluster without users.",
     address: "The remote address, which may be that of a proxy.",
     clientName: "Chosen by the client: its name, AMQP connection_name or product, or User-Agent.",
     virtualHost: "The virtual host of an AMQP connection.",

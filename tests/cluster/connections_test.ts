@@ -5,7 +5,7 @@ import { type Client, connect, type ConnectionInfo, ErrorCode, FlowMQError } fro
 import { formatAddress } from "../../runtime/address.ts";
 import { localDialer } from "../../runtime/local_streams.ts";
 import type { Address, ByteStream } from "../../runtime/runtime.ts";
-import { ReplyType } from "../../wire/mod.ts";
+import { hashToken, ReplyType } from "../../wire/mod.ts";
 import { until, within } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
 import { HttpNode } from "./http_port.ts";
@@ -108,6 +108,9 @@ Deno.test("one node lists and closes the connections of all nodes and ports", as
   assertEquals(pages.map((page) => page.connections.length), [2, 2, 1]);
   assertEquals(pages.flatMap((page) => page.connections), connections);
 
+  await admin.queue("jobs").publish("one");
+  const consumer = stack.use(browser.queue("jobs").consume());
+  const delivery = (await consumer.next()).value!;
   const forced = new Promise<unknown>((resolve) => rabbit.on("close", resolve));
   for (const one of connections) assertEquals(await admin.cluster.closeConnection(one.id), one);
   await cluster.advanceDuring(Promise.all([untilEnd(stream), untilEnd(sqs), native.ended]));
@@ -115,8 +118,8 @@ Deno.test("one node lists and closes the connections of all nodes and ports", as
   assertMatch(String(await cluster.advanceDuring(forced)), /320.*administrator/);
   for (const id of [connections[0]!.id, "9-0-a-1", "1-7-a-1", ""]) await assertNotFound(admin, id);
 
-  // A FlowMQ client reconnects, and gets a new id.
-  await until("the client has reconnected", () => browser.whoAmI().then(() => true, () => false));
+  // A FlowMQ client reconnects with a new id, and keeps its leases.
+  await delivery.ack();
   assertNotEquals((await named(admin, "browser")).id, connections[2]!.id);
 });
 
@@ -207,6 +210,20 @@ Deno.test("a tenant sees only its own connections, and only an admin closes one,
       ["ann", `connection:${id}`, "success", "shop", address],
     ],
   );
+});
+
+Deno.test("a client that connected before its user was created is listed with that user", async () => {
+  await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
+  const token = "an early token";
+  using early = await logIn(cluster.address(1), "early", token);
+  const addToken = { hash: hashToken(token), createdAtMs: 0 };
+  await early.ask(
+    { kind: "setUser", name: "ann", create: true, allow: ["admin"], addToken },
+    "userReply",
+  );
+  await using ann = await cluster.connect(1, "test", { token });
+  assertEquals((await named(ann, "early")).user, "ann");
 });
 
 Deno.test("closing an AMQP consumer that does not read requeues its messages and frees its socket", async () => {

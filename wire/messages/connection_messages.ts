@@ -22,7 +22,7 @@ export interface ConnectionInfo {
   readonly protocol: string;
   /** Whether the node's end of the connection uses TLS. */
   readonly isTls: boolean;
-  /** The user. Absent if the client connected to a cluster without users. */
+  /** The user. Absent in a cluster without users. */
   readonly user?: string;
   /** The remote address, as `host:port`. It may be that of a proxy. */
   readonly address: string;

@@ -68,9 +68,11 @@ const connectionLs = clusterCommand({
     return {
       json: list,
       text: rows.length === 0 ? [] : formatTable(TITLES, rows, stdout.paint.dim),
-      textNotes: [rows.length === 0 ? "no matching connections" : undefined],
+      textNotes: [
+        rows.length + list.missingNodes.length === 0 ? "no matching connections" : undefined,
+      ],
       notes: list.missingNodes.map(({ nodeId, reason }) =>
-        `warning: the connections of node ${nodeId} are missing: ${reason}`
+        `warning: node ${nodeId} is missing: ${reason}`
       ),
     };
   },
