@@ -24,6 +24,8 @@ export function editWarnings(before: QueueSettings, after: QueueSettings): strin
     "older message history is deleted": isLowered("historyMs"),
     "older job records are deleted": isLowered("resultTtlMs") ||
       before.resultTtlMs > 0 && isLowered("maxResults"),
+    "the queue is no longer protected from deletion": before.deletionProtection &&
+      !after.deletionProtection,
     "the number of partitions cannot be reduced again": after.partitions > before.partitions,
   };
   return Object.entries(warnings).filter(([, applies]) => applies).map(([warning]) => warning);

@@ -119,7 +119,8 @@ function isTemporary(entry: QueueInfo): boolean {
     entry.restoration !== undefined || isDeletedExchange(entry);
 }
 
-function reasonToKeep({ name }: QueueInfo, options: PruneOptions): string | undefined {
+function reasonToKeep({ name, settings }: QueueInfo, options: PruneOptions): string | undefined {
+  if (settings.deletionProtection) return "it has deletion protection";
   const count = options.messages.get(name) ?? 0;
   if (count === 0 || options.deleteMessages) return undefined;
   return `it holds ${formatMany(count, "message")}. To delete it anyway, add --delete-messages`;

@@ -180,6 +180,8 @@ export const FEATURES = {
   largeMessages: 4,
   /** Default settings and limits by name pattern (`policies.ts`). */
   policies: 4,
+  /** Schedules can be read with their messages (`exportSchedules`). */
+  scheduleExports: 4,
   /** A consumer can take poison candidates along with other messages (`dispatcher.ts`). */
   consumersWithoutIsolation: 4,
   /** Every target queue has an equal share of the outbox (`outbox.ts`). */

@@ -1,6 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { type NodeConfig, silentLogger } from "../../broker/mod.ts";
+import { flowmq } from "../../cli/_testing.ts";
+import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
 import { serveHttp } from "../../http/mod.ts";
 import type { Client } from "../../mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -46,6 +48,27 @@ Deno.test("replacing tags keeps SQS attributes and AMQP declarations", () =>
     assertEquals(await tagNames(client), ["team"]);
     await assertAsDeclared(ports);
   }));
+
+Deno.test("exported definitions keep SQS attributes, AMQP declarations and bindings", async () => {
+  const definitions = ({ cluster }: AmqpCluster, command: string, stdin = "") =>
+    flowmq(["definitions", command, "-", "-s", cluster.server()], new MemoryTerminal({ stdin }));
+  let exported = "";
+  await withPorts({}, async (_, ports, amqp) => {
+    await declareAll(ports);
+    const channel = await amqp.channel();
+    await channel.bindQueue("tasks", "amq.match", "key", { "x-match": "any", kind: "mail" });
+    await channel.bindExchange("hidden", "amq.topic", "order.#");
+    await channel.assertQueue("", { exclusive: true });
+    exported = (await definitions(amqp, "export")).stdout;
+    assertEquals([/amq\.gen/.test(exported), exported.match(/- topic: /g)?.length], [false, 2]);
+  });
+  await withPorts({}, async (_, ports, amqp) => {
+    assertEquals((await definitions(amqp, "apply", exported)).code, 0);
+    assertEquals((await definitions(amqp, "export")).stdout, exported);
+    assertEquals((await definitions(amqp, "apply", exported)).stdout, "no changes\n");
+    await assertAsDeclared(ports);
+  });
+});
 
 Deno.test("below level 4, replacing tags keeps the reserved ones, and the upgrade moves them", () =>
   withPorts({ holdsUpgrade: true, heldLevel: 3 }, async (client, ports) => {

@@ -89,7 +89,7 @@ export const scheduleRequests = {
     { partitionIds: [uint], "after?": uint },
     "scheduleExport",
     "reads",
-    { needs: "policies" },
+    { needs: "scheduleExports" },
   ],
 } as const;
 

@@ -27,7 +27,7 @@ const pruneFlags = {
 
 const definitionsExport = clusterCommand({
   name: "definitions export",
-  summary: "Write queues, topics, subscriptions, schedules, policies and users to a file",
+  summary: "Write queues, topics, policies and users to a file",
   synonyms: ["definitions dump", "export-definitions"],
   description: [
     "The format is JSON if FILE ends in .json, or with --json and no FILE. Otherwise it is YAML. " +

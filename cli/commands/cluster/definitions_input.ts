@@ -6,6 +6,7 @@
 
 import { type LineFinding, parseText } from "../../definitions/document.ts";
 import type { Definitions, Finding } from "../../definitions/model.ts";
+import { convertRabbitMq, isRabbitMqDefinitions } from "../../definitions/rabbitmq/mod.ts";
 import { readDefinitions, type SecretSource } from "../../definitions/read_file.ts";
 import { readFile, readSecret } from "../../node/secret_file.ts";
 import { dirname, resolve } from "../../terminal/paths.ts";
@@ -35,9 +36,14 @@ export async function readInput(path: string, prune: boolean, terminal: Terminal
     if (secret) return secret;
     throw new Error(`the variable ${env} is not set, or empty: set it to the secret`);
   };
-  const read = readDefinitions(value, secretOf);
+  const isRabbitMq = isRabbitMqDefinitions(value);
+  const read = isRabbitMq ? convertRabbitMq(value) : readDefinitions(value, secretOf);
   const problems = read.problems.map(locate);
-  if (prune && !isComplete && problems.length === 0) {
+  if (prune && isRabbitMq) {
+    const message = "RabbitMQ's format cannot describe everything in a cluster, so --prune would " +
+      "delete too much: apply the file without it, and export the result";
+    problems.push({ line: 1, message });
+  } else if (prune && !isComplete && problems.length === 0) {
     const message = "--prune needs proof that the file is not truncated: end it with the line ...";
     problems.push({ line: lastLine, message });
   }

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { type Client, connect } from "../../../mod.ts";
+import { repositoryRoot } from "../../../tests/paths.ts";
 import { until } from "../../../tests/waiting.ts";
 import { hasCode } from "../../../client/internal.ts";
 import { ErrorCode, hashToken } from "../../../wire/mod.ts";
@@ -163,7 +164,7 @@ Deno.test("an omitted setting is reset, and a change that can lose messages has 
     assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {}]);
   }));
 
-Deno.test("pruning spares messages, temporary and dead-letter queues, and the operator", () =>
+Deno.test("pruning spares messages, protected, temporary and dead-letter queues, and the operator", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
     const { token } = await client.users.add("me", ["admin"]);
@@ -171,6 +172,7 @@ Deno.test("pruning spares messages, temporary and dead-letter queues, and the op
     await apply(call, EVERYTHING, ` --token ${token}`);
     await client.queue("full").publish("keep me");
     await client.createQueue("full.dead");
+    await client.createQueue("guarded", { deletionProtection: true });
     await client.createQueue("mine", { temporary: true });
     await client.topics.create("live");
     await client.topic("live").subscribe("mine");
@@ -196,7 +198,14 @@ Deno.test("pruning spares messages, temporary and dead-letter queues, and the op
     }...`;
     const { stderr } = await apply(call, complete, flags);
     assertMatch(stderr.join("\n"), /Keeping user me.*Keeping queue "full": it holds 1 message/s);
-    assertEquals(await queueNames(client), ["full", "full.dead", "mine", "retry", "work"]);
+    assertEquals(await queueNames(client), [
+      "full",
+      "full.dead",
+      "guarded",
+      "mine",
+      "retry",
+      "work",
+    ]);
     assertEquals((await client.topics.list()).map((one) => [one.name, one.subscriptions]), [[
       "live",
       1,
@@ -251,6 +260,29 @@ Deno.test("an apply waits for the lock, and plans only once it has it", () =>
     const outputs = (await Promise.all(running)).map(({ stdout }) => stdout).sort();
     assertEquals(outputs, ["+ queue b\n1 created, 0 updated, 0 deleted\n", "no changes\n"]);
   }));
+
+Deno.test("RabbitMQ's definitions.json is applied, with what cannot be mapped listed by line", () =>
+  withNode(async (call, server) => {
+    const path = `${repositoryRoot}cli/definitions/rabbitmq/testdata/management-4.2.5.json`;
+    await using client = await connect(server);
+    const flags = ` --token ${(await client.users.add("operator", ["admin"])).token}`;
+    const { code, stdout, stderr } = await call(`definitions apply ${path}${flags}`);
+    assertEquals(code, ExitCode.ok, stderr.join("\n"));
+    assertMatch(stdout, /^\+ password of user /m);
+    assertMatch(stderr[0]!, /\.json:\d+: not mapped: /);
+    assertEquals((await call(`definitions apply ${path}${flags}`)).stdout, "no changes\n");
+    assertEquals((await call(`definitions apply ${path} --prune${flags}`)).code, ExitCode.usage);
+    const exported = (await call(`definitions export${flags}`)).stdout;
+    assertEquals((await apply(call, exported, `${flags} --prune`)).stdout, "no changes\n");
+  }));
+
+Deno.test("a deferred upgrade is reported before any change", () =>
+  withNode(async (call) => {
+    const { code, stderr } = await definitions(call, "apply", "queues: [{ name: a }]");
+    assertEquals(code, ExitCode.refused);
+    assertMatch(stderr[0]!, /needs FlowMQ 0\.5\.0.*flowmq cluster upgrade finish/);
+    assertEquals((await call("queue ls")).stdout, "");
+  }, { holdsUpgrade: true, heldLevel: 3 }));
 
 Deno.test("schedules are exported in pages", () =>
   withNode(async (call) => {
