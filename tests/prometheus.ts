@@ -35,8 +35,9 @@ export async function startPrometheus(
     .replaceAll(/10\.0\.0\.(\d):7401/g, (_, node) => targets[node - 1]!)
     .replace(/scrape_interval: .*/, "scrape_interval: 1s\n  evaluation_interval: 1s");
   if (token !== undefined) {
-    const authorization = `$&\n$1  authorization: { credentials: "${token}" }`;
-    settings = settings.replaceAll(/^( +)- (?:job_name|url): .*/gm, authorization);
+    await Deno.writeTextFile(`${directory}/flowmq-token`, token);
+    const line = /# (authorization: .*)/.exec(settings)![1]!.replace("/etc/prometheus", directory);
+    settings = settings.replaceAll(/^( +)- (?:job_name|url): .*/gm, `$&\n$1  ${line}`);
   }
   await Deno.writeTextFile(`${directory}/prometheus.yml`, settings);
   await Deno.copyFile(`${folder}/alerts.yml`, `${directory}/alerts.yml`);

@@ -13,7 +13,7 @@ scrape_configs:
       - url: http://10.0.0.2:7401/metrics/targets
       - url: http://10.0.0.3:7401/metrics/targets
     # With users (flowmq user add prometheus --allow monitor), add this to both jobs and to each URL:
-    # authorization: { credentials_file: /etc/prometheus/flowmq-token }
+    # authorization: { type: Bearer, credentials_file: /etc/prometheus/flowmq-token }
     # With TLS, use https in the URLs, add `scheme: https` to both jobs, and add this in the same places:
     # tls_config: { ca_file: /etc/prometheus/flowmq-ca.pem }
 
