@@ -36,6 +36,9 @@ export function serveQueueStats(
       partitions: brief ? partitions.map(withoutZeros) : partitions,
       ...(index === undefined ? {} : { index }),
       ...(request.abandoned === true && { abandoned: abandonedOf(shard, partitions) }),
+      ...(request.delivered === true && {
+        delivered: partitions.map(({ partitionId }) => shard.machine.delivered(partitionId)),
+      }),
     });
   };
   if (oldest || changedAfter !== undefined) {

@@ -362,6 +362,11 @@ export class ShardMachine {
     return this.#tables.partitions.stats(id);
   }
 
+  /** The total deliveries of a partition, including redeliveries. */
+  delivered(id: number): number {
+    return this.#tables.partitions.delivered(id);
+  }
+
   /** The number of messages in a partition that `receive` can lease. */
   available(id: number): number {
     return this.#tables.partitions.findBusy(id)?.dispatcher.available ?? 0;

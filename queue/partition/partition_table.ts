@@ -70,6 +70,10 @@ export class PartitionTable {
     return found instanceof Partition ? found.stats() : statsOf(found, found);
   }
 
+  delivered(id: number): number {
+    return this.#partitions.get(id)?.delivered ?? 0;
+  }
+
   /** The counters of each partition, except those of topics and those that never had a message. */
   *flows(): Generator<readonly [id: number, flow: PartitionFlow]> {
     for (const [id, one] of this.#partitions) {

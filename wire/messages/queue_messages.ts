@@ -227,6 +227,8 @@ export const queueRequests = {
       "exact?": boolean,
       /** Whether to list the partitions that have consumers, but none with a connection. */
       "abandoned?": boolean,
+      /** Whether to report the total deliveries of each partition. */
+      "delivered?": boolean,
     },
     "queueStatsReply",
     "reads",
@@ -294,6 +296,8 @@ export const queueReplies = {
     "abandoned?": [{ partitionId: uint, isExclusive: boolean }],
     /** The shards whose transfers these partitions have recently rejected. */
     "waitingIn?": [uint],
+    /** Total deliveries, including redeliveries, in the order of `partitions`. */
+    "delivered?": [uint],
   }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
   cancellation: [174, {
