@@ -27,6 +27,7 @@ const HANDLERS: readonly [RegExp, Loader][] = [
     /^\/(livez|readyz|metrics)(\/|$)/,
     async (host) => (await import("./health/mod.ts")).healthHandler(host),
   ],
+  [/^\/api(\/|$)/, async (host) => (await import("./rabbitmq/mod.ts")).rabbitMqHandler(host)],
   [/^\/client[./]/, async (host) => (await import("./module/mod.ts")).moduleHandler(host)],
   [
     /^\/(dashboard\/|$)/,

@@ -142,6 +142,8 @@ class Server implements HttpServer, Transport {
       stats: this.#stats,
       clientFor: (request) => clients.of(tokenOf(request), exchangeOf(request)),
       clientOf: (token, request) => clients.of(token, exchangeOf(request)),
+      tokenOfLogin: (name, password, request) =>
+        clients.tokenOfLogin(name, password, exchangeOf(request)),
       ownClientFor: (request, token = tokenOf(request)) => clients.open(token, exchangeOf(request)),
     }, new OriginGuard({ origins, names, isOpen: () => node.isOpen }));
     const port = node.listen("http", listen, (connection) => this.#serveConnection(connection), {

@@ -30,6 +30,8 @@ export interface HttpHost {
   clientFor(request: HttpRequest): Promise<Client>;
   /** Like `clientFor()`, with an explicit token. An empty string means no token. */
   clientOf(token: string, request: HttpRequest): Promise<Client>;
+  /** Exchanges a user's name and password for a token. See `Clients.tokenOfLogin()`. */
+  tokenOfLogin(name: string, password: string, request: HttpRequest): Promise<string>;
   /**
    * A private client, which the caller closes. Administrative operations need one: its connection has the request's
    * remote address, which the audit log records.
