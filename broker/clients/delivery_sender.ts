@@ -19,6 +19,7 @@ import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type Delivered, DeliveryBatch, SessionBatches } from "./delivery_batch.ts";
 import { FramePool } from "./frame_pool.ts";
 import { MessageCopier } from "./message_copier.ts";
+import { OutdatedConsumers } from "./outdated_consumers.ts";
 import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
@@ -58,6 +59,7 @@ interface Barrier {
 
 /** Gathers the deliveries of one shard and sends them at the end of a turn. */
 export class DeliverySender {
+  readonly outdated: OutdatedConsumers;
   readonly #shard: RunningShard;
   readonly #bindings: SessionBindings;
   /** By session. */
@@ -77,6 +79,7 @@ export class DeliverySender {
   constructor(shard: RunningShard, bindings: SessionBindings) {
     this.#shard = shard;
     this.#bindings = bindings;
+    this.outdated = new OutdatedConsumers(shard);
   }
 
   /**
@@ -311,7 +314,8 @@ export class DeliverySender {
       if (firstBytes === undefined) return true;
       const readableBytes = frameBytesMaxOf(link) - FRAMING_BYTES;
       if (firstBytes > readableBytes) {
-        this.#endConsumer(link, batch, firstBytes);
+        const what = `Message ${batch.offset(batch.next)}`;
+        this.outdated.end(link, batch, describeUnreadable(what, firstBytes));
         return true;
       }
       const { credit } = link;
@@ -335,22 +339,6 @@ export class DeliverySender {
       link.send(encodePush({ kind: "drained", term, consumerId, partitionId }, shard));
     }
     return true;
-  }
-
-  /**
-   * Ends a consumer whose client cannot read its next message. Its messages are released without a
-   * failed attempt, so other consumers get them.
-   */
-  #endConsumer(link: ClientLink, batch: DeliveryBatch, messageBytes: number): void {
-    const { sessionId, consumerId, partitionId } = batch;
-    const message = `message ${batch.offset(batch.next)}`;
-    // Older clients put "The partition no longer exists:" before the reason.
-    const reason = `for this consumer, because ${describeUnreadable(message, messageBytes)}`;
-    const ended = { kind: "consumerEnded", consumerId, partitionId, reason } as const;
-    link.send(encodePush(ended, this.#shard.id));
-    this.#shard.propose(
-      encodeCommand({ kind: "detachConsumer", sessionId, consumerId, partitionId }),
-    );
   }
 
   /** The size of a batch's next message; `undefined` if it is corrupt. */

@@ -143,6 +143,8 @@ function proposeAttach(
   if (!clients.bindings.isServedBy(sessionId, link)) {
     return rejectConflict(link, frame, sessionId);
   }
+  const unreadable = clients.deliveries.outdated.takeError(link, command);
+  if (unreadable !== undefined) return call.reject("messageTooLarge", unreadable);
   const prefetch = call.shard.backpressure.prefetchAllowed(partitionId, command.prefetch);
   call.propose({ ...command, prefetch }, (done) => {
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);

@@ -78,6 +78,7 @@ async function measure(perSecond: number | undefined): Promise<Record<string, nu
     "longest block of a node, ms": Math.max(...await pings),
     "new Raft terms": Math.max(...await Promise.all(servers.map(termOf))) - firstTerm,
     "longest gap of 1 s AMQP heartbeats, ms": large.heartbeatGapMs,
+    "CPU of all nodes, s": small.brokerCpuSeconds,
     "peak memory of a node, MB": peakBytes / 1e6,
   };
 }

@@ -96,7 +96,7 @@ export const sessionPushes = {
   /** The session ended or must be reattached. */
   sessionEnded: [202, {
     sessionId: uint,
-    /** `timedOut`, `leaderChanged`, `attachedElsewhere` or `partitionMoved`. */
+    /** `timedOut`, `leaderChanged`, `attachedElsewhere`, `partitionMoved` or `messageTooLarge`. */
     reason: text,
   }],
   /** The cluster stopped a consumer. */

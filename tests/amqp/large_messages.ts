@@ -1,0 +1,178 @@
+/**
+ * Follows a message with a body of 16 MiB through real nodes, also with the previous release. It is
+ * too heavy for CI: run `deno task test:large`.
+ *
+ * @module
+ */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { randomBytes } from "node:crypto";
+import * as amqplib from "npm:amqplib@2.4.4";
+import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
+import type { Client } from "../../mod.ts";
+import { processTest } from "../process/process_test_case.ts";
+import { latestRelease, releases } from "../released/released_version.ts";
+import { Versions } from "../released/versions.ts";
+import { until, within } from "../waiting.ts";
+import { amqpUrlOf, withAmqp } from "./programs.ts";
+
+const LIMIT = "--message-bytes-max=17MiB";
+const body = randomBytes(16 << 20);
+
+/** Reads a queue's only message, without removing it. */
+async function expectIn(client: Client, queue: string): Promise<void> {
+  await until(
+    `${queue} has the message`,
+    () => client.queue(queue).info().then(({ ready }) => ready === 1, () => false),
+  );
+  await using consumer = client.queue(queue).consume();
+  const { value } = await within(`${queue} has delivered`, consumer.next());
+  assert(body.equals(value!.body), `the body in ${queue}`);
+  await value!.release();
+}
+
+function httpAddressOf(clientAddress: string): string {
+  return clientAddress.replace(/\d+$/, "15672");
+}
+
+function withPorts(settings: LocalNodeSettings): LocalNodeSettings {
+  const flag = `--http=${httpAddressOf(settings.clientAddress)}`;
+  return withAmqp({ ...settings, serveArguments: [...settings.serveArguments, flag] });
+}
+
+processTest("a message of 16 MiB passes through every part of a cluster", {
+  serveArguments: [
+    LIMIT,
+    "--shards=2",
+    "--threads=2",
+    "--segment-bytes=4MiB",
+    "--snapshot-bytes=16MiB",
+    "--memory-limit=512MiB",
+  ],
+  adapt: withPorts,
+  extraSeconds: 300,
+}, async (test) => {
+  const { cluster, shell } = test;
+  const client = await test.connect("large");
+  for (const server of cluster.servers) {
+    const connection = await amqplib.connect(amqpUrlOf(server));
+    const channel = await connection.createConfirmChannel();
+    await channel.assertExchange("dead", "fanout");
+    await channel.assertQueue("work", { deadLetterExchange: "dead" });
+    await channel.assertQueue("failed");
+    await channel.bindQueue("failed", "dead", "");
+    await channel.purgeQueue("failed");
+    const headers = { note: "x".repeat(60_000) };
+    channel.sendToQueue("work", body, { headers });
+    await channel.waitForConfirms();
+    const message = await new Promise<amqplib.Message | null>((resolve) =>
+      channel.consume("work", resolve)
+    );
+    assert(body.equals(message!.content));
+    assertEquals(message!.properties.headers, headers);
+    channel.reject(message!, false);
+    await channel.close();
+    await connection.close();
+    await expectIn(client, "failed");
+  }
+
+  const { shard } = (await client.queue("failed").info()).partitions[0]!;
+  await shell.output(`flowmq queue move failed --shards ${1 - shard}`, 120);
+  await expectIn(client, "failed");
+  assert(body.equals((await client.queue("failed").peek().next()).value!.body));
+  await shell.output("flowmq backup all.backup && flowmq backup check all.backup", 120);
+  await shell.output("flowmq restore all.backup --queue failed --as restored", 120);
+  await expectIn(client, "restored");
+  await shell.output("flowmq export restored > one.jsonl && flowmq import imported one.jsonl", 120);
+  await expectIn(client, "imported");
+
+  await client.createQueue("copy");
+  await client.createQueue("web", { feeds: [{ queue: "copy" }] });
+  const url = `http://${httpAddressOf(cluster.servers[0]!)}/v1/queues/web/messages`;
+  const published = await fetch(url, { method: "POST", body: new Uint8Array(body) });
+  assert(published.ok, await published.text());
+  await expectIn(client, "copy");
+  const received = await (await fetch(`${url}:receive`, { method: "POST" })).bytes();
+  assert(body.equals(received));
+
+  // An empty node gets the messages with a snapshot.
+  const node = cluster.node(3);
+  await node.stop();
+  await Deno.remove(node.settings.dataDirectory, { recursive: true });
+  await node.start();
+  await shell.until("the cluster is healthy", "flowmq cluster status");
+  await shell.output("flowmq verify", 120);
+  await cluster.node(1).kill();
+  await expectIn(client, "imported");
+});
+
+processTest("a released client gets an error for a message that it cannot read", {
+  nodes: 1,
+  serveArguments: [LIMIT],
+  extraSeconds: 120,
+}, async (test) => {
+  const client = await test.connect("current");
+  await client.createQueue("large", { maxDeliveries: 1 });
+  await client.queue("large").publish(body);
+  for (const release of releases) {
+    const old = await test.connect(release.version, {}, (await release.client()).connect);
+    const next = within(`${release.version} has failed`, old.queue("large").consume().next());
+    await assertRejects(() => next, Error, "FlowMQ 0.5.0 or later");
+    // Its connection still works, up to the largest message that fits into its frames.
+    await old.queue("smaller").publish(body.subarray(1_024));
+    await using consumer = old.queue("smaller").consume();
+    const { value } = await within(`${release.version} has received`, consumer.next());
+    assert(Buffer.from(value!.body).equals(body.subarray(1_024)));
+    await value!.ack();
+    await expectIn(client, "large");
+  }
+  const old = await test.connect("receiver", {}, (await latestRelease.client()).connect);
+  await assertRejects(() => old.queue("large").receive(), Error, "FlowMQ 0.5.0 or later");
+  await assertRejects(() => old.queue("large").peek().next(), Error, "FlowMQ 0.5.0 or later");
+  await expectIn(client, "large");
+});
+
+/** Publishes over AMQP, which a node relays to the leader. Returns `ack`, or the channel's error. */
+async function publishAt(server: string): Promise<string> {
+  const connection = await amqplib.connect(amqpUrlOf(server));
+  const channel = await connection.createConfirmChannel();
+  const outcome = await new Promise<string>((resolve) => {
+    channel.on("error", ({ message }) => resolve(message));
+    channel.sendToQueue("large", body, {}, (error) => error || resolve("ack"));
+  });
+  await connection.close();
+  return outcome;
+}
+
+const versions = new Versions(latestRelease);
+const upgraded = new Set<number>();
+
+processTest("a large message is rejected until the last node is upgraded", {
+  adapt(settings) {
+    const adapted = versions.adapt(withAmqp(settings));
+    const { serveArguments } = adapted;
+    // The released version rejects this limit.
+    const get = () => [...serveArguments, ...upgraded.has(settings.id) ? [LIMIT] : []];
+    return Object.defineProperty(adapted, "serveArguments", { get });
+  },
+  extraSeconds: 120,
+}, async (test) => {
+  const { cluster } = test;
+  const nemesis = await test.nemesis();
+  await (await test.connect("setup")).createQueue("large");
+  const leader = (await nemesis.leadingNode()).id;
+  // The released leader is last, so that an upgraded node has to relay to it.
+  const order = cluster.nodes.toSorted((a, b) => Number(a.id === leader) - Number(b.id === leader));
+  for (const node of order) {
+    await node.stop();
+    versions.set(node.id, "today");
+    upgraded.add(node.id);
+    await node.start();
+    await nemesis.untilLevel(node);
+    if (node.id === leader) {
+      await until("it is accepted", async () => await publishAt(node.clientAddress) === "ack");
+    } else assertMatch(await publishAt(node.clientAddress), /406.*over 8388608 bytes/);
+  }
+  await expectIn(await test.connect("current"), "large");
+});
