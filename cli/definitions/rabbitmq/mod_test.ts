@@ -175,7 +175,7 @@ Deno.test("names that are invalid or belong to another virtual host are listed",
   });
   assertEquals(definitions.queues!.map(({ name }) => name).sort(), ["a/b", "shop/eu/jobs"]);
   assertEquals(definitions.users!.map(({ name }) => name), ["app"]);
-  assert(matchesPassword(definitions.users![0]!.passwordHash!, "x"));
+  assertEquals(definitions.users![0]!.password, "x");
   assertFindings(unmapped, [
     /^vhosts.0.extra: Unknown key/,
     /^queues.0: .* belongs to virtual host "shop"/,

@@ -5,10 +5,8 @@
  */
 
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
-import { PASSWORD_SALT_BYTES, passwordHashProblem } from "../../../queue/format/users.ts";
+import { passwordHashProblem } from "../../../queue/format/users.ts";
 import { userNameProblem } from "../../../queue/tables/access.ts";
-import { hashPassword } from "../../../wire/format/password_hash.ts";
-import { hashToken } from "../../../wire/format/token_hash.ts";
 import type { UserDefinition } from "../model.ts";
 import type { RabbitFile, RabbitPermission, RabbitUser } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
@@ -20,6 +18,8 @@ export interface ConvertedVhost {
   readonly namespace: Namespace;
   readonly topology: Topology;
 }
+
+type Password = Pick<UserDefinition, "password" | "passwordHash">;
 
 /** The first user of every secured cluster. */
 const ADMIN = "admin";
@@ -90,28 +90,23 @@ export function convertUsers(
           `that it lacks is ${quoted(grants[permissionsMax]!)}. Replace them with flowmq user edit`,
       );
     }
-    const passwordHash = passwordHashOf(user, note);
     const allow = grants.slice(0, permissionsMax).sort();
-    return [{ path, name, allow, ...(passwordHash !== undefined && { passwordHash }) }];
+    return [{ path, name, allow, ...passwordOf(user, note) }];
   });
 }
 
-function passwordHashOf(user: RabbitUser, note: (text: string) => void): string | undefined {
-  const { name, password, passwordHash, hashingAlgorithm } = user;
-  const omit = (reason: string): undefined => {
+function passwordOf(
+  { name, password, passwordHash, hashingAlgorithm }: RabbitUser,
+  note: (text: string) => void,
+): Password {
+  const omit = (reason: string): Password => {
     note(`is imported without a password: ${reason}. Give it a password or a token`);
+    return {};
   };
   // By default, RabbitMQ accepts this user, whose password is well known, only from localhost.
   if (name === "guest") return omit("it would be valid from every host");
-  if (passwordHash === "" && password === "") return omit("it has none");
-  if (passwordHash === "") {
-    // A salt from the name gives the same hash in every import.
-    return hashPassword(
-      password,
-      Uint8Array.fromHex(hashToken(name)).slice(0, PASSWORD_SALT_BYTES),
-    );
-  }
+  if (passwordHash === "") return password === "" ? omit("it has none") : { password };
   const stored = `${hashingAlgorithm.replace(/^rabbit_password_hashing_/, "")}:${passwordHash}`;
-  if (passwordHashProblem(stored) === undefined) return stored;
+  if (passwordHashProblem(stored) === undefined) return { passwordHash: stored };
   return omit(`its hash is not a supported one of ${quoted(hashingAlgorithm)}`);
 }
