@@ -25,7 +25,7 @@ spec:
       metadata:
         # Over AMQP, the scaler cannot see running jobs, and stops busy workers.
         protocol: http
-        host: http://flowmq-client.flowmq.svc:7401
+        host: http://flowmq-client.default.svc:7401
         vhostName: /
         queueName: orders
         mode: QueueLength
