@@ -14,6 +14,7 @@ export const SEPARATE_SUITES: readonly string[] = [
   "tests/install",
   "tests/outbox",
   "tests/process",
+  "tests/recipes",
   "tests/released",
   "tests/runtimes",
   "tests/sqs",
