@@ -15,7 +15,7 @@
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (f903cac5a1cd6d02).
+# Generated from deploy/helm/flowmq by `deno task manifest` (f77084bbaaf6de63).
 ---
 apiVersion: v1
 kind: Service
@@ -144,7 +144,7 @@ spec:
     spec:
       serviceAccountName: flowmq
       # A leaving node waits until its shards are handed over. Any other stop takes seconds.
-      terminationGracePeriodSeconds: 3600
+      terminationGracePeriodSeconds: 600
       # Service links would add variables that start with FLOWMQ_, like FlowMQ's own settings.
       enableServiceLinks: false
       securityContext:
@@ -196,7 +196,7 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sh, /scripts/stop.sh] }
-          # /livez may take 5 s. Without a grace period of its own, a failed probe would wait the pod's full hour.
+          # /livez may take 5 s. Without a grace period of its own, a failed probe would wait as long as the pod's.
           startupProbe:
             httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 10

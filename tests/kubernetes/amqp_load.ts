@@ -98,7 +98,8 @@ export class AmqpLoad {
     while (!stopped.aborted) {
       let connection: amqplib.ChannelModel | undefined;
       try {
-        connection = await amqplib.connect(url, { ca: [this.#ca], timeout: CONNECT_TIMEOUT_MS });
+        const options = { ca: [this.#ca], timeout: CONNECT_TIMEOUT_MS, noDelay: true };
+        connection = await amqplib.connect(url, options);
         connection.on("error", () => {});
         const channel = await connection.createConfirmChannel();
         channel.on("error", () => {});

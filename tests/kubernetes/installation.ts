@@ -117,9 +117,15 @@ export class Installation {
     });
   }
 
-  /** Deletes everything, which frees the machine for the next test. */
+  /** Waits until no node's pod exists. */
+  async stopped(): Promise<void> {
+    await this.kubectl(`wait pods -l app=${this.name} --for delete --timeout 5m`);
+  }
+
+  /** Frees the machine for the next test. */
   async remove(): Promise<void> {
-    await this.cluster.run(`kubectl delete namespace ${this.namespace}`);
+    await this.kubectl(`delete statefulset ${this.name}`);
+    await this.stopped();
   }
 }
 

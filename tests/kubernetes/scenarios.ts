@@ -67,6 +67,7 @@ async function templates(cluster: KubernetesCluster): Promise<void> {
   await assertRejects(() => render("replica=5"), Error, "replica");
   await assertRejects(() => render("tls.secretName=mine"), Error, "tls.enabled is false");
   await assertRejects(() => render("backup.enabled=true"), Error, "backup.destination is empty");
+  await assertRejects(() => render("definitions.content.users[0].name=a"), Error, "have users");
   const monitoring = await render("monitoring.enabled=true");
   assertMatch(monitoring, /targetLabel: job, replacement: "shop\/mq-flowmq"/);
   assertEquals(new Set(monitoring.match(/job="[^"]*"/g)), new Set(['job="shop/mq-flowmq"']));
@@ -163,8 +164,9 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
   assertEquals(await hasBootstrap(), false);
   await load.step("scale from 5 to 3", () => upgrade(3));
   await load.step("scale to 5 with the leftover volumes", () => upgrade(5));
-  await load.step("scale to 3 again", () => upgrade(3));
-  await load.step("rolling update", () => upgrade(3, "--set flowmq.image.tag=next"));
+  await load.step("scale to 3 during a rolling update", () => {
+    return upgrade(3, "--set flowmq.image.tag=next");
+  });
   for (const role of ["follower", "leader"] as const) {
     for (const flags of ["", " --force --grace-period=0"]) {
       await load.step(`delete the ${role}'s pod${flags}`, async () => {
@@ -190,9 +192,21 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
   });
   await load.finish();
 
+  const misspelled = "--set flowmq.definitions.content.queus[0].name=a --set flowmq.image.tag=next";
+  await assertRejects(() => upgrade(3, misspelled), Error, "hooks failed");
+  assertMatch(
+    await mq.kubectl("logs job/shop-flowmq-definitions"),
+    /definitions.yaml:\d+: .*queus/,
+  );
+
   await mq.helm("uninstall shop --wait");
-  await mq.kubectl("wait pods -l app=shop-flowmq --for delete --timeout 5m");
-  await upgrade(3, "--set flowmq.definitions.hook=false --wait-for-jobs");
+  await mq.stopped();
+  await upgrade(
+    3,
+    "--set flowmq.definitions.hook=false,flowmq.definitions.prune=true --wait-for-jobs " +
+      `--set-json 'flowmq.definitions.content.topics=[{ "name": "events" }]'`,
+  );
+  assertMatch(await mq.kubectl("exec shop-flowmq-0 -- flowmq topic ls"), /events/);
   console.log("  uninstalled and installed again");
   await mq.checkBacklog();
   await assertRejects(() => connect(mq.host, { ...mq.access, token: makeToken() }));
@@ -225,7 +239,7 @@ async function single(cluster: KubernetesCluster): Promise<void> {
   await load.step("scale from 3 to 1", () => upgrade(1));
   await load.finish();
   await upgrade(0);
-  await mq.kubectl("wait pods -l app=flowmq --for delete --timeout 5m");
+  await mq.stopped();
   await upgrade(1);
   console.log("  scaled to 0 and back");
   await mq.checkBacklog();

@@ -33,6 +33,10 @@ resources:
 # Further variables of the nodes, such as { name: FLOWMQ_LOG_FORMAT, value: json }.
 env: []
 
+# The time for a node to leave on a scale-down. That takes seconds, unless it must wait for another node to catch up.
+# Kubernetes can take half of this time to delete the namespace.
+terminationGracePeriodSeconds: 600
+
 podAnnotations: {}
 priorityClassName: ""
 affinity: {}

@@ -1,6 +1,11 @@
 {{- $definitions := .Values.definitions -}}
 {{- if and $definitions.content (gt (int .Values.replicas) 0) -}}
 {{- $name := printf "%s-definitions" (include "flowmq.name" .) -}}
+{{- /* JSON is valid YAML, and --prune accepts it as a complete file. */ -}}
+{{- $text := ternary $definitions.content (toPrettyJson $definitions.content) (kindIs "string" $definitions.content) -}}
+{{- if and (fromYaml $text).users (not .Values.tls.enabled) -}}
+{{- fail "The definitions have users, but tls.enabled is false. Enable it: in a cluster with users, pods need its peer secret to join and leave." -}}
+{{- end -}}
 {{- $token := $definitions.token -}}
 {{- if and .Values.tls.enabled (not $token.secretName) -}}
 {{- $token = dict "secretName" (include "flowmq.secureSecret" .) "key" "admin.token" -}}
@@ -8,10 +13,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ $name }}
-data:
-  {{- /* JSON is valid YAML, and --prune accepts it as a complete file. */}}
-  definitions.yaml: {{ ternary $definitions.content (toPrettyJson $definitions.content) (kindIs "string" $definitions.content) | toJson }}
+  definitions.yaml: {{ toJson $text }}
 ---
 apiVersion: batch/v1
 kind: Job

@@ -26,7 +26,7 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       # A leaving node waits until its shards are handed over. Any other stop takes seconds.
-      terminationGracePeriodSeconds: 3600
+      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
       {{- include "flowmq.pod" . | nindent 6 }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}
@@ -83,7 +83,7 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sh, /scripts/stop.sh] }
-          # /livez may take 5 s. Without a grace period of its own, a failed probe would wait the pod's full hour.
+          # /livez may take 5 s. Without a grace period of its own, a failed probe would wait as long as the pod's.
           startupProbe:
             httpGet: { path: /livez, port: http, scheme: {{ $scheme }} }
             periodSeconds: 10
