@@ -58,7 +58,7 @@ export class QueueReader {
     }
   }
 
-  /** Counts queues, and keeps their order. Omits those that have been deleted meanwhile. */
+  /** Counts queues, and keeps their order. Omits queues that were deleted meanwhile. */
   async count(queues: readonly QueueRef[]): Promise<CountedQueue[]> {
     const counted = new Map<string, CountedQueue>();
     const untilMs = this.#core.nowMs + TIMEOUT_MS;
