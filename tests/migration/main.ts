@@ -1,6 +1,6 @@
 /**
  * Moves a real RabbitMQ to three secured nodes with the commands of docs/MIGRATING.md, while Celery
- * and amqplib programs run, and then rolls back. Fails if a confirmed message is lost.
+ * and amqplib programs run and a node crashes, and then rolls back. Fails if a confirmed message is lost.
  *
  * @module
  */
@@ -191,6 +191,9 @@ assert(backlog >= messages, `The backlog has only ${backlog} messages`);
 report("2. Switch the consumers");
 
 await follow("3. Move the backlog");
+// No application uses this node yet, but the shovels and some shards do.
+await cluster.node(3).kill();
+await cluster.node(3).start();
 // FlowMQ's queue `mail` is now full and has no consumer, so the next messages must wait.
 await until("mail has moved", async () => (await depths("/")).mail === 0, longSeconds);
 await fillMail();

@@ -34,6 +34,8 @@ interface Translated extends Globs {
 /** The names that match one pattern and no more specific one. */
 interface Region {
   readonly glob: string;
+  /** The policies that match there, highest priority first. */
+  readonly covering: readonly RabbitPolicy[];
   /** The policy and the operator policy that RabbitMQ picks there. */
   readonly winners: readonly [RabbitPolicy | undefined, RabbitPolicy | undefined];
 }
@@ -49,8 +51,10 @@ export function policiesForLaterQueues(
     noted.add(policy);
     findings.note(
       policy.path,
-      `${set.subject(policy)} applies to the imported queues, but not to all that are declared ` +
-        `later: ${reason}. Declare those with arguments, or import them too`,
+      `${
+        set.subject(policy)
+      } applies to the imported queues, but not to every queue that is declared ` +
+        `later: ${reason}. Declare such queues with arguments, or import them too`,
     );
   };
   const translated = set.policies
@@ -71,13 +75,17 @@ export function policiesForLaterQueues(
     const covering = translated.filter((one) => one.globs.some((outer) => includes(outer, glob)))
       .map(({ policy }) => policy);
     const winner = (isOperator: boolean) => covering.find((one) => one.isOperator === isOperator);
-    return { glob, winners: [winner(false), winner(true)] };
+    return { glob, covering, winners: [winner(false), winner(true)] };
   });
   const values = regions.map((region) => {
     let defaults: Defaults = {};
     const obstacle = obstacleOf(region, regions, translated) ??
       rejectionOf(() => defaults = defaultsOf(region, namespace));
-    if (obstacle !== undefined) { for (const policy of region.winners) note(policy, obstacle); }
+    if (obstacle !== undefined) {
+      // For the other queue type, a lower policy wins.
+      const hasOthers = region.winners.some((winner) => winner && dependsOnType(winner));
+      for (const policy of hasOthers ? region.covering : region.winners) note(policy, obstacle);
+    }
     if (defaults.overflow === "reject") {
       const reason = "one with its own length limit and no x-overflow drops its oldest message";
       note(region.winners.findLast((one) => one && "overflow" in one.definition), reason);
@@ -104,6 +112,10 @@ export function policiesForLaterQueues(
   });
 }
 
+function dependsOnType(policy: RabbitPolicy): boolean {
+  return !QUEUE_TYPES.every((type) => appliesTo(policy, type));
+}
+
 function hasEffect(policy: RabbitPolicy): boolean {
   return Object.keys(argumentsOf(policy, undefined)).length > 0;
 }
@@ -118,15 +130,15 @@ function obstacleOf(
   if ("x-dead-letter-exchange" in argumentsOf(...winners)) {
     return "a FlowMQ policy cannot set a dead-letter exchange";
   }
-  for (const winner of winners.filter((one) => one !== undefined)) {
-    if (!QUEUE_TYPES.every((type) => appliesTo(winner, type))) {
+  for (const [at, winner] of winners.entries()) {
+    if (winner !== undefined && dependsOnType(winner)) {
       return `${quoted(winner.name)} depends on the queue type, and a FlowMQ policy cannot`;
     }
     const rival = translated.find(({ policy, isExact }) =>
-      !isExact && policy !== winner && policy.isOperator === winner.isOperator &&
-      policy.priority >= winner.priority
+      !isExact && policy !== winner && policy.isOperator === (at === 1) &&
+      (winner === undefined ? hasEffect(policy) : policy.priority >= winner.priority)
     );
-    if (rival !== undefined) return `${quoted(rival.policy.name)} may take precedence`;
+    if (rival !== undefined) return `${quoted(rival.policy.name)} may apply to them`;
   }
   const isInside = (inner: string, outer: string): boolean =>
     includes(outer, inner) && inner.replaceAll("*", "").length > outer.replaceAll("*", "").length;

@@ -75,3 +75,18 @@ Deno.test("a policy with a dead-letter exchange gives later queues no TTL, nor d
   assertEquals([settingsOf("a/jobs").ttlMs, settingsOf("a/delay.1").ttlMs], [9_000, 0]);
   assertMatch(notes.join("\n"), /^Policy "p 1" .* cannot set a dead-letter exchange[^\n]*$/);
 });
+
+Deno.test("a policy that cannot be translated also holds back those that it affects", () => {
+  const capped = imported(
+    "a",
+    [{ pattern: "^(?!amq)", definition: { "dead-letter-exchange": "dlx" } }],
+    [{ pattern: ".*", definition: { "max-length": 5 } }],
+  );
+  assertEquals([capped.settingsOf("a/jobs").maxReady, capped.notes.length], [-1, 2]);
+  const { settingsOf, notes } = imported("a", [
+    { pattern: ".*", definition: { "message-ttl": 9_000 } },
+    { pattern: "^jobs", definition: { "ha-mode": "all" } },
+  ]);
+  assertEquals(settingsOf("a/jobs").ttlMs, 0);
+  assertMatch(notes.join(), /^Policy "p 0" .* "p 1" depends on the queue type/);
+});

@@ -1,7 +1,7 @@
 /**
  * Translates a user's permissions on one virtual host, without allowing more than RabbitMQ does.
  *
- * A verb is granted only where RabbitMQ allows all that it includes:
+ * A verb is granted only where RabbitMQ allows all of its operations:
  *
  * - `publish` on a topic needs write, and `consume` on a queue or topic needs read.
  * - `publish` on a queue needs write on `amq.default`. If the user may bind, it also needs write on

@@ -103,7 +103,7 @@ function passwordOf(
     note(`is imported without a password: ${reason}. Give it a password or a token`);
     return {};
   };
-  // By default, RabbitMQ accepts this user, whose password is well known, only from localhost.
+  // Its default password is public, so RabbitMQ accepts this user only from localhost.
   if (name === "guest") return omit("it would be valid from every host");
   if (passwordHash === "") return password === "" ? omit("it has none") : { password };
   const stored = `${hashingAlgorithm.replace(/^rabbit_password_hashing_/, "")}:${passwordHash}`;
