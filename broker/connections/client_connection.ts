@@ -60,7 +60,7 @@ const LINGER_MS_MAX = 5_000;
  * How much input is discarded after the final error. A client that sends more is ignoring the
  * error, so its connection is closed at once.
  */
-const LINGER_BYTES_MAX = 32 * 1024 * 1024;
+const LINGER_BYTES_MAX = 28 * 1024 * 1024;
 
 /** How often the node signals liveness to a client that is sending a large frame. */
 const PART_INTERVAL_MS = 1_000;
