@@ -139,6 +139,15 @@ Deno.test("every command escapes user-controlled text", async () => {
       for (const name of ["tenant", nasty]) await tellBoth("policy rm", name);
       await tellBoth("policy info", nasty);
 
+      await tellBoth("definitions export");
+      const definitions = `${parent}/${unseen}.json`;
+      const declared = { name: `${queue}.declared`, tags: { [unseen]: nasty } };
+      for (const content of [{ [nasty]: [] }, { queues: [declared] }]) {
+        await Deno.writeTextFile(definitions, JSON.stringify(content));
+        await tellBoth("definitions diff", definitions, "--prune");
+        await tellBoth("definitions apply", definitions);
+      }
+
       // Keep one message leased.
       const deliveries = client.queue(queue).consume({ prefetch: 1 })[Symbol.asyncIterator]();
       const { offset } = (await deliveries.next()).value!;

@@ -54,7 +54,7 @@ export const nonDestructiveCommands: ReadonlySet<string> = new Set(
   queue dlq redrives, queue schedule ls, queue schedule pause, queue schedule resume, topic add,
   topic ls, topic info, topic subscribe, topic route, msg get, msg history, job get, job wait,
   batch create, batch seal, batch get, batch ls, batch members, batch wait, top, explain, ping, verify,
-  policy ls, policy info, connection ls, backup record-success,
+  policy ls, policy info, connection ls, backup record-success, definitions export, definitions diff,
   cluster status, cluster upgrade check, user add, user ls, token add, token ls, secure init,
   secure join-token, log inspect, log verify, log dump, bench, bench-role, simulate, completion,
   version`.split(/,\s+/),

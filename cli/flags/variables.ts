@@ -136,9 +136,12 @@ const released = keysByCommand({
  * Flags that never have a variable. `FLOWMQ_DRY_RUN` would seem to protect every command, including
  * those that have no dry run. `FLOWMQ_POST` and `FLOWMQ_JOB_TIMEOUT` would make the `sub` of an
  * existing script send its messages elsewhere, or kill its commands. A leftover
- * `FLOWMQ_DROP_PARTITION` or `FLOWMQ_DISCARD_CORRUPT` would make a later repair delete messages.
+ * `FLOWMQ_DROP_PARTITION` or `FLOWMQ_DISCARD_CORRUPT` would make a later repair delete messages, and
+ * `FLOWMQ_PRUNE` a later apply delete queues.
  */
-const neverVariables = keysOf("dryRun undo post jobTimeout dropPartition discardCorrupt");
+const neverVariables = keysOf(
+  "dryRun undo post jobTimeout dropPartition discardCorrupt prune deleteMessages",
+);
 
 const shared = keysOf(cluster);
 const releasedKeys = new Set([...released.values()].flatMap((keys) => [...keys]));

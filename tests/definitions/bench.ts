@@ -1,6 +1,7 @@
 /**
  * Applies a definitions file to three local nodes, and prints the time and peak memory of each
- * command: `deno task bench:definitions --queues 10000`. Every queue has a subscription. Needs Linux.
+ * command: `deno task bench:definitions --queues 10000 --executable dist/flowmq`. Every queue has a
+ * subscription. Needs Linux.
  *
  * @module
  */
@@ -9,11 +10,15 @@ import { parseArgs } from "@std/cli/parse-args";
 import { writeText } from "../../cli/definitions/document.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { connect } from "../../mod.ts";
-import { nodeMemory, program } from "../dedup/node_memory.ts";
+import { nodeMemory, program as fromSources } from "../dedup/node_memory.ts";
 
 const TOPICS = 10;
 
-const flags = parseArgs(Deno.args, { string: ["queues"], default: { queues: "10000" } });
+const flags = parseArgs(Deno.args, {
+  string: ["queues", "executable"],
+  default: { queues: "10000" },
+});
+const program = flags.executable ? { path: flags.executable, args: [] } : fromSources;
 const count = Number(flags.queues);
 await using cluster = await LocalCluster.start({ nodes: 3, program });
 {
