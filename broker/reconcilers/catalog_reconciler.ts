@@ -44,7 +44,8 @@ export class CatalogReconciler extends Reconciler<PartitionTask> {
   }
 
   protected override tasks(): Iterable<PartitionTask> {
-    return this.#catalog.tasks(2 * TASKS_MAX);
+    // This runs after every task, so building the running ones again would dominate a bulk creation.
+    return this.#catalog.tasks(2 * TASKS_MAX, (id) => this.isBusy(id));
   }
 
   protected override keyOf({ partitionId }: PartitionTask): number {

@@ -140,6 +140,11 @@ export abstract class Reconciler<T> {
     }
   }
 
+  /** Whether the task with this key is running or waiting for a retry. */
+  protected isBusy(key: unknown): boolean {
+    return this.#busy.has(key);
+  }
+
   /** Calls back once `isDone` returns true. */
   protected when(isDone: () => boolean, notify: Waiter): void {
     if (!this.#leading) return notify(false);

@@ -139,16 +139,18 @@ export class Catalog {
     return this.#restorations.open;
   }
 
-  /** The pending tasks, sorted by partition id. */
-  tasks(countMax = Infinity): PartitionTask[] {
+  /** The pending tasks, sorted by partition id. Started ones count toward `countMax`, but are omitted. */
+  tasks(countMax = Infinity, isStarted?: (partitionId: number) => boolean): PartitionTask[] {
     const tasks: PartitionTask[] = [];
+    let count = 0;
     for (const [partitionId, queue] of this.#tasks) {
-      if (tasks.length >= countMax) break;
+      if (count >= countMax) break;
       const { action } = queue.tasks.get(partitionId)!;
       // Activate a restored partition only after the queues that its restore replaces are deleted.
       // Otherwise it could send messages to one of those, where they would be lost.
       if (action === "create" && this.#restorations.isReplacing(queue.info.restoration)) continue;
-      tasks.push(this.taskOf(partitionId));
+      count++;
+      if (!isStarted?.(partitionId)) tasks.push(this.taskOf(partitionId));
     }
     return tasks.sort((a, b) => a.partitionId - b.partitionId);
   }
