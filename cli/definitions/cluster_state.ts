@@ -72,12 +72,12 @@ export async function readState(
   const isAdmin = isOpen || allow.includes("admin");
   const operator = isOpen ? undefined : { name: user!, allow };
   const { entries, schedules } = await readEntries(core, withSchedules, wait);
-  const isLocked = entries.has(LOCK_QUEUE);
+  const isLocked = entries.delete(LOCK_QUEUE);
   const covering = operator === undefined
     ? []
     : await hiddenPolicies(client, operator, [...entries.keys(), ...names], wait);
   const policies = new Map([...visible, ...covering].map((one) => [one.name, normalPolicy(one)]));
-  if (!isLocked) entries.set(LOCK_QUEUE, LOCK_ENTRY);
+  entries.set(LOCK_QUEUE, LOCK_ENTRY);
   const { token } = core.settings;
   return {
     ...(operator && { operator }),

@@ -10,7 +10,7 @@ import { topicTarget } from "../../queue/format/topic.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
-import type { Lock } from "./lock.ts";
+import { type Lock, LOCK_QUEUE } from "./lock.ts";
 import { pipelined } from "./pipelined.ts";
 import type { Plan } from "./planner.ts";
 import type { Step } from "./step.ts";
@@ -106,7 +106,9 @@ export async function countMessages(
 ): Promise<Map<string, number>> {
   const [queues, topics] = await Promise.all([client.queueReports(wait), client.topics.list(wait)]);
   return new Map([
-    ...queues.map((one) => [one.name, messagesIn(one) + (one.waitingInTransit ?? 0)] as const),
+    ...queues.filter(({ name }) => name !== LOCK_QUEUE).map((one) =>
+      [one.name, messagesIn(one) + (one.waitingInTransit ?? 0)] as const
+    ),
     ...topics.map(({ name, pendingCopies }) => [topicTarget(name), pendingCopies] as const),
   ]);
 }

@@ -23,6 +23,8 @@ type SettingName = keyof QueueSettings;
 
 const NAMES = Object.keys(QUEUE_SETTINGS) as SettingName[];
 
+const DEFAULTS = queueSettings();
+
 export function policyTable(
   policies: Iterable<Policy>,
   entries: readonly QueueInfo[] = [],
@@ -79,8 +81,9 @@ export function changedSettings(
 export function shortestSettings(
   name: string,
   wanted: QueueSettings,
-  policies: Pick<Policies, "completed">,
+  policies: Pick<Policies, "completed" | "of">,
 ): Partial<QueueSettings> {
+  if (policies.of(name).length === 0) return changedSettings(DEFAULTS, wanted);
   const given: Partial<QueueSettings> = {};
   // Choosing one setting can change what a policy supplies for another.
   for (;;) {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { hasCode } from "../../../client/internal.ts";
 import type { Client } from "../../../mod.ts";
 import { topicTarget } from "../../../queue/format/topic.ts";
@@ -91,7 +92,7 @@ export async function runPlan(
   if (input.problems.length > 0) return rejection(input, input.problems, ExitCode.usage);
   const { interrupted: signal, stderr } = terminal;
   return await withCluster(async (client) => {
-    const replan = () => readAndPlan(client, input.definitions, options, signal);
+    const replan = plannerFor(client, input.definitions, options, signal);
     // Taking the lock is a write, so it is avoided if there is nothing to do.
     let { plan, isLocked } = await replan();
     const hasWork = plan.problems.length === 0 && plan.phases.length > 0;
@@ -120,19 +121,28 @@ export async function runPlan(
   }, { ownsShutdown: true });
 }
 
-async function readAndPlan(
+/** Returns a function that reads the cluster and plans. An unchanged cluster keeps its plan. */
+function plannerFor(
   client: Client,
   definitions: Definitions,
   { prune, deleteMessages }: PlanOptions,
   signal: AbortSignal,
-): Promise<{ plan: Plan; isLocked: boolean }> {
+): () => Promise<{ plan: Plan; isLocked: boolean }> {
   const { queues = [], topics = [], schedules } = definitions;
   const names = [...queues.map(({ name }) => name), ...topics.map(({ name }) => topicTarget(name))];
-  const state = await readState(client, { names, withSchedules: !!schedules }, { signal });
-  const pruning = prune
-    ? { messages: await countMessages(client, { signal }), deleteMessages }
-    : undefined;
-  return { plan: makePlan(state, definitions, pruning), isLocked: state.isLocked };
+  let last: { readonly basis: unknown; readonly plan: Plan } | undefined;
+  return async () => {
+    const state = await readState(client, { names, withSchedules: !!schedules }, { signal });
+    const pruning = prune
+      ? { messages: await countMessages(client, { signal }), deleteMessages }
+      : undefined;
+    const { isLocked, nowMs: _, ...stored } = state;
+    const basis = { stored, pruning };
+    if (last === undefined || !isDeepStrictEqual(last.basis, basis)) {
+      last = { basis, plan: makePlan(state, definitions, pruning) };
+    }
+    return { plan: last.plan, isLocked };
+  };
 }
 
 function rejection(
