@@ -77,7 +77,7 @@ const definitionsApply = clusterCommand({
     "Checks the whole file first: a file with errors changes nothing. Applying it again changes " +
     "nothing either. Nothing is deleted without --prune.",
     "An omitted setting is reset to the value that a new queue would get. Concurrent applies run " +
-    "one after the other.",
+    "one at a time.",
   ],
   positionals: [fileArgument],
   flags: {

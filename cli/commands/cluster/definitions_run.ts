@@ -162,7 +162,7 @@ function rejection(
   };
 }
 
-/** What the plan leaves out, as JSON fields and as lines for stderr. */
+/** The notes and unmapped items, as JSON fields and as lines for stderr. */
 function remarksOf({ name, unmapped, locate }: Input, plan: Plan) {
   const notes = plan.notes.map((note) => note.path ? locate(note) : { message: note.message });
   return {
