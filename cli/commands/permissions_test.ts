@@ -171,7 +171,7 @@ Deno.test("each command is allowed with its permission, and denied without it", 
 
 Deno.test("granting the permission that a denial names allows each command", () =>
   withUsers(async (admin, as) => {
-    const others = ["import Q", "sub Q --no-ack --count 1", "request Q hello --timeout 50ms"];
+    const others = ["import Q", "sub Q --no-ack --count 1", "request Q hello"];
     const onQueues = Object.keys(ALLOWED_VERBS).filter((command) =>
       /^(?!user|token).*Q/.test(command)
     );
@@ -179,6 +179,8 @@ Deno.test("granting the permission that a denial names allows each command", () 
       const name = `q${index}`;
       await makeUsedQueue(admin, name);
       if (command.includes("topic")) await makeTopic(admin, name);
+      // The worker ends when the client closes.
+      if (command.startsWith("request")) void admin.queue(name).work(() => "reply");
       const granted = await grantUntilAllowed(admin, command, async (token) => {
         const { code, stderr } = await as(token, command.replaceAll("Q", name));
         return code === ExitCode.refused ? stderr.join("\n") : undefined;
