@@ -13,6 +13,8 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
+  name: {{ $name }}
+data:
   definitions.yaml: {{ toJson $text }}
 ---
 apiVersion: batch/v1
