@@ -171,7 +171,7 @@ function report(step: string): void {
 
 await Deno.writeTextFile(`${directory}/old.json`, JSON.stringify(OLD_INSTALLATION));
 await operator.output("rabbitmqctl import_definitions $PWD/old.json && touch slow received.log");
-const tasks = Math.ceil(messages / 20);
+const tasks = Math.ceil(messages / 50);
 await finish(startPublishers(oldAddress, oldAddress, `${messages - tasks}`, `${tasks}`));
 await fillMail();
 const oldPublishers = startPublishers(oldAddress, oldAddress);

@@ -46,4 +46,4 @@ if __name__ == "__main__":
         if number == 0:
             print("publishing", flush=True)
         if is_endless:
-            time.sleep(0.05)
+            time.sleep(0.2)
