@@ -10,12 +10,13 @@
 {{- if and .Values.tls.enabled (not $token.secretName) -}}
 {{- $token = dict "secretName" (include "flowmq.secureSecret" .) "key" "admin.token" -}}
 {{- end -}}
+# Definitions can contain the hashes of tokens and passwords.
 apiVersion: v1
-kind: ConfigMap
+kind: Secret
 metadata:
   name: {{ $name }}
 data:
-  definitions.yaml: {{ toJson $text }}
+  definitions.yaml: {{ b64enc $text }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -61,7 +62,7 @@ spec:
       volumes:
         {{- include "flowmq.clientVolume" (list . $token) | nindent 8 }}
         - name: definitions
-          configMap: { name: {{ $name }} }
+          secret: { secretName: {{ $name }}, defaultMode: 288 }
         {{- with $definitions.secretName }}
         - name: secrets
           secret: { secretName: {{ quote . }}, defaultMode: 288 }
