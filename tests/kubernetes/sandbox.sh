@@ -27,6 +27,8 @@ if [ $$ != 1 ]; then
     cgroup=$mount${path%/}/flowmq-kubernetes-$$
     mkdir "$cgroup"
     cgroups+=("$cgroup")
+    # By default, the whole cluster would compete for CPU time as a single process.
+    if [ -e "$cgroup/cpu.shares" ]; then echo 4096 >"$cgroup/cpu.shares"; fi
     if [ "$controllers" = cpuset ]; then
       for file in cpuset.cpus cpuset.mems; do cat "$cgroup/../$file" >"$cgroup/$file"; done
     fi
