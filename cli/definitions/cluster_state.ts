@@ -105,6 +105,23 @@ const LOCK_ENTRY: QueueInfo = {
   owner: 0,
 };
 
+export interface OperatorAccess {
+  readonly seesAll: boolean;
+  sees(name: string): boolean;
+  mayManage(name: string): boolean;
+}
+
+export function accessOf(operator: ClusterState["operator"]): OperatorAccess {
+  const { name: user, allow } = operator ?? { name: "anyone", allow: ["admin"] };
+  const access = new AccessTable();
+  access.put({ name: user, allow, tokens: [] });
+  return {
+    seesAll: VERBS.some((verb) => access.allowsPrefix(user, verb, "")),
+    sees: (name) => access.sees(user, name),
+    mayManage: (name) => access.allows(user, "manage", name),
+  };
+}
+
 /** A user who sees only some names can read a wider policy only by asking about one of them. */
 async function hiddenPolicies(
   client: Client,
@@ -112,11 +129,10 @@ async function hiddenPolicies(
   names: readonly string[],
   wait: WaitOptions,
 ): Promise<Policy[]> {
-  const access = new AccessTable();
-  access.put({ ...operator, tokens: [] });
-  if (VERBS.some((verb) => access.allowsPrefix(operator.name, verb, ""))) return [];
+  const { seesAll, sees } = accessOf(operator);
+  if (seesAll) return [];
   const policies: Policy[] = [];
-  const visible = [...new Set(names)].filter((name) => access.sees(operator.name, name));
+  const visible = [...new Set(names)].filter(sees);
   await pipelined(visible, async (queue) => {
     policies.push(...await client.policies.list({ queue, ...wait }));
   });

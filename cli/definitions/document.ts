@@ -5,6 +5,7 @@
  */
 
 import {
+  Document,
   isAlias,
   isCollection,
   isMap,
@@ -13,7 +14,6 @@ import {
   isSeq,
   LineCounter,
   parseDocument,
-  stringify,
   visit,
 } from "npm:yaml@2.9.1";
 import type { Finding, Path } from "./model.ts";
@@ -66,6 +66,8 @@ export function parseText(text: string): ParsedDocument {
       problems.push({ line: lineOf(node), message });
     }
     if (isNode(node) && !isAlias(node) && node.anchor) anchors.add(node.anchor);
+    const mistake = isScalar(node) && node.type === "PLAIN" && plainValueProblem(node.source!);
+    if (mistake) problems.push({ line: lineOf(node), message: mistake });
     if (!isMap(node)) return;
     const seen = new Map<unknown, unknown>();
     for (const { key } of node.items) {
@@ -101,6 +103,13 @@ export function parseText(text: string): ParsedDocument {
   };
 }
 
+/** Valid YAML that is almost never meant. In quotes, it is accepted. */
+function plainValueProblem(text: string): string | undefined {
+  if (/^[“”‘’„]/.test(text)) return 'The value starts with a typographic quote: use "';
+  if (!text.includes("${")) return undefined;
+  return "Variables are not expanded in values: write the value, or put it in quotes to keep the ${";
+}
+
 /** The key or item at a path, or else the closest one that encloses it. */
 function nodeAt(root: unknown, path: Path): unknown {
   let [found, value] = [root, root];
@@ -120,10 +129,15 @@ function nodeAt(root: unknown, path: Path): unknown {
 export function writeText(value: unknown, format: "yaml" | "json"): string {
   if (format === "json") return JSON.stringify(value, null, 2) + "\n";
   // `compat` quotes words such as `no`, which tools like Helm would read as booleans.
-  const yaml = stringify(value, {
-    aliasDuplicateObjects: false,
+  const document = new Document(value, { aliasDuplicateObjects: false, compat: "yaml-1.1" });
+  visit(document, {
+    Scalar(_, node) {
+      const needsQuotes = typeof node.value === "string" && plainValueProblem(node.value);
+      if (needsQuotes) node.type = "QUOTE_DOUBLE";
+    },
+  });
+  const yaml = document.toString({
     blockQuote: false,
-    compat: "yaml-1.1",
     doubleQuotedAsJSON: true,
     lineWidth: 0,
     singleQuote: false,

@@ -12,6 +12,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { type Lock, LOCK_QUEUE } from "./lock.ts";
 import { pipelined } from "./pipelined.ts";
+import type { Usage } from "./plan_pruning.ts";
 import type { Plan } from "./planner.ts";
 import type { Step } from "./step.ts";
 
@@ -99,17 +100,17 @@ function isAlreadyDone({ change: { action } }: Step, error: unknown): boolean {
     : hasCode(error, ErrorCode.userExists) && error.maybeApplied;
 }
 
-/** By catalog name: the messages that deleting a queue or topic would destroy. */
-export async function countMessages(
-  client: Client,
-  wait: WaitOptions,
-): Promise<Map<string, number>> {
+/** By catalog name: what deleting a queue or topic would destroy. */
+export async function readUsage(client: Client, wait: WaitOptions): Promise<Map<string, Usage>> {
   const [queues, topics] = await Promise.all([client.queueReports(wait), client.topics.list(wait)]);
   return new Map([
-    ...queues.filter(({ name }) => name !== LOCK_QUEUE).map((one) =>
-      [one.name, messagesIn(one) + (one.waitingInTransit ?? 0)] as const
-    ),
-    ...topics.map(({ name, pendingCopies }) => [topicTarget(name), pendingCopies] as const),
+    ...queues.filter(({ name }) => name !== LOCK_QUEUE).map((one): [string, Usage] => {
+      const messages = messagesIn(one) + (one.waitingInTransit ?? 0);
+      return [one.name, { messages, consumers: one.consumers }];
+    }),
+    ...topics.map((
+      { name, pendingCopies },
+    ): [string, Usage] => [topicTarget(name), { messages: pendingCopies, consumers: 0 }]),
   ]);
 }
 

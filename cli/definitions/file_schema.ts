@@ -105,7 +105,10 @@ const file = {
     allow: annotate([text], "Permissions, such as publish=orders.* or monitor."),
     "tokens?": [token],
     "password?": secret("A password for AMQP clients."),
-    "passwordHash?": annotate(text, "The stored form of a password, instead of password."),
+    "passwordHash?": annotate(
+      text,
+      "The stored form of a password, instead of password. If empty, the password is removed.",
+    ),
   }],
 };
 

@@ -77,7 +77,7 @@ export interface UserDefinition extends Located {
   readonly allow: readonly string[];
   /** If absent, pruning leaves the user's tokens and password alone. */
   readonly tokens?: readonly TokenDefinition[];
-  /** A password in its stored form. */
+  /** A password in its stored form. An empty one removes the password. */
   readonly passwordHash?: string;
   /** The same in plain text. */
   readonly password?: string;

@@ -1,6 +1,9 @@
 /**
  * Plans the deletion of the queues, topics, subscriptions and schedules that a file omits. Only the
- * sections that the file has are pruned.
+ * sections that the file has are pruned, and only what the operator may manage.
+ *
+ * A route is never cut under a queue or topic that stays, even if it stays only because its deletion
+ * fails: the cluster would then drop its messages without an error.
  *
  * @module
  */
@@ -10,26 +13,47 @@ import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import { subscriptionKey, topicNameOf, topicTarget } from "../../queue/format/topic.ts";
 import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import { formatMany } from "../terminal/format.ts";
+import { accessOf } from "./cluster_state.ts";
 import { subscriptionChange } from "./plan_topics.ts";
 import type { Planner } from "./planner.ts";
 import { targetsOf } from "./settings.ts";
 import type { Step } from "./step.ts";
 
+export interface Usage {
+  /** The messages in a queue or in transit to it, or the copies waiting in a topic. */
+  readonly messages: number;
+  readonly consumers: number;
+}
+
 export interface PruneOptions {
-  /** By catalog name: the messages in a queue or in transit to it, or the copies waiting in a topic. */
-  readonly messages: ReadonlyMap<string, number>;
+  /** By catalog name. */
+  readonly usage: ReadonlyMap<string, Usage>;
   /** Whether queues and topics that hold messages are deleted too. */
   readonly deleteMessages: boolean;
 }
 
 export function planPruning(planner: Planner, options: PruneOptions): void {
   const { state, definitions } = planner;
-  const { doomed, spared } = selectEntries(planner, options);
-  const subscriptions = new Set(definitions.subscriptions?.map(subscriptionKey));
-  const schedules = new Set(definitions.schedules?.map(({ queue, id }) => `${queue}\0${id}`));
+  if (!accessOf(state.operator).seesAll) {
+    return planner.reject(
+      undefined,
+      "--prune must see all queues and topics, because a hidden one may route messages to yours: " +
+        `give user ${state.operator!.name} the permission monitor`,
+    );
+  }
+  const { doomed, spared, fixedTopics } = selectEntries(planner, options);
+  const schedulesOf = Map.groupBy(state.schedules, ({ queue }) => queue);
+  for (const entries of deletionOrder(planner, doomed)) {
+    // An `autoDelete` topic may have ended with its last subscription.
+    planner.phase(entries.filter(({ name }) => planner.catalog.find(name)), (entry) => {
+      const schedules = schedulesOf.get(entry.name)?.map(({ id }) => id) ?? [];
+      return deletion(planner, entry, schedules, options);
+    });
+  }
 
-  const isPruned = (section: object | undefined, queue: string): boolean =>
-    section !== undefined && !spared.has(queue);
+  const isPruned = (section: object | undefined, name: string): boolean =>
+    section !== undefined && !spared.has(name) && planner.catalog.find(name) !== undefined;
+  const schedules = new Set(definitions.schedules?.map(({ queue, id }) => `${queue}\0${id}`));
   planner.phase(
     state.schedules.filter(({ queue, id }) =>
       isPruned(definitions.schedules, queue) && !schedules.has(`${queue}\0${id}`)
@@ -40,9 +64,11 @@ export function planPruning(planner: Planner, options: PruneOptions): void {
       path: ["schedules"],
     }),
   );
+  const subscriptions = new Set(definitions.subscriptions?.map(subscriptionKey));
   planner.phase(
     state.subscriptions.filter((one) =>
-      isPruned(definitions.subscriptions, one.target) && !subscriptions.has(subscriptionKey(one))
+      isPruned(definitions.subscriptions, one.target) && !subscriptions.has(subscriptionKey(one)) &&
+      !doomed.has(topicTarget(one.topic)) && !fixedTopics.has(topicTarget(one.topic))
     ),
     (subscription) => ({
       change: subscriptionChange("delete", subscription),
@@ -50,20 +76,23 @@ export function planPruning(planner: Planner, options: PruneOptions): void {
       path: ["subscriptions"],
     }),
   );
-  // Topics are first, so that no copies are routed to a queue after it was found empty.
-  planner.phase(doomed.filter(({ topic }) => topic), (entry) => deletion(entry, options));
-  planner.phase(doomed.filter(({ topic }) => !topic), (entry) => deletion(entry, options));
 }
 
-/**
- * Splits the undeclared queues and topics into those to delete and those to keep. A spared one also
- * keeps its subscriptions and schedules, and whatever it routes messages to.
- */
+interface Selection {
+  /** The queues and topics to delete, by catalog name. */
+  readonly doomed: ReadonlyMap<string, QueueInfo>;
+  /** The undeclared ones that stay with their own subscriptions and schedules. */
+  readonly spared: ReadonlySet<string>;
+  /** The undeclared topics that a remaining queue or topic routes to. They keep their subscribers. */
+  readonly fixedTopics: ReadonlySet<string>;
+}
+
 function selectEntries(
   { state, definitions, catalog, notes }: Planner,
   options: PruneOptions,
-): { doomed: QueueInfo[]; spared: Set<string> } {
+): Selection {
   const { queues, topics, subscriptions, schedules } = definitions;
+  const { mayManage } = accessOf(state.operator);
   const declared = new Set([
     ...(queues ?? []).map(({ name }) => name),
     ...(topics ?? []).map(({ name }) => topicTarget(name)),
@@ -77,7 +106,7 @@ function selectEntries(
   };
   for (const [name, entry] of state.entries) {
     if (declared.has(name)) continue;
-    if (isTemporary(entry)) spared.add(name);
+    if (isTemporary(entry) || !mayManage(name)) spared.add(name);
     else if ((entry.topic ? topics : queues) !== undefined) {
       // The cluster creates these itself, and they may hold the only copy of a failed message.
       if (!entry.topic && isDeadLetterQueue(name)) continue;
@@ -96,21 +125,76 @@ function selectEntries(
     staying.add(name);
     note(name, reason);
   };
+  const { subscriptions: table } = catalog.topics;
+  const subscribersOf = Map.groupBy(state.subscriptions, ({ topic }) => topicTarget(topic));
+  const declaredRoutes = new Set(subscriptions?.map(({ topic }) => topicTarget(topic)));
+  const fixedTopics = new Set<string>();
+  const keepRoute = (name: string, reason: string): void => {
+    keep(name, reason);
+    keepSubscribers(name);
+  };
+  const keepSubscribers = (name: string): void => {
+    // If the file declares a topic or one of its subscriptions, it also decides about the others.
+    if (declared.has(name) || declaredRoutes.has(name) || fixedTopics.has(name)) return;
+    fixedTopics.add(name);
+    for (const { target } of subscribersOf.get(name) ?? []) {
+      keepRoute(target, `it subscribes to "${name}"`);
+    }
+  };
   for (const { topic, target } of subscriptions ?? []) {
-    for (const name of [topicTarget(topic), target]) keep(name, "a declared subscription uses it");
+    keep(topicTarget(topic), "a declared subscription uses it");
+    keepRoute(target, "a declared subscription uses it");
   }
-  for (const { queue } of schedules ?? []) keep(queue, "a declared schedule uses it");
+  for (const { queue } of schedules ?? []) keepRoute(queue, "a declared schedule uses it");
   // Iterating over a `Set` also visits the names that are added meanwhile.
   for (const name of staying) {
     const entry = catalog.find(name)!;
-    const targets = [["deadLetterQueue", entry.settings.deadLetterQueue], ...targetsOf(entry)];
-    for (const [setting, target] of targets) keep(target!, `"${name}" has it as its ${setting}`);
-    if (!spared.has(name)) continue;
-    for (const { topic } of catalog.topics.subscriptions.ofTarget(name).values()) {
-      keep(topicTarget(topic), `"${name}" subscribes to it`);
+    for (const [setting, target] of routesOf(entry)) {
+      keepRoute(target, `"${name}" has it as its ${setting}`);
+    }
+    if (spared.has(name) && !isTemporary(entry) && mayManage(name)) keepSubscribers(name);
+    if (subscriptions === undefined) {
+      for (const { target } of subscribersOf.get(name) ?? []) {
+        keep(target, `it subscribes to "${name}", and the file has no subscriptions section`);
+      }
+    }
+    if (subscriptions === undefined || spared.has(name)) {
+      for (const { topic } of table.ofTarget(name).values()) {
+        keep(topicTarget(topic), `"${name}" subscribes to it`);
+      }
     }
   }
-  return { doomed: [...doomed.values()], spared };
+  return { doomed, spared, fixedTopics };
+}
+
+/** The settings by which a queue or topic routes messages, with their targets. */
+function routesOf(entry: QueueInfo): (readonly [setting: string, target: string])[] {
+  const { deadLetterQueue } = entry.settings;
+  const others = targetsOf(entry);
+  return deadLetterQueue === "" ? others : [["deadLetterQueue", deadLetterQueue], ...others];
+}
+
+/**
+ * Groups the deletions into phases. A queue may get a message and so survive, which stops the apply.
+ * It is therefore deleted before the queues that it routes to, and topics are last.
+ */
+function deletionOrder({ state }: Planner, doomed: Selection["doomed"]): QueueInfo[][] {
+  const subscribersOf = Map.groupBy(state.subscriptions, ({ topic }) => topicTarget(topic));
+  const routedFrom = (name: string): string[] => {
+    const entry = doomed.get(name);
+    const subscribers = subscribersOf.get(name)?.map(({ target }) => target) ?? [];
+    return entry ? [...routesOf(entry).map(([, target]) => target), ...subscribers] : [];
+  };
+  const phases: QueueInfo[][] = [];
+  for (let queues = [...doomed.values()].filter(({ topic }) => !topic); queues.length > 0;) {
+    const reached = new Set(queues.flatMap(({ name }) => routedFrom(name)));
+    for (const name of reached) for (const next of routedFrom(name)) reached.add(next);
+    const sources = queues.filter(({ name }) => !reached.has(name));
+    // Without sources, the rest is a cycle and what it routes to.
+    phases.push(sources.length > 0 ? sources : queues);
+    queues = sources.length > 0 ? queues.filter(({ name }) => reached.has(name)) : [];
+  }
+  return [...phases, [...doomed.values()].filter(({ topic }) => topic)];
 }
 
 /** Whether an entry ends with its client or consumers, or is being restored or deleted. */
@@ -121,25 +205,48 @@ function isTemporary(entry: QueueInfo): boolean {
 
 function reasonToKeep({ name, settings }: QueueInfo, options: PruneOptions): string | undefined {
   if (settings.deletionProtection) return "it has deletion protection";
-  const count = options.messages.get(name) ?? 0;
+  const count = options.usage.get(name)?.messages ?? 0;
   if (count === 0 || options.deleteMessages) return undefined;
   return `it holds ${formatMany(count, "message")}. To delete it anyway, add --delete-messages`;
 }
 
-function deletion({ name, topic }: QueueInfo, { messages, deleteMessages }: PruneOptions): Step {
-  const count = messages.get(name) ?? 0;
-  const loss = count > 0 && { warnings: [`deletes ${formatMany(count, "message")}`] };
+/** The change names the subscriptions and schedules that end with the queue or topic. */
+function deletion(
+  { catalog }: Planner,
+  { name, topic, settings }: QueueInfo,
+  schedules: readonly string[],
+  { usage, deleteMessages }: PruneOptions,
+): Step {
+  const { messages = 0, consumers = 0 } = usage.get(name) ?? {};
+  const warnings = [
+    messages > 0 && `deletes ${formatMany(messages, "message")}`,
+    consumers > 0 && `stops ${formatMany(consumers, "consumer")}`,
+    settings.historyMs > 0 && "deletes its message history",
+    settings.resultTtlMs > 0 && "deletes its job records",
+  ].filter((warning) => warning !== false);
+  const { subscriptions: table } = catalog.topics;
+  const ownName = topicNameOf(name);
+  const fields = Object.entries({
+    "subscribed to": Array.from(table.ofTarget(name).values(), (one) => one.topic),
+    subscribers: topic ? Array.from(table.ofTopic(ownName!).values(), (one) => one.target) : [],
+    schedules,
+  }).filter(([, names]) => names.length > 0)
+    .map(([field, names]) => ({ field, from: [...new Set(names)] }));
+  const details = {
+    ...(fields.length > 0 && { fields }),
+    ...(warnings.length > 0 && { warnings }),
+  };
   if (topic === undefined) {
     return {
-      change: { action: "delete", kind: "queue", name, ...loss },
+      change: { action: "delete", kind: "queue", name, ...details },
       request: { kind: "deleteQueue", name },
       path: ["queues"],
       ifEmpty: !deleteMessages,
     };
   }
   return {
-    change: { action: "delete", kind: "topic", name: topicNameOf(name)!, ...loss },
-    request: { kind: "deleteTopic", topic: topicNameOf(name)!, force: deleteMessages },
+    change: { action: "delete", kind: "topic", name: ownName!, ...details },
+    request: { kind: "deleteTopic", topic: ownName!, force: deleteMessages },
     path: ["topics"],
   };
 }

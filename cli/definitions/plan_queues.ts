@@ -40,6 +40,11 @@ export class QueueSteps {
         const message = "maxResults has no effect without job records: also set resultTtlMs";
         planner.reject([...queue.path ?? [], "maxResults"], message);
       }
+      const { deadLetterQueue: target } = queue.settings;
+      if (target && !declared.has(target) && !entries.has(target) && !isDeadLetterQueue(target)) {
+        const message = `Queue "${target}" is not declared, and will be created with defaults`;
+        planner.notes.push({ path: [...queue.path ?? [], "deadLetterQueue"], message });
+      }
       this.#queues.set(queue.name, { ...queue, wanted });
     }
   }
@@ -89,13 +94,21 @@ export class QueueSteps {
     };
   }
 
-  #edit({ name, wanted, path }: WantedQueue): Step | undefined {
+  #edit({ name, settings: given, wanted, path }: WantedQueue): Step | undefined {
     const current = this.#planner.catalog.find(name)?.settings;
     if (current === undefined) return undefined;
     const changed = changedSettings(current, wanted);
     if (Object.keys(changed).length === 0) return undefined;
     const fields = fieldChanges({ ...current }, { ...current, ...changed });
-    const warnings = this.#warnings(editWarnings(current, wanted), changed);
+    const resetsArguments = given.amqpDeclaration === undefined &&
+      Object.keys(current.amqpDeclaration).length > 0 &&
+      Object.keys(changed).some((setting) => !(setting in given));
+    const reset =
+      "settings from AMQP arguments are reset, although declarations with them still succeed";
+    const warnings = this.#warnings(
+      [...editWarnings(current, wanted), ...resetsArguments ? [reset] : []],
+      changed,
+    );
     // With a new destination, the cluster would otherwise choose `forDeadLetters` itself.
     const { forDeadLetters } = wanted;
     const settings = changesDestination(current, wanted) ? { ...changed, forDeadLetters } : changed;

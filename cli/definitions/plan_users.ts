@@ -14,7 +14,7 @@ import {
 } from "../../queue/format/users.ts";
 import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
-import type { TokenDefinition, UserDefinition } from "./model.ts";
+import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
@@ -41,6 +41,16 @@ export function planUsers(planner: Planner, prune: boolean): void {
   );
   if (planner.problems.length > problemCount) return;
   const tokens = users.flatMap(({ name, tokens = [] }) => tokens.map((token) => ({ name, token })));
+  // A backup by a user without admin restores an SQS key as an ordinary token.
+  const lostKeys = tokens.filter(({ name, token: { hash, sqs, secret } }) =>
+    sqs && secret !== undefined && hash !== state.tokenHash &&
+    stored.has(`${name} ${hash}`) && stored.get(`${name} ${hash}`)!.accessKeyId === undefined
+  );
+  planner.phase(
+    lostKeys,
+    ({ name, token }) => removal(name, stored.get(`${name} ${token.hash}`)!, token.path),
+  );
+  for (const { name, token } of lostKeys) stored.delete(`${name} ${token.hash}`);
   planner.phase(tokens.filter(({ token }) => token !== first?.token), ({ name, token }) => {
     const existing = stored.get(`${name} ${token.hash}`);
     if (existing === undefined) return tokenStep(planner, name, token);
@@ -49,7 +59,7 @@ export function planUsers(planner: Planner, prune: boolean): void {
   });
   planner.phase(
     users,
-    (user) => passwordStep(user, passwordOf(current.get(user.name))?.passwordHash),
+    (user) => passwordStep(user, passwordOf(current.get(user.name))),
   );
   if (prune) pruneUsers(planner, users);
 }
@@ -136,8 +146,20 @@ function tokenStep(planner: Planner, name: string, token: TokenDefinition): Step
   return undefined;
 }
 
-function passwordStep(user: UserDefinition, current: string | undefined): Step | undefined {
+function removal(name: string, token: TokenRecord, path: Path | undefined): Step {
+  return {
+    change: isPassword(token)
+      ? { action: "delete", kind: "password", name }
+      : { action: "delete", kind: "token", name: idOf(token), of: name },
+    request: { kind: "setUser", name, create: false, removeToken: token.hash },
+    path,
+  };
+}
+
+function passwordStep(user: UserDefinition, stored: TokenRecord | undefined): Step | undefined {
   const { name, password, path = [] } = user;
+  if (user.passwordHash === "") return stored && removal(name, stored, path);
+  const current = stored?.passwordHash;
   if (password !== undefined && matchesPassword(current ?? "", password)) return undefined;
   const passwordHash = password === undefined
     ? user.passwordHash
@@ -185,15 +207,7 @@ function pruneUsers(planner: Planner, users: readonly UserDefinition[]): void {
     return tokens.filter((token) => !isWanted(token)).map((token) => ({ name, token, path }));
   });
   planner.phase(revoked, ({ name, token, path }) => {
-    if (token.hash !== tokenHash) {
-      return {
-        change: isPassword(token)
-          ? { action: "delete", kind: "password", name }
-          : { action: "delete", kind: "token", name: idOf(token), of: name },
-        request: { kind: "setUser", name, create: false, removeToken: token.hash },
-        path,
-      };
-    }
+    if (token.hash !== tokenHash) return removal(name, token, path);
     notes.push({ message: `Keeping token ${idOf(token)} of user ${name}: this command uses it` });
     return undefined;
   });

@@ -130,3 +130,8 @@ Deno.test("any text survives being written and read", () => {
     { numRuns: 200 },
   );
 });
+
+Deno.test("an export quotes the values that are rejected without quotes", () => {
+  const value = { queues: [{ name: "a${b}", tags: { "“c”": "“d”" } }] };
+  assertEquals(parseText(writeText(value, "yaml")).value, value);
+});

@@ -22,6 +22,19 @@ export interface Input {
   locate(finding: Finding): LineFinding;
 }
 
+/** What CI systems and template tools leave in place of a value that they do not know. */
+const PLACEHOLDER = /^(\$\{.*\}|\$\(.*\)|\$[A-Z][A-Z0-9]*(_[A-Z0-9]+)+|\{\{.*\}\})$/s;
+
+function secretIn(variable: string, terminal: Terminal): string {
+  // A tool such as envsubst may have put the secret in place of the name, so do not print it.
+  if (!/^[A-Za-z_]\w*$/.test(variable)) {
+    throw new Error("env must be the name of a variable, such as SHOP_TOKEN, without $ or braces");
+  }
+  const secret = terminal.environment(variable)?.trim();
+  if (secret) return secret;
+  throw new Error(`the variable ${variable} is not set, or empty: set it to the secret`);
+}
+
 export async function readInput(path: string, prune: boolean, terminal: Terminal): Promise<Input> {
   const isStdin = path === "-";
   const text = isStdin ? decodeText(await new Response(terminal.stdin).bytes()) : readFile(path);
@@ -31,10 +44,11 @@ export async function readInput(path: string, prune: boolean, terminal: Terminal
     return { ...input, definitions: {}, problems: syntaxErrors, unmapped: [] };
   }
   const secretOf = ({ file, env }: SecretSource): string => {
-    if (file !== undefined) return readSecret(resolve(isStdin ? "." : dirname(path), file));
-    const secret = terminal.environment(env!)?.trim();
-    if (secret) return secret;
-    throw new Error(`the variable ${env} is not set, or empty: set it to the secret`);
+    const secret = file === undefined
+      ? secretIn(env!, terminal)
+      : readSecret(resolve(isStdin ? "." : dirname(path), file));
+    if (!PLACEHOLDER.test(secret)) return secret;
+    throw new Error(`${file ?? env} holds an unexpanded placeholder: set it to the secret itself`);
   };
   const isRabbitMq = isRabbitMqDefinitions(value);
   const read = isRabbitMq ? convertRabbitMq(value) : readDefinitions(value, secretOf);
@@ -45,6 +59,11 @@ export async function readInput(path: string, prune: boolean, terminal: Terminal
     problems.push({ line: 1, message });
   } else if (prune && !isComplete && problems.length === 0) {
     const message = "--prune needs proof that the file is not truncated: end it with the line ...";
+    problems.push({ line: lastLine, message });
+  } else if (!isComplete && problems.length === 0 && !/[\]}"'\n] *$/.test(text)) {
+    // A cut value is often valid too: `consume=shop.*` becomes `consume`, and `7d` becomes 7 ms.
+    const message =
+      "The file may be truncated in its last value: if it is whole, end it with a newline";
     problems.push({ line: lastLine, message });
   }
   return { ...input, definitions: read.definitions, problems, unmapped: read.unmapped.map(locate) };

@@ -11,7 +11,7 @@ import { topicTarget } from "../../../queue/format/topic.ts";
 import { ErrorCode } from "../../../wire/mod.ts";
 import { readState } from "../../definitions/cluster_state.ts";
 import { type LineFinding, writeText } from "../../definitions/document.ts";
-import { countMessages, execute, type Execution } from "../../definitions/execute.ts";
+import { execute, type Execution, readUsage } from "../../definitions/execute.ts";
 import { exportDefinitions } from "../../definitions/export.ts";
 import { takeLock } from "../../definitions/lock.ts";
 import type { Definitions } from "../../definitions/model.ts";
@@ -134,7 +134,7 @@ function plannerFor(
   return async () => {
     const state = await readState(client, { names, withSchedules: !!schedules }, { signal });
     const pruning = prune
-      ? { messages: await countMessages(client, { signal }), deleteMessages }
+      ? { usage: await readUsage(client, { signal }), deleteMessages }
       : undefined;
     const { isLocked, nowMs: _, ...stored } = state;
     const basis = { stored, pruning };
@@ -206,11 +206,15 @@ function applied(
 ): CommandOutput {
   const { fields, lines } = remarksOf(input, plan);
   const done = outcomes.filter(({ status }) => status === "done").map(({ step }) => step.change);
+  const unknown = outcomes.filter(({ status }) => status === "unknown").length;
+  const total = unknown === 0
+    ? summary(done, "done")
+    : `${formatCount(done.length)} done, ${formatCount(unknown)} with an unknown outcome`;
   const output = {
     json: { ...fields, changes: outcomes.map(({ step, status }) => ({ ...step.change, status })) },
     text: outcomes.flatMap(({ step, status }) =>
       status === "skipped" ? [] : changeLines(step.change, paint, STATUS_SUFFIXES[status])
-    ).concat(summary(done, "done")),
+    ).concat(total),
     textNotes: lines,
   };
   if (error === undefined) return output;

@@ -133,7 +133,7 @@ Deno.test("a file that the cluster would reject changes nothing", () =>
         /^stdin:5: "write" is not a valid permission/,
     };
     for (const [text, expected] of Object.entries(cases)) {
-      const { code, stderr } = await definitions(call, "apply", `queues:\n- name: fine\n${text}`);
+      const { code, stderr } = await definitions(call, "apply", `queues:\n- name: fine\n${text}\n`);
       assertMatch(stderr[0]!, expected);
       assertEquals([code, stderr[1]], [
         ExitCode.refused,
@@ -225,6 +225,77 @@ Deno.test("pruning spares messages, protected, temporary and dead-letter queues,
     );
   }));
 
+/** A queue that dead-letters through a topic, as with a dead-letter exchange. */
+const DEAD_LETTER_ROUTE = `
+queues: [{ name: work, deadLetterTopic: dlx }, { name: parked }]
+topics: [{ name: dlx }, { name: events }]
+subscriptions: [{ topic: dlx, target: parked }, { topic: events, target: work }]
+schedules: [{ queue: work, id: tick, everyMs: 1h }]
+`;
+
+Deno.test("pruning keeps the whole route of a queue that stays, even by a late message", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await apply(call, DEAD_LETTER_ROUTE);
+    const before = (await call("definitions export")).stdout;
+    const nothing = { queues: [], topics: [], subscriptions: [], schedules: [] };
+    const plan = await makePlanFor(client, nothing);
+    await client.queue("work").publish("arrives after the plan");
+    const { error } = await execute(client, plan, { check: async () => {} }, NEVER);
+    assert(hasCode(error, ErrorCode.queueNotEmpty));
+    for (const file of [nothing, { topics: [] }, { queues: [] }]) {
+      assertEquals((await apply(call, JSON.stringify(file), " --prune")).stdout, "no changes\n");
+    }
+    assertEquals((await call("definitions export")).stdout, before);
+    const { stdout } = await apply(call, JSON.stringify(nothing), " --prune --delete-messages");
+    assertMatch(stdout, /^- queue work: subscribed to \["events"\], schedules \["tick"\]\n/);
+    assertEquals([await queueNames(client), await client.topics.list()], [[], []]);
+  }));
+
+Deno.test("a tenant prunes only if it sees all routes, and only its own queues", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.users.add("admin", ["admin"]);
+    await client.createQueue("billing", { deadLetterForward: "shop.parked" });
+    for (const name of ["shop.parked", "shop.old"]) await client.createQueue(name);
+    const allow = ["manage=shop.*", `manage=${LOCK_QUEUE}`];
+    const flags = ` --prune --token ${(await client.users.add("shop", allow)).token}`;
+    const blind = await definitions(call, `apply${flags}`, '{ "queues": [] }');
+    assertMatch(blind.stderr[0]!, /give user shop the permission monitor/);
+    await client.users.edit("shop", [...allow, "monitor"]);
+    await apply(call, '{ "queues": [] }', flags);
+    assertEquals(await queueNames(client), ["billing", "shop.parked"]);
+  }));
+
+Deno.test("cut values, placeholders and typographic quotes are rejected", () =>
+  withNode(async (call) => {
+    const user = (env: string) => `users: [{ name: a, allow: [], password: { env: ${env} } }]`;
+    const cases: Record<string, RegExp> = {
+      "users:\n- name: a\n  allow:\n  - consume": /^stdin:4: The file may be truncated/,
+      "queues:\n- name: ${ENV}.jobs\n": /^stdin:2: Variables are not expanded/,
+      "queues:\n- name: “jobs”\n": /^stdin:2: .*typographic quote/,
+      [user("UNSET")]: /UNSET holds an unexpanded placeholder/,
+      [user("se/cret=")]: /^stdin:1: env must be the name of a variable[^/]*$/,
+    };
+    for (const [text, expected] of Object.entries(cases)) {
+      const { code, stderr } = await definitions(call, "apply", text, { UNSET: "${SHOP_SECRET}" });
+      assertMatch(stderr[0]!, expected);
+      assertEquals(code, ExitCode.usage);
+    }
+  }));
+
+Deno.test("a token becomes an SQS key again, and an empty hash removes a password", () =>
+  withNode(async (call) => {
+    const file = (app: string) =>
+      "users:\n- { name: ops, allow: [admin], tokens: [secret: { env: ADMIN }] }\n" +
+      `- { name: app, allow: [], ${app} }`;
+    await apply(call, file("password: { env: PASSWORD }, tokens: [secret: { env: KEY }]"));
+    const changed = file('passwordHash: "", tokens: [{ secret: { env: KEY }, sqs: true }]');
+    const { stdout } = await apply(call, changed, ` --token ${ADMIN}`);
+    assertMatch(stdout, /^- token .*\n\+ token .*: sqs true\n- password of user app\n/);
+    assertEquals((await apply(call, changed, ` --token ${ADMIN}`)).stdout, "no changes\n");
+  }));
+
 Deno.test("a tenant applies its own queues under a policy that it cannot list", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
@@ -233,7 +304,7 @@ Deno.test("a tenant applies its own queues under a policy that it cannot list", 
     const allow = ["manage=shop.*", "publish=shop.*", `manage=${LOCK_QUEUE}`];
     const flags = ` --token ${(await client.users.add("shop", allow)).token}`;
     const file = "queues:\n- name: shop.a\n";
-    const denied = await definitions(call, `apply${flags}`, `${file}- name: other\n  ttlMs: 1s`);
+    const denied = await definitions(call, `apply${flags}`, `${file}- name: other\n  ttlMs: 1s\n`);
     assertMatch(denied.stderr[0]!, /^stdin:3: User shop is not allowed.*manage=other/);
     assertEquals(await queueNames(client), []);
     await apply(call, file, flags);
@@ -321,5 +392,5 @@ const NEVER = new AbortController().signal;
 /** Plans with pruning, as if all queues were empty. */
 async function makePlanFor(client: Client, file: Definitions): Promise<Plan> {
   const state = await readState(client, { names: [], withSchedules: true }, {});
-  return makePlan(state, file, { messages: new Map(), deleteMessages: false });
+  return makePlan(state, file, { usage: new Map(), deleteMessages: false });
 }
