@@ -125,7 +125,6 @@ Deno.test("below its feature level, a request is rejected with the error that it
       "sealBatch",
       "setPolicy",
       "setUserWithPassword",
-      "setUserWithPassword",
       "shortenWindows",
       "startRedrive",
       "startSelectiveRedrive",
