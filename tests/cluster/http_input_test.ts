@@ -284,7 +284,8 @@ Deno.test("a client that leaves a long poll or an upload is not logged as an err
 
 Deno.test("reserved tags get a warning, and a cancellation rejects a body", async () => {
   await using node = await HttpNode.start();
-  const tags = { "sqs:DeduplicationScope": "messageGroup" };
+  // The client warns once per tag and isolate, and port_settings_test.ts expects other tags.
+  const tags = { "sqs:FifoThroughputLimit": "perQueue" };
   for (const route of ["PUT /v1/queues/jobs", "PATCH /v1/queues/jobs"]) {
     const response = await node.ask(route, { body: { tags } });
     await response.body?.cancel();
