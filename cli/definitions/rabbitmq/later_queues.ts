@@ -27,6 +27,8 @@ type Defaults = Partial<QueueSettings>;
 /** The comparisons grow with the square of this. */
 const PATTERNS_MAX = 500;
 
+const DEAD = ".dead";
+
 interface Translated extends Globs {
   readonly policy: RabbitPolicy;
 }
@@ -66,7 +68,16 @@ export function policiesForLaterQueues(
       if (!isExact) note(policy, `${quoted(policy.pattern.source)} cannot be written with *`);
       return { policy, globs, isExact };
     });
-  const globs = [...new Set(translated.flatMap(({ globs }) => globs))];
+  const origins = new Map(
+    translated.flatMap(({ policy, globs }) => globs.map((glob) => [glob, policy] as const)),
+  );
+  // A FlowMQ policy for `jobs` also covers `jobs.dead`, so that name needs a region of its own.
+  for (const [glob, policy] of [...origins]) {
+    if (!glob.endsWith("*") && namespace.confines("queue", glob + DEAD)) {
+      origins.set(glob + DEAD, policy);
+    }
+  }
+  const globs = [...origins.keys()];
   if (globs.length > PATTERNS_MAX) {
     for (const { policy } of translated) note(policy, `there are over ${PATTERNS_MAX} patterns`);
     return [];
@@ -94,10 +105,13 @@ export function policiesForLaterQueues(
   });
   const neutral = settingsOf(queueTagsOf(true, {}), namespace);
   return regions.flatMap(({ glob, winners }, at) => {
-    const inherited = values.filter((_, other) => overlaps(regions[other]!.glob, glob))
+    const inherited = values
+      .filter((_, other) =>
+        ["", DEAD].some((suffix) => overlaps(regions[other]!.glob + suffix, glob))
+      )
       .flatMap((defaults) => Object.keys(defaults) as (keyof QueueSettings)[]);
     if (inherited.length === 0) return [];
-    const { name, path } = winners[0] ?? winners[1]!;
+    const { name, path } = winners[0] ?? winners[1] ?? origins.get(glob)!;
     const pattern = namespace.toNative(glob);
     const resets = Object.fromEntries(inherited.map((setting) => [setting, neutral[setting]]));
     return [{

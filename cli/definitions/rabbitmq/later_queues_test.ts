@@ -46,7 +46,11 @@ Deno.test("a later queue gets the values of RabbitMQ's policies, or a listed lac
       fc.array(anyName, { minLength: 8 }),
       (vhost, given, operator, names) => {
         const { settingsOf, notes } = imported(vhost, given, operator);
-        for (const name of names.filter((name) => !/\/|^topic:/.test(name))) {
+        for (
+          const name of names.flatMap((name) => [name, `${name}.dead`]).filter((name) =>
+            !/\/|^topic:/.test(name)
+          )
+        ) {
           const winners = [given, operator].map((policies) =>
             policies.findLast(({ pattern }) => new RegExp(pattern).test(name))?.definition ?? {}
           );
@@ -65,6 +69,19 @@ Deno.test("a later queue gets the values of RabbitMQ's policies, or a listed lac
     { numRuns: 500 },
   );
   assert(exact > 50, `${exact}`);
+});
+
+Deno.test("a policy for one name does not expire the messages of NAME.dead", () => {
+  const short = { pattern: "^tmp$", definition: { "message-ttl": 1_000 } };
+  const wide = { pattern: ".*", definition: { "message-ttl": 9_000 } };
+  for (const [given, ttlMs] of [[[short], 0], [[wide, short], 9_000]] as const) {
+    const { settingsOf, notes } = imported("a", given);
+    assertEquals([settingsOf("a/tmp").ttlMs, settingsOf("a/tmp.dead").ttlMs, notes], [
+      1_000,
+      ttlMs,
+      [],
+    ]);
+  }
 });
 
 Deno.test("a policy with a dead-letter exchange gives later queues no TTL, nor does a wider one", () => {

@@ -88,7 +88,8 @@ Deno.test("exchanges and bindings become topics and subscriptions", () => {
 Deno.test("users keep their passwords, except guest, and no administrator becomes admin", () => {
   const users = byName(exported("management").definitions.users);
   assert(matchesPassword(users.shop!.passwordHash!, "shop-secret"));
-  assertEquals([users.guest!.passwordHash, users.cert!.passwordHash], [undefined, undefined]);
+  assertEquals(users.guest!.passwordHash, undefined);
+  assertEquals(users.cert!.passwordHash, "", "a password that RabbitMQ has cleared is removed");
   assertEquals(users.ops!.allow, ["monitor"]);
   assertEquals(users.sensor!.allow, ["publish=topic:shop/audit"]);
   const all = (patterns: string[]): string[] =>
@@ -206,4 +207,20 @@ Deno.test("a malformed file has problems, and yields no definitions", () => {
     /^users.0: Missing key "name"/,
   ]);
   assert(!isRabbitMqDefinitions({ queues: [{ name: "jobs" }], users: [], policies: [] }));
+});
+
+Deno.test("a user who may publish only to an exchange is told that it loses CC and BCC", () => {
+  const { unmapped } = convertRabbitMq({
+    vhosts: [{ name: "a" }],
+    users: [{ name: "sender", password: "x", tags: [] }],
+    permissions: [{
+      user: "sender",
+      vhost: "a",
+      configure: "^$",
+      write: "^amq\\.topic$",
+      read: "^$",
+    }],
+    queues: [{ vhost: "a", name: "jobs", durable: true }],
+  });
+  assertMatch(unmapped.map(({ message }) => message).join(), /can no longer send CC or BCC/);
 });

@@ -120,6 +120,9 @@ export function translatePermission(
   } else if (mayBind && publishQueues === NONE && !isWithin(write, manageQueues)) {
     losses.push("bind queues that it does not manage");
   }
+  if (known.exchange.some(publishTopics.has) && !known.queue.every(publishQueues.has)) {
+    losses.push("send CC or BCC to queues on which it lacks publish");
+  }
   const unmanaged = [
     ...isWithin(configure, manageQueues) && isWithin(configure, manageTopics)
       ? []
@@ -150,7 +153,8 @@ export function translatePermission(
   }
   if (!isExact) {
     losses.push(
-      "use some names that are not in this file, or contain *, because its expressions have no exact pattern",
+      "use some names that are not in this file, such as generated reply queues, or contain *, " +
+        "because its expressions have no exact pattern",
     );
   }
   const builtIns = BUILT_IN_NAMES.filter((name) =>

@@ -99,12 +99,13 @@ function passwordOf(
   { name, password, passwordHash, hashingAlgorithm }: RabbitUser,
   note: (text: string) => void,
 ): Password {
-  const omit = (reason: string): Password => {
+  // An empty hash removes the password of an earlier import, which RabbitMQ no longer accepts.
+  const omit = (reason: string, result: Password = { passwordHash: "" }): Password => {
     note(`is imported without a password: ${reason}. Give it a password or a token`);
-    return {};
+    return result;
   };
   // Its default password is public, so RabbitMQ accepts this user only from localhost.
-  if (name === "guest") return omit("it would be valid from every host");
+  if (name === "guest") return omit("it would be valid from every host", {});
   if (passwordHash === "") return password === "" ? omit("it has none") : { password };
   const stored = `${hashingAlgorithm.replace(/^rabbit_password_hashing_/, "")}:${passwordHash}`;
   if (passwordHashProblem(stored) === undefined) return { passwordHash: stored };
