@@ -57,6 +57,8 @@ export interface ConnectionContext {
   readonly frameMax: number;
   /** The token's user. In an open cluster, the name that the client logged in with. */
   readonly user: string;
+  /** The queue that gets all of its publishes, if it is a shovel (`shovel.ts`). */
+  readonly shovelQueue: string | undefined;
   readonly deliveryMemory: DeliveryMemory;
   /** The peer, as `host:port`. */
   readonly remoteAddress: string;

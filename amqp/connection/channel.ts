@@ -48,7 +48,7 @@ interface Command {
   readonly method: Method;
   readonly properties: Uint8Array;
   readonly body: Uint8Array;
-  /** Set if the method was rejected on arrival. */
+  /** Set for a publish that was rejected on arrival. */
   readonly error: AmqpError | undefined;
   readonly bytes: number;
   next: Command | undefined;
@@ -158,16 +158,20 @@ export class Channel implements ChannelContext {
     const content = this.#content;
     if (type === FrameType.body) content.readBody(payload);
     else {
-      content.readHeader(payload);
-      if (content.bodyBytes > this.port.messageBytesMax) return this.#rejectOversized();
+      const isShovel = this.connection.shovelQueue !== undefined;
+      content.readHeader(payload, isShovel);
+      if (content.bodyBytes > this.port.messageBytesMax) {
+        if (!isShovel) return this.#rejectOversized();
+        content.rejection = this.#oversizedError();
+      }
       this.#expected = FrameType.body;
     }
     if (!content.isComplete) return;
     this.#expected = FrameType.method;
     this.port.counters.published++;
-    const { properties } = content;
+    const { properties, rejection } = content;
     const body = content.take();
-    this.#submit(this.#publish!, properties, body, properties.length + body.length);
+    this.#submit(this.#publish!, properties, body, properties.length + body.length, rejection);
   }
 
   /**
@@ -200,12 +204,16 @@ export class Channel implements ChannelContext {
     else if (kind === "channel.open" && this.#isClosed) this.isReopened = true;
   }
 
-  #rejectOversized(): void {
-    const error = new AmqpError(
+  #oversizedError(): AmqpError {
+    return new AmqpError(
       "PRECONDITION_FAILED",
       `message size ${this.#content.bodyBytes} is larger than configured max size ` +
         `${this.port.messageBytesMax}: raise --message-bytes-max`,
     );
+  }
+
+  #rejectOversized(): void {
+    const error = this.#oversizedError();
     this.#discardInput();
     this.#submit(this.#publish!, NO_BYTES, NO_BYTES, 0, error);
   }
@@ -238,7 +246,7 @@ export class Channel implements ChannelContext {
     error: AmqpError | undefined,
   ): Promise<void> | undefined {
     try {
-      if (error !== undefined) throw error;
+      if (error !== undefined) return void this.#dispatcher.rejectPublish(error);
       if (method.kind !== "channel.close") {
         return this.#dispatcher.dispatch(method, properties, body) ?? undefined;
       }

@@ -34,6 +34,7 @@ import { Channel, type ChannelOwner } from "./channel.ts";
 import { closeArguments } from "./close_arguments.ts";
 import { labelOf, negotiate, startMethod, TUNE_METHOD, virtualHostOf } from "./handshake.ts";
 import type { ConnectionHost } from "./host.ts";
+import { shovelQueueOf } from "../common/shovel.ts";
 import { Login } from "./login.ts";
 import { SessionGuard } from "./session_guard.ts";
 import { Transport } from "./transport.ts";
@@ -51,6 +52,7 @@ export class Connection implements ChannelOwner {
   readonly remoteAddress: string;
   virtualHost: VirtualHost = new VirtualHost("/");
   readonly #socket: PortConnection;
+  shovelQueue: string | undefined;
   readonly #login: Login;
   readonly #acceptedAtMs: number;
   readonly #channels = new Map<number, Channel>();
@@ -273,6 +275,7 @@ export class Connection implements ChannelOwner {
       if (rejection !== undefined) throw new AmqpError("ACCESS_REFUSED", rejection, "connection");
       await this.#login.start(method);
       if (this.#released !== undefined) return;
+      this.shovelQueue = shovelQueueOf(this.#login.claimedName);
       const clientName = labelOf(this.#clientProperties) ?? "";
       const { user, tokenHash } = this.#login;
       const full = this.#socket.logIn(user, { protocol: "amqp", clientName, tokenHash });

@@ -24,6 +24,8 @@ export class Content {
   properties: Uint8Array = NO_PROPERTIES;
   /** The size that the header announced. */
   bodyBytes = 0;
+  /** Why the message is rejected. If set, its body is skipped. */
+  rejection: AmqpError | undefined;
   readonly #transport: Pick<Transport, "holdIncomplete">;
   #body = NO_BYTES;
   #receivedBytes = 0;
@@ -37,7 +39,8 @@ export class Content {
     return this.#receivedBytes === this.bodyBytes;
   }
 
-  readHeader(payload: ByteReader): void {
+  /** @param isShovel Its invalid properties reject the message, and do not end the connection. */
+  readHeader(payload: ByteReader, isShovel: boolean): void {
     const classId = payload.short();
     if (classId !== BASIC_CLASS) {
       throw new AmqpError("UNEXPECTED_FRAME", `content header for class ${classId}, not 60`);
@@ -51,7 +54,13 @@ export class Content {
       while (same < previous.length && previous[same] === bytes[at + same]) same++;
       if (same === previous.length) return;
     }
-    checkProperties(payload);
+    try {
+      checkProperties(payload);
+    } catch (error) {
+      if (!isShovel || !(error instanceof AmqpError)) throw error;
+      this.rejection = error;
+      return;
+    }
     this.properties = newBytes(end - at);
     this.properties.set(bytes.subarray(at, end));
     if (end - at > SHORT_PROPERTIES_BYTES) this.#account(end - at);
@@ -65,6 +74,7 @@ export class Content {
         `body frames have ${total} bytes, but the content header announced ${this.bodyBytes}`,
       );
     }
+    if (this.rejection !== undefined) return void (this.#receivedBytes = total);
     if (total > this.#body.length) {
       // Memory follows the bytes that arrive, because announcing a size costs the client nothing.
       const size = Math.min(this.bodyBytes, 2 * total);
@@ -77,11 +87,12 @@ export class Content {
     this.#receivedBytes = total;
   }
 
-  /** Returns the body, and prepares for the next message. Read `properties` first. */
+  /** Returns the body, and prepares for the next message. Read `properties` and `rejection` first. */
   take(): Uint8Array {
     const body = this.#body;
     this.#body = NO_BYTES;
     this.#receivedBytes = 0;
+    this.rejection = undefined;
     if (this.properties.length > SHORT_PROPERTIES_BYTES) this.properties = NO_PROPERTIES;
     if (this.#accountedBytes > 0) this.#account(-this.#accountedBytes);
     return body;

@@ -47,6 +47,11 @@ export class Dispatcher {
     ]);
   }
 
+  /** Handles a `basic.publish` whose content was rejected on arrival. */
+  rejectPublish(error: AmqpError): void {
+    this.#ownPublisher.reject(error);
+  }
+
   /** `properties` and `body` are the content of a `basic.publish`. */
   dispatch(method: Method, properties: Uint8Array, body: Uint8Array): void | Promise<void> {
     switch (method.kind) {

@@ -6,6 +6,10 @@
  * later messages wait behind them, so every queue gets the channel's messages in order. One lookup
  * runs at a time and covers all messages that arrived before it, so batches grow with the load.
  *
+ * A shovel's messages (`../common/shovel.ts`) are not routed, and one that cannot be stored stays
+ * unconfirmed. After a nack or a closed channel, the source broker would redeliver it and its
+ * neighbors in a loop, and drop them at their delivery limit.
+ *
  * @module
  */
 
@@ -15,13 +19,12 @@ import { isRetryable } from "../../wire/mod.ts";
 import { type MethodOf, propertyOf, ReplyCode } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO, ReplyAddress, replyTargetOf } from "../common/direct_reply.ts";
-import { AmqpError } from "../common/errors.ts";
+import { AmqpError, amqpErrorOf } from "../common/errors.ts";
 import { type EncodedMessage, MessageEncoder, withoutBcc } from "../messages/mod.ts";
 import { Confirms } from "./confirms.ts";
 import { CopySender } from "./copy_sender.ts";
 import type { Publication, Target } from "./publication.ts";
 import { Routing } from "./routing.ts";
-import { userIdError } from "./user_id.ts";
 
 /** The memory of a message or a copy besides its bytes, so that empty messages are bounded too. */
 const OVERHEAD_BYTES = 400;
@@ -50,7 +53,10 @@ export class ChannelPublisher {
   readonly #encoder = new MessageEncoder();
   readonly #routing: Routing;
   readonly #sender: CopySender;
+  readonly #shovelTarget: Target | undefined;
   #confirms: Confirms | undefined;
+  /** A shovel's messages that were left unconfirmed. */
+  #withheld = 0;
   /** The messages that wait for the next lookup. */
   readonly #waiting: Publication[] = [];
   #isRouting = false;
@@ -70,6 +76,10 @@ export class ChannelPublisher {
     this.#routing = new Routing(channel, () => this.#whileCopiesPending(() => true));
     this.#connectionCopies = channel.connection.part(ConnectionCopies);
     this.#sender = new CopySender(channel.client, (one, error) => this.#copyEnded(one, error));
+    const { shovelQueue } = channel.connection;
+    this.#shovelTarget = shovelQueue === undefined
+      ? undefined
+      : { name: channel.virtualHost.toNative(shovelQueue), waitsWhenFull: true };
   }
 
   confirmSelect({ noWait }: MethodOf<"confirm.select">): void {
@@ -79,11 +89,17 @@ export class ChannelPublisher {
 
   publish(method: MethodOf<"basic.publish">, properties: Uint8Array, body: Uint8Array): void {
     if (method.immediate) throw new AmqpError("NOT_IMPLEMENTED", "immediate=true");
+    let message: EncodedMessage;
+    try {
+      message = this.#encode(method, properties);
+    } catch (error) {
+      return this.reject(error);
+    }
     const publication: Publication = {
       method,
       properties,
       body,
-      message: this.#encode(method, properties),
+      message,
       tag: this.#confirms?.add() ?? 0,
       pendingCopies: 1,
       isRouted: false,
@@ -93,12 +109,19 @@ export class ChannelPublisher {
     };
     this.#pending++;
     this.#channel.hold(sizeOf(publication));
-    const target = this.#isRouting ? undefined : this.#routing.knownTarget(publication);
+    const target = this.#shovelTarget ??
+      (this.#isRouting ? undefined : this.#routing.knownTarget(publication));
     if (target !== undefined) return this.#send(publication, target);
     this.#waiting.push(publication);
     if (this.#isRouting) return;
     this.#isRouting = true;
     soon(() => this.#routeWaiting().catch((error) => this.#channel.fail(error, "basic.publish")));
+  }
+
+  /** Rejects the next publish. Throws the error, unless the channel is a shovel's. */
+  reject(error: unknown): void {
+    if (this.#shovelTarget === undefined || this.#confirms === undefined) throw error;
+    this.#withhold(this.#confirms.add(), error);
   }
 
   /** Resolves when every message so far is stored or has failed, and its confirm is sent. */
@@ -127,12 +150,18 @@ export class ChannelPublisher {
     const { exchange, routingKey } = method;
     const { virtualHost, connection: { user } } = this.#channel;
     const topic = exchange === "" ? undefined : virtualHost.toNative(exchange);
+    if (this.#shovelTarget !== undefined) {
+      return this.#encoder.encode(topic, routingKey, properties);
+    }
     const isRequest = propertyOf(properties, "replyTo") === REPLY_TO;
     const replyTo = isRequest ? this.#channel.part(ReplyAddress).address : undefined;
     const message = this.#encoder.encode(topic, routingKey, properties, replyTo);
-    // For other exchanges, that depends on the topic, so routing checks it.
-    const error = exchange === "" ? userIdError(message, user) : undefined;
-    if (error !== undefined) throw error;
+    if (message.userId !== undefined && message.userId !== user) {
+      throw new AmqpError(
+        "PRECONDITION_FAILED",
+        `user_id property set to '${message.userId}' but authenticated user was '${user}'`,
+      );
+    }
     return message;
   }
 
@@ -202,6 +231,7 @@ export class ChannelPublisher {
   }
 
   #copyFailed(publication: Publication, error: unknown): void {
+    if (this.#shovelTarget !== undefined) return this.#shovelCopyFailed(publication, error);
     if (!(error instanceof FlowMQError)) return this.#abort(publication, error);
     const { code, maybeApplied } = error;
     if (code === ErrorCode.queueNotFound || code === ErrorCode.topicNotFound) {
@@ -216,6 +246,26 @@ export class ChannelPublisher {
       ? isFull || maybeApplied || isRetryable(code)
       : isFull && !publication.isViaTopic;
     if (!isTolerated) this.#abort(publication, error);
+  }
+
+  #shovelCopyFailed(publication: Publication, error: unknown): void {
+    // A reconnect resolves an error of the connection.
+    if (publication.tag === 0 || amqpErrorOf(error).scope === "connection") {
+      return this.#abort(publication, error);
+    }
+    publication.isAborted = true;
+    this.#withhold(publication.tag, error);
+  }
+
+  #withhold(tag: number, error: unknown): void {
+    this.#confirms!.withhold(tag);
+    // Logs the 1st, 2nd, 4th and so on, because a missing queue rejects every message.
+    if (!Number.isInteger(Math.log2(++this.#withheld))) return;
+    this.#channel.port.log.warn("A shovel's message was rejected, and stays in the source broker", {
+      queue: this.#shovelTarget!.name,
+      messages: this.#withheld,
+      error: amqpErrorOf(error).message,
+    });
   }
 
   #end(publication: Publication): void {

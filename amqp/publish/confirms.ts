@@ -14,6 +14,8 @@ export class Confirms {
   readonly #unconfirmed = new Set<number>();
   /** The acks that wait for `flush()`. */
   readonly #acked: number[] = [];
+  /** The first tag that is never confirmed. No `multiple` ack may cover it. */
+  #firstWithheld = Infinity;
 
   constructor(channel: Pick<ChannelContext, "send">) {
     this.#channel = channel;
@@ -36,9 +38,16 @@ export class Confirms {
     this.#channel.send({ kind: "basic.nack", deliveryTag: tag, multiple: false, requeue: false });
   }
 
+  /** Leaves a publish unconfirmed for good. */
+  withhold(tag: number): void {
+    this.#unconfirmed.delete(tag);
+    this.#firstWithheld = Math.min(this.#firstWithheld, tag);
+  }
+
   /** Sends one ack for all tags below the oldest unconfirmed one, and one for each other tag. */
   flush(): void {
-    const [oldest = Infinity] = this.#unconfirmed;
+    const [pending = Infinity] = this.#unconfirmed;
+    const oldest = Math.min(pending, this.#firstWithheld);
     let count = 0;
     let highest = 0;
     for (const tag of this.#acked) {

@@ -30,9 +30,12 @@ class Copy implements Completion {
   order = 0;
   readonly timeoutMs = PUBLISH_TIMEOUT_MS;
   readonly create = false;
-  readonly failsWhenFull = true;
 
-  constructor(readonly publication: Publication, readonly listener: CopyListener) {}
+  constructor(
+    readonly publication: Publication,
+    readonly listener: CopyListener,
+    readonly failsWhenFull: boolean,
+  ) {}
 
   confirmed(): void {
     this.listener(this.publication);
@@ -68,7 +71,7 @@ export class CopySender {
     const bytesMax = coreOf(this.#client).cluster.messageBytesMax;
     const bytes = measureMessage(body, undefined, checked.headers, bytesMax);
     if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax);
-    const copy = new Copy(publication, this.#listener);
+    const copy = new Copy(publication, this.#listener, !target.waitsWhenFull);
     const host = hostOf(this.#client);
     const publisher = target.isTopic
       ? host.topicPublisher(target.name)

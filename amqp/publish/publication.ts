@@ -37,4 +37,6 @@ export interface Target {
   readonly isTopic?: boolean;
   /** Set if the message reaches it through a delayed exchange. */
   readonly isDelayed?: boolean;
+  /** Set if the copy waits for a full queue, instead of being rejected. */
+  readonly waitsWhenFull?: boolean;
 }

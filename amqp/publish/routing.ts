@@ -24,7 +24,6 @@ import {
   noExchange,
 } from "../topology/exchange_declaration.ts";
 import { type Publication, PUBLISH_TIMEOUT_MS, type Target } from "./publication.ts";
-import { userIdError } from "./user_id.ts";
 
 /** The targets of a message, or the error that closes its channel. */
 export type Routed = readonly Target[] | Error;
@@ -125,7 +124,7 @@ export class Routing {
   }
 
   async #byBindings(exchange: string, group: readonly Publication[]): Promise<Routed[]> {
-    const { client, virtualHost, connection: { user } } = this.#channel;
+    const { client, virtualHost } = this.#channel;
     const topic = virtualHost.toNative(exchange);
     const sendsHeaders = this.#usingHeaders.has(exchange);
     const { questions, answersOf } = questionsOf(group, sendsHeaders);
@@ -135,7 +134,7 @@ export class Routing {
     } catch (error) {
       if (!(error instanceof TopicNotFoundError)) throw error;
       // A built-in exchange is created with its first binding.
-      if (isBuiltIn(exchange)) return group.map(({ message }) => userIdError(message, user) ?? []);
+      if (isBuiltIn(exchange)) return group.map(() => []);
       throw noExchange(virtualHost, exchange);
     }
     if (isDeleted(reply.topic)) throw noExchange(virtualHost, exchange);
@@ -162,10 +161,7 @@ export class Routing {
       this.#usingTopic.add(exchange);
       await this.#copiesStored();
     }
-    const { tags } = reply.topic;
-    return answersOf.map((answers, index) => {
-      const error = userIdError(group[index]!.message, user, tags);
-      if (error !== undefined) return error;
+    return answersOf.map((answers) => {
       if (typeof answers === "number") {
         return usesTopic && routes[answers]?.length !== 0 ? viaTopic : routes[answers]!;
       }

@@ -25,6 +25,7 @@ spec:
       metadata:
         # Over AMQP, the scaler cannot see running jobs, and stops busy workers.
         protocol: http
+        # A secured cluster needs https://, and the parameters `tls: enable` and `ca` above.
         host: http://flowmq-client.default.svc:7401
         vhostName: /
         queueName: orders

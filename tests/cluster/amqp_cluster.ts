@@ -49,15 +49,16 @@ export class AmqpCluster implements AsyncDisposable {
     this.servers.set(id, server);
   }
 
-  url(id = 1, { password = "guest", vhost = "/" } = {}): string {
+  url(id = 1, { name = "guest", password = "guest", vhost = "/" } = {}): string {
     const address = formatAddress(this.servers.get(id)!.address);
-    return `amqp://guest:${encodeURIComponent(password)}@${address}/${encodeURIComponent(vhost)}`;
+    const login = [name, password].map(encodeURIComponent).join(":");
+    return `amqp://${login}@${address}/${encodeURIComponent(vhost)}`;
   }
 
   /** Connects amqplib. The connection closes with the cluster, and its `error` events are ignored. */
   async connect(
     id = 1,
-    login: { password?: string; vhost?: string; product?: string } = {},
+    login: { name?: string; password?: string; vhost?: string; product?: string } = {},
   ): Promise<AmqpConnection> {
     const clientProperties = { product: login.product ?? "amqplib" };
     const options = { noDelay: true, clientProperties };

@@ -240,19 +240,62 @@ Deno.test("AMQP publishing", async (t) => {
     assertEquals(await take(client, "a"), "0", "only the publish before the error is stored");
   });
 
+  const shovelTo = async (queue: string, login = {}): Promise<Channel> =>
+    await (await amqp.connect(1, { ...login, name: `flowmq-shovel/${queue}` }))
+      .createConfirmChannel();
+
   await t.step(
-    "accepts any user-id from the impersonator of a topic, and from no other",
+    "a shovel's message reaches only its queue, and looks like the original",
     async () => {
-      for (const user of ["guest", "shovel"]) {
-        await client.topics.create(`for-${user}`, { tags: { "amqp.impersonator": user } });
-        await client.topic(`for-${user}`).subscribe("a");
+      for (const name of ["moved", "other"]) await channel.assertQueue(name);
+      const shovel = await shovelTo("moved");
+      const options = { userId: "eve", CC: "other", headers: { "x-delay": 60_000 } };
+      for (const exchange of ["", "absent"]) {
+        assertEquals(await publish(shovel, exchange, "other", "1", options), "ack");
+        const message = await channel.get("moved", { noAck: true });
+        if (message === false) throw new Error("The message has not arrived");
+        const { fields, properties: { userId, headers } } = message;
+        assertEquals(
+          [fields.exchange, fields.routingKey, userId, headers],
+          [exchange, "other", "eve", { CC: ["other"], "x-delay": 60_000 }],
+        );
       }
-      const forge = (c: Channel) => publish(c, "for-shovel", "", "no", { userId: "eve" });
-      assertMatch(await errorOf(await connection.createConfirmChannel(), forge), /406.*user_id/);
-      assertEquals(await publish(channel, "for-guest", "", "yes", { userId: "eve" }), "ack");
-      assertEquals(await take(client, "a"), "yes");
+      assertEquals(await take(client, "other"), "");
     },
   );
+
+  await t.step("a shovel's rejected message stays unconfirmed, and the others move", async () => {
+    const nested = (depth: number): unknown => depth === 0 ? 1 : { in: nested(depth - 1) };
+    const shovel = await shovelTo("moved");
+    const lost = await shovelTo("deleted");
+    const outcomes: string[] = [];
+    for (
+      const rejected of [
+        publish(shovel, "", "k", "deep", { headers: nested(40) }),
+        publish(shovel, "", "k", "x".repeat(2 ** 20 + 1)),
+        publish(shovel, "", "k", "x".repeat(2 ** 20)),
+        publish(shovel, "", "k", "keys", { CC: Array(1_001).fill("k") }),
+        publish(lost, "", "k", "no queue"),
+      ]
+    ) void rejected.then((outcome) => outcomes.push(outcome));
+    const moved = ["1", "2"].map((body) => publish(shovel, "", "k", body));
+    assertEquals(await Promise.all(moved), ["ack", "ack"]);
+    // This waits for the channel's publishes, and fails if it has closed.
+    await lost.checkQueue("moved");
+    assertEquals([await take(client, "moved"), outcomes], ["1 2", []]);
+  });
+
+  await t.step("a shovel waits for a full queue, which dead-letters nothing", async () => {
+    const limit = { "x-max-length": 1, "x-overflow": "reject-publish-dlx" };
+    const deadLetters = { deadLetterExchange: "", deadLetterRoutingKey: "other" };
+    await channel.assertQueue("narrow", { ...deadLetters, arguments: limit });
+    const shovel = await shovelTo("narrow");
+    const confirms = ["1", "2", "3"].map((body) => publish(shovel, "", "k", body));
+    let bodies = "";
+    await until("all have moved", async () => (bodies += await take(client, "narrow")).length > 2);
+    assertEquals([bodies.replaceAll(" ", ""), await take(client, "other")], ["123", ""]);
+    assertEquals(await Promise.all(confirms), ["ack", "ack", "ack"]);
+  });
 
   await t.step("fits a native topic, and deletes an exchange with its last binding", async () => {
     await client.topics.create("native");
@@ -280,6 +323,15 @@ Deno.test("AMQP publishing", async (t) => {
       assertMatch(await errorOf(sender, (c) => publish(c, "", "a", "2")), /403/);
     },
   );
+
+  await t.step("a shovel needs a token with the permission to publish to its queue", async () => {
+    const { token } = await client.users.add("mover", ["publish=moved"]);
+    const denied = await shovelTo("other", { password: token });
+    void publish(denied, "", "moved", "1");
+    await denied.checkQueue("moved");
+    assertEquals([await take(client, "other"), await take(client, "moved")], ["", ""]);
+    await assertRejects(() => shovelTo("moved", { password: "guess" }));
+  });
 
   await t.step("keeps the order of an exchange that needs its topic for some keys", async () => {
     await client.createQueue("ours");

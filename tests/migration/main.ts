@@ -92,7 +92,16 @@ const operator = Shell.withoutProgram(directory, {
 
 /** Runs one block of commands of the manual, and returns its output. */
 function follow(heading: string, block = 0): Promise<string> {
-  return operator.output(`set -eo pipefail\n${commandsUnder(heading)[block]!}`, longSeconds);
+  return withFunctions(commandsUnder(heading)[block]!);
+}
+
+function withFunctions(commands: string): Promise<string> {
+  const functions = commandsUnder("Cutover from RabbitMQ")[1]!;
+  return operator.output(`${functions}\n${commands}`, longSeconds);
+}
+
+function edgeCases(address: string, command: string): Promise<void> {
+  return finish([start("shovel", address, `node edge_cases.mjs ${command}`)]);
 }
 
 function start(user: User, address: string, line: string): ShellCommand {
@@ -174,13 +183,15 @@ await operator.output("rabbitmqctl import_definitions $PWD/old.json && touch slo
 const tasks = Math.ceil(messages / 50);
 await finish(startPublishers(oldAddress, oldAddress, `${messages - tasks}`, `${tasks}`));
 await fillMail();
+await edgeCases(oldAddress, "fill");
 const oldPublishers = startPublishers(oldAddress, oldAddress);
 const oldConsumers = await startConsumers(oldAddress, oldAddress);
 report("RabbitMQ is filled, and its programs run");
 
 const cutoverStart = performance.now();
 await follow("1. Import");
-await follow("1. Import", 1);
+assertEquals(await follow("1. Import", 1), "Keeps its limits in RabbitMQ: limited\n");
+await operator.output("flowmq queue rm deleted");
 report("1. Import");
 
 const consumers = await startConsumers(newAddresses[0]!, newAddresses[1]!);
@@ -191,6 +202,13 @@ assert(backlog >= messages, `The backlog has only ${backlog} messages`);
 report("2. Switch the consumers");
 
 await follow("3. Move the backlog");
+// The messages of a deleted queue wait in RabbitMQ, until it exists and the step is repeated.
+await operator.output("flowmq queue add deleted");
+await follow("3. Move the backlog");
+assertMatch(
+  await operator.output("rabbitmqctl -q list_queues -p shop name effective_policy_definition"),
+  /^orders\s(?=.*dead-letter-exchange).*delivery-limit\D*-1/m,
+);
 // No application uses this node yet, but the shovels and some shards do.
 await cluster.node(3).kill();
 await cluster.node(3).start();
@@ -205,13 +223,28 @@ await Promise.all(publishers.map((one) => one.printed(/publishing/, longSeconds)
 await finish(oldPublishers, "SIGTERM");
 report("4. Switch the publishers");
 
+const mailer = start("mailer", newAddresses[1]!, "node orders.mjs consume mail");
+await edgeCases(newAddresses[0]!, "check");
+await edgeCases(oldAddress, "drop");
+const remains = async (): Promise<string> =>
+  (await follow("5. Verify and clean up")).trim().split("\n").sort().join("; ");
+const expected = /^1 in shop\/orders of \/; 2 in rejected of \/; RabbitMQ dropped messages: [^;]*$/;
+await until("only the edge cases remain", async () => expected.test(await remains()), longSeconds);
+await operator.output("rabbitmqctl -q clear_parameter shovel to-flowmq.rejected");
+await edgeCases(oldAddress, "requeue");
+await withFunctions("dropped > dropped.count");
+
 const isEmpty = async (): Promise<boolean> => await follow("5. Verify and clean up") === "";
 await until("RabbitMQ is empty", async () => await isEmpty() && await isEmpty(), longSeconds);
-await follow("5. Verify and clean up", 1);
+for (let run = 0; run < 2; run++) await follow("5. Verify and clean up", 1);
+assertEquals(
+  await withFunctions("(list list_parameters; list list_policies) | sed -n /flowmq/p"),
+  "",
+);
+await edgeCases(newAddresses[0]!, "connect");
 await finish(publishers, "SIGTERM");
 const { stdout: mail } = await operator.run("flowmq queue info mail --json");
 assertMatch(mail, new RegExp(`"maxReady":${MAIL_LENGTH_MAX}\\b`));
-const mailer = start("mailer", newAddresses[1]!, "node orders.mjs consume mail");
 const moved = await account();
 const cutoverSeconds = (performance.now() - cutoverStart) / 1_000;
 report("5. Verify and clean up");
@@ -220,13 +253,14 @@ console.log(
     `${cutoverSeconds.toFixed(0)} s`,
 );
 assertEquals(moved.lost, 0);
-await follow("5. Verify and clean up", 2);
 
 await finish([...consumers, mailer], "SIGTERM");
 await finish(startPublishers(newAddresses[0]!, newAddresses[1]!, "1000", "100"));
 const returned = await startConsumers(oldAddress, oldAddress);
-await follow("Rollback");
+for (let run = 0; run < 2; run++) await follow("Rollback");
 const all = await account();
+await until("FlowMQ is empty", async () => await follow("Rollback", 1) === "", longSeconds);
+await follow("Rollback", 2);
 await finish(returned, "SIGTERM");
 console.log(
   `Rollback: ${all.confirmed - moved.confirmed} confirmed, ${all.lost} lost, ` +

@@ -4,10 +4,15 @@
  * @module
  */
 
-/** The virtual host of each user. */
-export const VHOSTS = { shop: "shop", billing: "billing", mailer: "/" } as const;
+/** The virtual host of each user. The cutover must leave the one named `shovel` alone. */
+export const VHOSTS = { shop: "shop", billing: "billing", mailer: "/", shovel: "/" } as const;
 
 export type User = keyof typeof VHOSTS;
+
+const NAMES: Partial<Record<User, string>> = {
+  shop: "^(orders.*|later|dlx)$",
+  billing: "^(celery.*|.*pidbox|amq\\.default)$",
+};
 
 /** The length at which the queue `mail` rejects publishes. */
 export const MAIL_LENGTH_MAX = 50;
@@ -25,7 +30,7 @@ export const OLD_INSTALLATION = {
   vhosts: [{ name: "shop" }, { name: "billing" }],
   users: Object.keys(VHOSTS).map((name) => ({ name, password: `${name}-secret`, tags: [] })),
   permissions: Object.entries(VHOSTS).map(([user, vhost]) => {
-    const names = user === "shop" ? "^(orders.*|later|dlx)$" : ".*";
+    const names = NAMES[user as User] ?? ".*";
     return { user, vhost, configure: names, write: names, read: names };
   }),
   policies: [

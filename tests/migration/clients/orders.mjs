@@ -12,6 +12,7 @@ import amqp from "amqplib";
 const [command, ...args] = process.argv.slice(2);
 const userId = new URL(process.env.AMQP_URL).username;
 const KEY = "order.created";
+const EXCHANGES = { mail: "", orders: "orders", "orders.failed": "dlx" };
 
 const connection = await amqp.connect(process.env.AMQP_URL, { noDelay: true });
 const channel = await connection.createConfirmChannel();
@@ -60,7 +61,8 @@ async function consume(queues) {
     for (const [queue, message] of waiting.splice(0, isSlow ? 1 : Infinity)) {
       const { id, fails } = JSON.parse(message.content);
       const { fields, properties } = message;
-      const isIntact = fields.routingKey === (queue === "mail" ? "mail" : KEY) &&
+      const isIntact = fields.exchange === EXCHANGES[queue] &&
+        fields.routingKey === (queue === "mail" ? "mail" : KEY) &&
         properties.userId === userId && properties.messageId === id;
       // A rollback replaces the routing key, so those messages only have to arrive.
       const isRolledBack = fields.exchange === "" && fields.routingKey === "orders";
