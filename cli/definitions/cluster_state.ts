@@ -57,6 +57,7 @@ const PARTITIONS_PER_REQUEST = 10_000;
 
 /** How often to start over because a queue moved or was deleted during the read. */
 const ATTEMPTS_MAX = 20;
+const IDENTIFY_ATTEMPTS_MAX = 120;
 const RETRY_MS = 250;
 
 export async function readState(
@@ -68,7 +69,7 @@ export async function readState(
   // This is first because it fails below feature level 4, on which the plan's rules rely.
   const request = { kind: "listPolicies" } as const;
   const { policies: visible } = await core.shards.request("use definitions", request, wait);
-  const { user, allow, isOpen } = await client.whoAmI(wait);
+  const { user, allow, isOpen } = await identify(client, wait);
   const isAdmin = isOpen || allow.includes("admin");
   const operator = isOpen ? undefined : { name: user!, allow };
   const { entries, schedules } = await readEntries(core, withSchedules, wait);
@@ -92,6 +93,19 @@ export async function readState(
     schedules,
     users: isAdmin ? await client.users.list(wait) : [],
   };
+}
+
+/** A new cluster accepts the token of `--admin-token-file` before it has stored that user. */
+async function identify(client: Client, wait: WaitOptions): ReturnType<Client["whoAmI"]> {
+  for (let attempt = 1; attempt <= IDENTIFY_ATTEMPTS_MAX; attempt++) {
+    const identity = await client.whoAmI(wait);
+    if (identity.isOpen || identity.user !== undefined) return identity;
+    await coreOf(client).pause(RETRY_MS, wait.signal);
+  }
+  throw new CommandError(
+    "the token belongs to no user yet: if the cluster is still starting, try again later",
+    ExitCode.unreachable,
+  );
 }
 
 const LOCK_ENTRY: QueueInfo = {

@@ -72,6 +72,9 @@ export function parseText(text: string): ParsedDocument {
     const seen = new Map<unknown, unknown>();
     for (const { key } of node.items) {
       if (!isScalar(key)) continue;
+      if (key.value === "__proto__") {
+        problems.push({ line: lineOf(key), message: 'The key "__proto__" is reserved: rename it' });
+      }
       const first = seen.get(key.value);
       if (first === undefined) seen.set(key.value, key);
       else {

@@ -25,6 +25,7 @@ import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import {
+  accessOf,
   type ClusterState,
   isJoinUser,
   type StoredSchedule,
@@ -33,12 +34,22 @@ import {
 import { FILE_SCHEMA } from "./file_schema.ts";
 import { encode, type Mapping } from "./file_values.ts";
 import { LOCK_QUEUE } from "./lock.ts";
-import { NO_POLICIES, policyTable, shortestSettings, targetsOf } from "./settings.ts";
+import {
+  declaredSettings,
+  NO_POLICIES,
+  policyTable,
+  shortestSettings,
+  targetsOf,
+} from "./settings.ts";
 
 /** The sections of a file. Policies and users are included only for an admin. */
 export function exportDefinitions(state: ClusterState): Readonly<Record<string, Mapping[]>> {
-  const entries = sorted(state.entries.values(), ({ name }) => name)
+  const lasting = [...state.entries.values()]
     .filter((entry) => entry.owner === undefined && !isDeletedExchange(entry));
+  const entries = sorted(
+    [...lasting, ...deletedDeadLetterQueues(state, lasting)],
+    (one) => one.name,
+  );
   const names = new Set(entries.map(({ name }) => name));
   const counted = [...state.entries.values()].filter(({ name }) =>
     names.has(name) || name === LOCK_QUEUE
@@ -71,6 +82,18 @@ export function exportDefinitions(state: ClusterState): Readonly<Record<string, 
     }),
   };
   return encode(FILE_SCHEMA, content) as Record<string, Mapping[]>;
+}
+
+/** Applying the file would create these, as the next dead letter does, so the file has them. */
+function deletedDeadLetterQueues(state: ClusterState, entries: readonly QueueInfo[]): QueueInfo[] {
+  const policies = policyTable(state.policies);
+  const { sees } = accessOf(state.operator);
+  const sources = new Map(entries.map((source) => [source.settings.deadLetterQueue, source]));
+  return [...sources].filter(([name]) => name !== "" && sees(name) && !state.entries.has(name))
+    .map(([name, source]) => {
+      const queue = { name, settings: { forDeadLetters: true } };
+      return { ...source, name, settings: declaredSettings(queue, policies, undefined, true) };
+    });
 }
 
 /** Whether the policies would reject the entry, or one of its peers, in an empty cluster. */

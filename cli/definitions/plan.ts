@@ -65,7 +65,14 @@ export function makePlan(
     );
   }
   planUsers(planner, prune !== undefined);
-  if (prune !== undefined && planner.problems.length === 0) planPruning(planner, prune);
+  if (prune !== undefined && planner.problems.length === 0) {
+    planPruning(planner, prune);
+    // An `autoDelete` topic ends with its last subscription, even if the file declares it.
+    planner.phase(
+      topics.filter(({ options }) => options.autoDelete),
+      (one) => topicStep(planner, one),
+    );
+  }
   return planner;
 }
 

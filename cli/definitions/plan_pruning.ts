@@ -16,7 +16,7 @@ import { formatMany } from "../terminal/format.ts";
 import { accessOf } from "./cluster_state.ts";
 import { subscriptionChange } from "./plan_topics.ts";
 import type { Planner } from "./planner.ts";
-import { targetsOf } from "./settings.ts";
+import { forwardsToAny, Routes } from "./routes.ts";
 import type { Step } from "./step.ts";
 
 export interface Usage {
@@ -41,18 +41,18 @@ export function planPruning(planner: Planner, options: PruneOptions): void {
         `give user ${state.operator!.name} the permission monitor`,
     );
   }
-  const { doomed, spared, fixedTopics } = selectEntries(planner, options);
+  const routes = new Routes(planner);
+  const { doomed, spared, fixedTopics } = selectEntries(planner, routes, options);
   const schedulesOf = Map.groupBy(state.schedules, ({ queue }) => queue);
-  for (const entries of deletionOrder(planner, doomed)) {
-    // An `autoDelete` topic may have ended with its last subscription.
-    planner.phase(entries.filter(({ name }) => planner.catalog.find(name)), (entry) => {
+  for (const entries of deletionOrder(routes, doomed)) {
+    planner.phase(entries, (entry) => {
       const schedules = schedulesOf.get(entry.name)?.map(({ id }) => id) ?? [];
       return deletion(planner, entry, schedules, options);
     });
   }
 
   const isPruned = (section: object | undefined, name: string): boolean =>
-    section !== undefined && !spared.has(name) && planner.catalog.find(name) !== undefined;
+    section !== undefined && !spared.has(name) && !doomed.has(name);
   const schedules = new Set(definitions.schedules?.map(({ queue, id }) => `${queue}\0${id}`));
   planner.phase(
     state.schedules.filter(({ queue, id }) =>
@@ -89,6 +89,7 @@ interface Selection {
 
 function selectEntries(
   { state, definitions, catalog, notes }: Planner,
+  routes: Routes,
   options: PruneOptions,
 ): Selection {
   const { queues, topics, subscriptions, schedules } = definitions;
@@ -125,8 +126,6 @@ function selectEntries(
     staying.add(name);
     note(name, reason);
   };
-  const { subscriptions: table } = catalog.topics;
-  const subscribersOf = Map.groupBy(state.subscriptions, ({ topic }) => topicTarget(topic));
   const declaredRoutes = new Set(subscriptions?.map(({ topic }) => topicTarget(topic)));
   const fixedTopics = new Set<string>();
   const keepRoute = (name: string, reason: string): void => {
@@ -137,10 +136,18 @@ function selectEntries(
     // If the file declares a topic or one of its subscriptions, it also decides about the others.
     if (declared.has(name) || declaredRoutes.has(name) || fixedTopics.has(name)) return;
     fixedTopics.add(name);
-    for (const { target } of subscribersOf.get(name) ?? []) {
+    for (const target of routes.subscribersOf(name)) {
       keepRoute(target, `it subscribes to "${name}"`);
     }
   };
+  // A spared queue keeps getting its messages, also through a chain of topics.
+  const receivers = new Set(spared);
+  for (const name of receivers) {
+    for (const source of routes.topicsBefore(name)) {
+      if (doomed.has(source)) receivers.add(source);
+      keep(source, `it routes messages to "${name}"`);
+    }
+  }
   for (const { topic, target } of subscriptions ?? []) {
     keep(topicTarget(topic), "a declared subscription uses it");
     keepRoute(target, "a declared subscription uses it");
@@ -149,41 +156,37 @@ function selectEntries(
   // Iterating over a `Set` also visits the names that are added meanwhile.
   for (const name of staying) {
     const entry = catalog.find(name)!;
-    for (const [setting, target] of routesOf(entry)) {
+    for (const [setting, target] of routes.settingsOf(entry)) {
       keepRoute(target, `"${name}" has it as its ${setting}`);
     }
     if (spared.has(name) && !isTemporary(entry) && mayManage(name)) keepSubscribers(name);
-    if (subscriptions === undefined) {
-      for (const { target } of subscribersOf.get(name) ?? []) {
-        keep(target, `it subscribes to "${name}", and the file has no subscriptions section`);
-      }
-    }
-    if (subscriptions === undefined || spared.has(name)) {
-      for (const { topic } of table.ofTarget(name).values()) {
-        keep(topicTarget(topic), `"${name}" subscribes to it`);
-      }
+    if (subscriptions !== undefined) continue;
+    for (const other of [...routes.subscribersOf(name), ...routes.subscribedBy(name)]) {
+      keep(
+        other,
+        `a subscription connects it to "${name}", and the file has no subscriptions section`,
+      );
     }
   }
-  return { doomed, spared, fixedTopics };
-}
-
-/** The settings by which a queue or topic routes messages, with their targets. */
-function routesOf(entry: QueueInfo): (readonly [setting: string, target: string])[] {
-  const { deadLetterQueue } = entry.settings;
-  const others = targetsOf(entry);
-  return deadLetterQueue === "" ? others : [["deadLetterQueue", deadLetterQueue], ...others];
+  const forwarder = [...staying].find((name) => forwardsToAny(catalog.find(name)!));
+  if (forwarder !== undefined && doomed.values().some(({ topic }) => !topic)) {
+    const message =
+      `Queue "${forwarder}" forwards each dead letter to the queue that its routing ` +
+      "key names, and drops it if that queue is deleted";
+    notes.push({ message });
+  }
+  return { doomed, spared: receivers, fixedTopics };
 }
 
 /**
  * Groups the deletions into phases. A queue may get a message and so survive, which stops the apply.
  * It is therefore deleted before the queues that it routes to, and topics are last.
  */
-function deletionOrder({ state }: Planner, doomed: Selection["doomed"]): QueueInfo[][] {
-  const subscribersOf = Map.groupBy(state.subscriptions, ({ topic }) => topicTarget(topic));
+function deletionOrder(routes: Routes, doomed: Selection["doomed"]): QueueInfo[][] {
   const routedFrom = (name: string): string[] => {
     const entry = doomed.get(name);
-    const subscribers = subscribersOf.get(name)?.map(({ target }) => target) ?? [];
-    return entry ? [...routesOf(entry).map(([, target]) => target), ...subscribers] : [];
+    if (entry === undefined) return [];
+    return [...routes.settingsOf(entry).map(([, target]) => target), ...routes.subscribersOf(name)];
   };
   const phases: QueueInfo[][] = [];
   for (let queues = [...doomed.values()].filter(({ topic }) => !topic); queues.length > 0;) {

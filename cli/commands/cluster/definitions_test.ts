@@ -252,6 +252,52 @@ Deno.test("pruning keeps the whole route of a queue that stays, even by a late m
     assertEquals([await queueNames(client), await client.topics.list()], [[], []]);
   }));
 
+Deno.test("pruning keeps forwards by routing key, and the topics before a protected queue", () =>
+  withNode(async (call, server) => {
+    const declared = `
+queues:
+  - { name: fixed, deadLetterForward: "eu.{routingKey}", deadLetterRoutingKey: a }
+  - { name: keyed, deadLetterForward: "us.{routingKey}" }
+  - { name: wait, deadLetterForward: "{routingKey}" }
+`;
+    await apply(
+      call,
+      `${declared}  - { name: eu.a }
+  - { name: eu.b }
+  - { name: us.a }
+  - { name: audit, deletionProtection: true }
+topics: [{ name: first }, { name: second }, { name: other, fallback: audit }, { name: auto, autoDelete: true }]
+subscriptions:
+  - { topic: first, target: "topic:second" }
+  - { topic: second, target: audit }
+  - { topic: second, target: eu.b }
+  - { topic: auto, target: eu.b }
+`,
+    );
+    const file = `${declared}topics: [{ name: auto, autoDelete: true }]\nsubscriptions: []\n...`;
+    const { stdout, stderr } = await apply(call, file, " --prune");
+    assertMatch(stdout, /^- queue eu\.b.*\n\+ topic auto.*\n1 created, 0 updated, 1 deleted/);
+    assertMatch(stderr.join(), /Queue "wait" forwards each dead letter/);
+    assertEquals((await apply(call, file, " --prune")).stdout, "no changes\n");
+    await using client = await connect(server);
+    await client.topic("first").publish("x");
+    await until("it arrives", async () => (await client.queue("audit").info()).ready === 1);
+  }));
+
+Deno.test("an export has a deleted dead-letter queue, so that its round trip is identical", () =>
+  withNode(async (call) => {
+    await apply(call, "queues: [{ name: a, deadLetterQueue: gone }]");
+    await call("queue rm gone");
+    const { stdout: exported } = await call("definitions export");
+    assertMatch((await apply(call, exported)).stdout, /^\+ queue gone/);
+    assertEquals((await call("definitions export")).stdout, exported);
+  }));
+
+Deno.test("apply waits for the first admin of a new cluster", () =>
+  withNode(async (call) => {
+    await apply(call, "queues: [{ name: a }]", ` --token ${ADMIN}`);
+  }, { adminTokenHash: hashToken(ADMIN) }));
+
 Deno.test("a tenant prunes only if it sees all routes, and only its own queues", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);

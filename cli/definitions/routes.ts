@@ -1,0 +1,76 @@
+/**
+ * The ways in which messages pass between the queues and topics of a plan, by catalog name.
+ *
+ * @module
+ */
+
+import type { QueueInfo } from "../../queue/format/queue_info.ts";
+import { OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
+import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
+import type { Planner } from "./planner.ts";
+import { targetsOf } from "./settings.ts";
+
+export class Routes {
+  readonly #catalog: Planner["catalog"];
+  readonly #byFallback: ReadonlyMap<string | undefined, readonly QueueInfo[]>;
+  /** By the prefix of a `deadLetterForward`: the queues that have it. */
+  readonly #byPrefix = new Map<string, readonly string[]>();
+
+  constructor({ catalog }: Planner) {
+    this.#catalog = catalog;
+    this.#byFallback = Map.groupBy(catalog.list(), ({ topic }) => topic?.fallback);
+  }
+
+  /** The settings by which a queue or topic routes messages, with their targets. */
+  settingsOf(entry: QueueInfo): (readonly [setting: string, target: string])[] {
+    const { deadLetterQueue } = entry.settings;
+    return [
+      ...deadLetterQueue === "" ? [] : [["deadLetterQueue", deadLetterQueue] as const],
+      ...this.#forwardsByKey(entry).map((name) => ["deadLetterForward", name] as const),
+      ...targetsOf(entry),
+    ];
+  }
+
+  subscribersOf(name: string): string[] {
+    const topic = topicNameOf(name);
+    if (topic === undefined) return [];
+    return Array.from(
+      this.#catalog.topics.subscriptions.ofTopic(topic).values(),
+      (one) => one.target,
+    );
+  }
+
+  /** The topics to which a queue or topic subscribes. */
+  subscribedBy(name: string): string[] {
+    const own = this.#catalog.topics.subscriptions.ofTarget(name);
+    return Array.from(own.values(), ({ topic }) => topicTarget(topic));
+  }
+
+  /** The topics that route to a queue or topic, by a subscription or as their fallback. */
+  topicsBefore(name: string): string[] {
+    return [
+      ...this.subscribedBy(name),
+      ...(this.#byFallback.get(name) ?? []).map((one) => one.name),
+    ];
+  }
+
+  /** The queues that `PREFIX{routingKey}` can name, unless that is every queue of a virtual host. */
+  #forwardsByKey(entry: QueueInfo): readonly string[] {
+    const { deadLetterForward, deadLetterRoutingKey: key } = entry.settings;
+    const prefix = forwardPrefixOf(deadLetterForward);
+    if (prefix === undefined || forwardsToAny(entry)) return [];
+    if (key !== OWN_ROUTING_KEY) return [prefix + key];
+    let names = this.#byPrefix.get(prefix);
+    names ??= this.#catalog.list().map(({ name }) => name).filter((one) => one.startsWith(prefix));
+    this.#byPrefix.set(prefix, names);
+    return names;
+  }
+}
+
+/** Whether a dead letter's routing key alone chooses its queue, as with AMQP's default exchange. */
+export function forwardsToAny({ settings }: QueueInfo): boolean {
+  const prefix = forwardPrefixOf(settings.deadLetterForward);
+  return prefix !== undefined && /(^|\/)$/.test(prefix) &&
+    settings.deadLetterRoutingKey === OWN_ROUTING_KEY;
+}
