@@ -15,7 +15,7 @@
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (f77084bbaaf6de63).
+# Generated from deploy/helm/flowmq by `deno task manifest` (55c065bc9e3070ed).
 ---
 apiVersion: v1
 kind: Service
@@ -108,7 +108,12 @@ data:
         touch /data/joins
         echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see docs/KUBERNETES.md." >&2
       elif [ "${INITIAL_NODES:-3}" = 1 ]; then
-        touch /data/single
+        # A single node starts without asking its peers, so check that no cluster is serving clients.
+        if flowmq ping --server "$set_name-client.$POD_NAMESPACE.svc:7400" --timeout 5s >/dev/null 2>&1; then
+          touch /data/joins
+        else
+          touch /data/single
+        fi
       fi
     fi
     if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi

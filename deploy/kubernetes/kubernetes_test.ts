@@ -33,9 +33,13 @@ Deno.test({
   ignore: Deno.build.os === "windows",
   fn: () =>
     withDirectory(async (directory) => {
-      await Deno.writeTextFile(`${directory}/flowmq`, '#!/bin/sh\necho "$FLOWMQ_SECURE_DIR $*"\n', {
-        mode: 0o755,
-      });
+      await Deno.writeTextFile(
+        `${directory}/flowmq`,
+        `#!/bin/sh\n[ "$1" != ping ] || exec test -e ${directory}/serving\necho "$FLOWMQ_SECURE_DIR $*"\n`,
+        {
+          mode: 0o755,
+        },
+      );
       const start = async (pod: string, allowsBootstrap = "true", initialNodes = "") => {
         const script = scripts["start.sh"]!.replaceAll(/\/(data|secure)\b/g, `${directory}/$1`);
         const { stdout, success } = await new Deno.Command("sh", {
@@ -68,6 +72,10 @@ Deno.test({
       await Deno.writeTextFile(`${directory}/data/node/meta`, '{"standing":"member"}');
       assertEquals(await start("mq-0", ""), single);
       await Deno.remove(`${directory}/data/node/meta`);
+
+      // The permission was left in place, but a cluster is serving clients.
+      await Deno.writeTextFile(`${directory}/serving`, "");
+      assertEquals(await start("mq-0", "true", "1"), `${usual(0)} ${join}`);
 
       // If bootstrapping is disabled (the empty argument), an empty volume counts as a lost disk
       // and the node joins instead. An initial member with data starts normally either way.

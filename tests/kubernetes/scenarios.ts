@@ -58,6 +58,11 @@ async function startS3(cluster: KubernetesCluster): Promise<object> {
   };
 }
 
+async function allowsBootstrap(mq: Installation): Promise<boolean> {
+  const allow = await mq.kubectl(`get configmap ${mq.name}-bootstrap -o jsonpath='{.data.allow}'`);
+  return allow.trim() === "true";
+}
+
 /** The rendered files, without pods. */
 async function templates(cluster: KubernetesCluster): Promise<void> {
   assertEquals(await Deno.readTextFile(manifestPath), manifestOf(await renderChart()));
@@ -142,8 +147,6 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
     );
     await mq.settled(replicas);
   };
-  const hasBootstrap = async (): Promise<boolean> =>
-    (await mq.kubectl("get configmaps -o name")).includes("shop-flowmq-bootstrap");
 
   await upgrade(3);
   await mq.fillBacklog();
@@ -159,9 +162,9 @@ async function chart(cluster: KubernetesCluster): Promise<void> {
     const contents = await cluster.run(`${flowmq} backup check s3/bucket/flowmq/*.backup`);
     assertMatch(contents.replaceAll(",", ""), new RegExp(`backlog .*\\b${BACKLOG_MESSAGES}\\b`));
   });
-  assertEquals(await hasBootstrap(), true);
+  assertEquals(await allowsBootstrap(mq), true);
   await load.step("scale from 3 to 5", () => upgrade(5));
-  assertEquals(await hasBootstrap(), false);
+  assertEquals(await allowsBootstrap(mq), false);
   await load.step("scale from 5 to 3", () => upgrade(3));
   await load.step("scale to 5 with the leftover volumes", () => upgrade(5));
   await load.step("scale to 3 during a rolling update", () => {
@@ -228,16 +231,31 @@ async function single(cluster: KubernetesCluster): Promise<void> {
   await cluster.run(`echo '${JSON.stringify({ ...baseValues, tls })}' >single.yaml`);
   const upgrade = async (replicas: number): Promise<void> => {
     await mq.helm(
-      `upgrade flowmq ${chartPath} --install -f single.yaml --set replicas=${replicas}`,
+      `upgrade flowmq ${chartPath} --install -f single.yaml --set replicas=${replicas} --force-conflicts`,
     );
     if (replicas > 0) await mq.settled(replicas);
   };
   await upgrade(1);
   await mq.fillBacklog();
   const load = await Load.start(mq.host, mq.access);
-  await load.step("scale from 1 to 3", () => upgrade(3));
+  await load.step("scale from 1 to 3 without Helm", async () => {
+    await mq.kubectl("scale statefulset flowmq --replicas 3");
+    await mq.settled(3);
+  });
+  assertEquals(await allowsBootstrap(mq), true);
+  await load.step("replace the first volume while bootstrapping is allowed", async () => {
+    await mq.kubectl("delete pvc/data-flowmq-0 pod/flowmq-0");
+    await mq.settled(3);
+  });
   await load.step("scale from 3 to 1", () => upgrade(1));
   await load.finish();
+  await mq.helm("rollback flowmq 1");
+  assertEquals(await allowsBootstrap(mq), false);
+  await assertRejects(
+    () => mq.helm(`upgrade flowmq ${chartPath} --set replicas=1`),
+    Error,
+    "uses TLS",
+  );
   await upgrade(0);
   await mq.stopped();
   await upgrade(1);

@@ -17,7 +17,12 @@ if [ ! -e /data/node/meta ]; then
     touch /data/joins
     echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see docs/KUBERNETES.md." >&2
   elif [ "${INITIAL_NODES:-3}" = 1 ]; then
-    touch /data/single
+    # A single node starts without asking its peers, so check that no cluster is serving clients.
+    if flowmq ping --server "$set_name-client.$POD_NAMESPACE.svc:7400" --timeout 5s >/dev/null 2>&1; then
+      touch /data/joins
+    else
+      touch /data/single
+    fi
   fi
 fi
 if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi

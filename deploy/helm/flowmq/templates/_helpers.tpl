@@ -13,6 +13,18 @@
 { app: {{ include "flowmq.name" . }} }
 {{- end }}
 
+{{/* "true" or "false". An upgrade keeps the permission if the pods never became ready, as with a wrong image. */}}
+{{- define "flowmq.allowsBootstrap" -}}
+{{- if eq (toString .Values.bootstrap) "auto" -}}
+{{- $name := include "flowmq.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $wasAllowed := eq (dig "data" "allow" "" (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-bootstrap" $name))) "true" -}}
+{{- or (not $set) (and $wasAllowed (not (dig "status" "readyReplicas" 0 $set))) -}}
+{{- else -}}
+{{- .Values.bootstrap -}}
+{{- end -}}
+{{- end }}
+
 {{- define "flowmq.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}

@@ -9,6 +9,9 @@
 {{- $token := $definitions.token -}}
 {{- if and .Values.tls.enabled (not $token.secretName) -}}
 {{- $token = dict "secretName" (include "flowmq.secureSecret" .) "key" "admin.token" -}}
+{{- if lookup "v1" "Secret" .Release.Namespace $token.secretName | dig "data" "admin.token" "" | b64dec | hasPrefix "sha256:" -}}
+{{- fail (printf "admin.token in the Secret %s is only a hash, as from a second flowmq secure init. Replace it with flowmq-secure/admin.token, or set definitions.token." $token.secretName) -}}
+{{- end -}}
 {{- end -}}
 # Definitions can contain the hashes of tokens and passwords.
 apiVersion: v1
@@ -24,7 +27,8 @@ metadata:
   {{- if $definitions.hook }}
   name: {{ $name }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade,post-rollback
+    # Not after a rollback, which would restore deleted users and revoked tokens.
+    helm.sh/hook: post-install,post-upgrade
     # A failed Job stays, for its log.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
   {{- else }}

@@ -4,6 +4,13 @@
 {{- if and (not .Values.tls.enabled) (or .Values.tls.secretName .Values.tls.certificateSecretName) -}}
 {{- fail "A TLS Secret is set, but tls.enabled is false. Set it to true, or remove the Secret's name." -}}
 {{- end -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "template" "spec" "containers" list | toJson -}}
+{{- if and (not .Values.tls.enabled) (contains "\"scheme\":\"HTTPS\"" $running) -}}
+{{- fail "The running cluster uses TLS, but tls.enabled is false. Pass your values again, with -f or --reuse-values." -}}
+{{- end -}}
+{{- if and .Values.amqp.plaintext (not .Values.amqp.enabled) -}}
+{{- fail "amqp.plaintext is true, but amqp.enabled is false. Set it to true." -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
