@@ -34,12 +34,19 @@ jobs:
             command: deno task test:random --seed "${GITHUB_RUN_NUMBER}000000" --seeds 10000 --keep-going
           - name: AMQP simulator
             command: FLOWMQ_AMQP_SEEDS=200 deno test -A tests/simulation/scenarios/amqp_faults_test.ts
+          - name: runtimes and bundlers
+            command: deno test -A --no-check --preload=tests/guards.ts tests/runtimes/runtimes_test.ts
+          - name: large messages
+            command: deno task test:large
           - name: queue model
             command: FLOWMQ_MODEL_RUNS=20000 deno test -A queue/machine/model_test.ts
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v7
+        with:
+          # Tests take the released versions from the history.
+          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: 2.9.6

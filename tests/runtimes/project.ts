@@ -16,29 +16,36 @@ import { TestCluster } from "../cluster/test_cluster.ts";
 import { tracingFiles, tracingPackages } from "./tracing.ts";
 import { testBrokerFiles } from "./test_broker_files.ts";
 
+/** `.ci/run` leaves the slow bundlers to the nightly workflow. */
+export const skipsBundlers: boolean = Deno.env.has("FLOWMQ_SKIP_BUNDLERS");
+
+const bundlerPackages = {
+  "@rollup/plugin-node-resolve": "16.0.3",
+  "@vercel/ncc": "0.38.4",
+  "next": "16.5.3",
+  "react": "19.2.0",
+  "react-dom": "19.2.0",
+  "rollup": "4.53.3",
+  "webpack": "5.98.0",
+};
+
 /** The installed packages. Newer versions of some need a Node newer than 20. */
 const manifest = {
   private: true,
   dependencies: {
     "@flowmq/flowmq": "file:flowmq.tgz",
     ...tracingPackages,
-    "@rollup/plugin-node-resolve": "16.0.3",
+    ...(!skipsBundlers && bundlerPackages),
     "@types/node": "20.19.43",
-    "@vercel/ncc": "0.38.4",
     "esbuild": "0.28.2",
     "jest": "30.5.2",
     "jest-environment-jsdom": "30.5.2",
     "jsdom": "26.1.0",
     "miniflare": "4.20260426.0",
-    "next": "16.5.3",
-    "react": "19.2.0",
-    "react-dom": "19.2.0",
-    "rollup": "4.53.3",
     "typescript-5": "npm:typescript@5.9.3",
     "typescript-7": "npm:typescript@7.1.2",
     "vite": "8.4.5",
     "vitest": "4.1.12",
-    "webpack": "5.98.0",
   },
   // Only the package for this platform is installed.
   optionalDependencies: {
