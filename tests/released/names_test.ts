@@ -170,7 +170,16 @@ const readAgain = new Set([
   "import: noCreate",
 ]);
 
-const neverVariables = ["dryRun", "undo", "post", "jobTimeout", "dropPartition", "discardCorrupt"];
+const neverVariables = [
+  "dryRun",
+  "undo",
+  "post",
+  "jobTimeout",
+  "dropPartition",
+  "discardCorrupt",
+  "prune",
+  "deleteMessages",
+];
 
 Deno.test("a variable keeps the commands that it had in its first release, and gains no others", async () => {
   const knownCommands = new Set<string>();
