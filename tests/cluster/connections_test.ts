@@ -43,6 +43,14 @@ function connectThrough(cluster: TestCluster, id: number): Promise<Client> {
   return connect(cluster.server(id), { runtime: { ...cluster.portRuntime, dialer } });
 }
 
+/** A node lists its connections only once it has applied a command. */
+async function untilStarted(cluster: TestCluster): Promise<void> {
+  await using client = await cluster.connect();
+  await until("all nodes have started", async () => {
+    return (await client.cluster.connections()).missingNodes.length === 0;
+  });
+}
+
 async function named(client: Client, clientName: string): Promise<ConnectionInfo> {
   const { connections } = await client.cluster.connections();
   const found = connections.filter((one) => one.clientName === clientName);
@@ -58,6 +66,7 @@ async function assertNotFound(client: Client, id: string): Promise<void> {
 Deno.test("one node lists and closes the connections of all nodes and ports", async () => {
   await using amqp = await AmqpCluster.start(3);
   const { cluster } = amqp;
+  await untilStarted(cluster);
   await using stack = new AsyncDisposableStack();
   const listen = { hostname: "127.0.0.1", port: 0 };
   const http = serveHttp(cluster.nodes.get(2)!, cluster.portRuntime, { listen, log: silentLogger });
@@ -125,6 +134,7 @@ Deno.test("one node lists and closes the connections of all nodes and ports", as
 
 Deno.test("a node that is down is reported as missing, also without a quorum, and its ids are not reused", async () => {
   await using cluster = await TestCluster.start(3);
+  await untilStarted(cluster);
   cluster.ignoreStalls();
   await Promise.all(cluster.nodes.values().map((node) => node.whenServing()));
   await using admin = await connectThrough(cluster, 1);
@@ -151,21 +161,26 @@ Deno.test("a node that is down is reported as missing, also without a quorum, an
 
 Deno.test("a node that does not respond is reported as missing after a timeout", async () => {
   await using cluster = await TestCluster.start(1);
+  await untilStarted(cluster);
   cluster.ignoreStalls();
   let isStalled = false;
+  const dropped = Promise.withResolvers<void>();
   // Drops the reply, as if the node had forwarded the request to one that hangs.
   const serve = (stream: ByteStream): void => {
-    const write = (bytes: Uint8Array) =>
-      isStalled && bytes[4] === ReplyType.connectionList
-        ? Promise.resolve(bytes.length)
-        : stream.write(bytes);
+    const write = (bytes: Uint8Array) => {
+      if (!isStalled || bytes[4] !== ReplyType.connectionList) return stream.write(bytes);
+      dropped.resolve();
+      return Promise.resolve(bytes.length);
+    };
     void cluster.nodes.get(1)!.serveClient({ ...stream, write });
   };
   const runtime = { ...cluster.portRuntime, dialer: localDialer("proxy", serve) };
   await using admin = await connect(cluster.server(), { runtime });
   await admin.users.list();
   isStalled = true;
-  const { missingNodes } = await cluster.advanceDuring(admin.cluster.connections(), 500);
+  const listed = admin.cluster.connections();
+  await dropped.promise;
+  const { missingNodes } = await cluster.advanceDuring(listed, 500);
   assertMatch(missingNodes[0]!.reason, /connections of node 1 within/);
 });
 
@@ -176,6 +191,7 @@ Deno.test("a tenant sees only its own connections, and only an admin closes one,
     info: (_, fields) => fields?.["action"] === "closeConnection" && lines.push(fields),
   };
   await using cluster = await TestCluster.start(1, { log });
+  await untilStarted(cluster);
   cluster.ignoreStalls();
   await using stack = new AsyncDisposableStack();
   const { token } = await stack.use(await cluster.connect()).users.add("ann", ["admin"]);
@@ -214,6 +230,7 @@ Deno.test("a tenant sees only its own connections, and only an admin closes one,
 
 Deno.test("a client that connected before its user was created is listed with that user", async () => {
   await using cluster = await TestCluster.start(1);
+  await untilStarted(cluster);
   cluster.ignoreStalls();
   const token = "an early token";
   using early = await logIn(cluster.address(1), "early", token);
@@ -229,6 +246,7 @@ Deno.test("a client that connected before its user was created is listed with th
 Deno.test("closing an AMQP consumer that does not read requeues its messages and frees its socket", async () => {
   await using amqp = await AmqpCluster.start();
   const { cluster } = amqp;
+  await untilStarted(cluster);
   await using admin = await cluster.connect();
   const jobs = admin.queue("jobs");
   await jobs.publishBatch(new Array(40).fill({ body: new Uint8Array(200_000) }));
@@ -253,8 +271,7 @@ Deno.test("closing an AMQP consumer that does not read requeues its messages and
 
 Deno.test("an HTTP client gets the response to closing its own connection", async () => {
   await using node = await HttpNode.start();
-  await using client = await node.cluster.connect();
-  await client.users.list();
+  await untilStarted(node.cluster);
   const { connections } = await node.json("GET /v1/connections?protocol=http");
   const [own] = connections as { id: string; connectedAt: string }[];
   assertMatch(own!.connectedAt, /^\d{4}-/);
@@ -270,6 +287,9 @@ Deno.test("the connections of shard threads are listed and closed", async () => 
   await until("thread 1 listens", async () => {
     port = (await admin.cluster.metadata()).nodes[0]!.ports?.[1] ?? 0;
     return port > 0;
+  });
+  await until("the node has started", async () => {
+    return (await admin.cluster.connections()).missingNodes.length === 0;
   });
   using worker = await logIn({ ...cluster.address(1), port }, "worker");
   const { connections, missingNodes } = await admin.cluster.connections();

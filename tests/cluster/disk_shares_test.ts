@@ -78,6 +78,8 @@ async function fillAsLab(cluster: TestCluster, client: Client, ids = [1]): Promi
     for (const name of open) {
       const published = client.queue(name).publish(BODY.subarray(100_000), { timeoutMs: 200 });
       await cluster.advanceDuring(published.catch(({ message }) => {
+        // The clock can pass the timeout before any response arrives, so that queue is not full.
+        if (message.endsWith("within 200 ms")) return;
         errors.push(message);
         open.delete(name);
       }));
