@@ -31,7 +31,7 @@ const MALFORMED: Readonly<Record<string, RegExp>> = {
     /^3: Unknown key "lease" in queues\[0\]: did you mean "leaseMs"/,
   "queues:\n- name: a\n  max-messages: 5": /^3: .*did you mean "maxMessages"/,
   "queues: []\nqeues: []": /^2: Unknown key "qeues" in the file: did you mean "queues"/,
-  "queues:\n- name: a\n  __proto__: {}": /^3: Unknown key "__proto__"/,
+  "queues:\n- name: a\n  __proto__: {}": /^3: The key "__proto__" is reserved/,
   "queues:\n- name: a\n- order: key": /^3: queues\[1\] lacks the key "name"/,
   "queues:\n- name: a\n\n  order: lifo": /^4: queues\[0\].order must be fifo or key/,
   "queues:\n- name: a\n  partitions: 0": /^3: .* must be at least 1: current value is 0/,

@@ -17,9 +17,9 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
     breaks: "a publish is confirmed only after a majority has synced it",
     edits: [{
       file: "amqp/publish/copy_sender.ts",
-      find: "    const copy = new Copy(publication, this.#listener);\n",
+      find: "    const copy = new Copy(publication, this.#listener, !target.waitsWhenFull);\n",
       replace:
-        "    const copy = new Copy(publication, () => {});\n    queueMicrotask(() => this.#listener(publication));\n",
+        "    const copy = new Copy(publication, () => {}, true);\n    queueMicrotask(() => this.#listener(publication));\n",
     }],
     ...CONFIRMS,
   },
@@ -79,7 +79,7 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
     breaks: "a queue gets a channel's messages in order, across exchanges",
     edits: [{
       file: "amqp/publish/channel_publisher.ts",
-      find: "this.#isRouting ? undefined : this.#routing.knownTarget(publication);",
+      find: "(this.#isRouting ? undefined : this.#routing.knownTarget(publication));",
       replace: "this.#routing.knownTarget(publication);",
     }],
     foundBy: "amqp",
