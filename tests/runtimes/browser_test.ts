@@ -65,7 +65,11 @@ Deno.test({
       const listen = { ...node.clientAddress, port: 0 };
       return serveHttp(node, denoNodeRuntime(), { listen, origins: [origin], log: silentLogger });
     });
-    shown = page(`http://${formatAddress(ports[leader - 1]!.address)}`, token);
+    const node = `http://${formatAddress(ports[leader - 1]!.address)}`;
+    shown = page(node, token);
+    // A node that runs from source builds the module on first use, which can outlast a wait below.
+    const module = await fetch(`${node}/client/${version}.js`);
+    assertEquals(module.status, 200, await module.text());
 
     const profile = await Deno.makeTempDir({ prefix: "flowmq-chromium-" });
     const browser = new Deno.Command("chromium", {
