@@ -68,7 +68,7 @@ Deno.test("the dashboard shows where messages wait and where dead letters go", a
   });
 
   await t.step("the header fits a phone, whatever the user's name", async () => {
-    for (const width of [320, 390, 650, 770]) {
+    for (const width of [320, 390, 650, 770, 900]) {
       await page.setViewportSize({ width, height: 800 });
       const box = (await page.getByRole("button", { name: /Log out/ }).boundingBox())!;
       assert(box.x + box.width <= width, `Log out ends at ${box.x + box.width} of ${width} px`);
