@@ -11,6 +11,7 @@
 import type { RunningNode } from "../broker/mod.ts";
 import { FlowMQError } from "../client/basics.ts";
 import type { Client } from "../client/mod.ts";
+import { covers, MANAGEMENT_LOGIN } from "../queue/tables/access.ts";
 import { localDialer } from "../runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
 import { ErrorCode } from "../wire/format/error_codes.ts";
@@ -102,9 +103,17 @@ export class Clients {
    * @throws {FlowMQError} If the credentials are rejected.
    */
   async tokenOfLogin(name: string, password: string, { remoteAddress }: Exchange): Promise<string> {
-    const login = await this.#node.logins.authenticate(name, password, remoteAddress);
-    if ("token" in login) return login.token ?? "";
-    throw new FlowMQError(login.message, { code: ErrorCode[login.name] });
+    const { logins } = this.#node;
+    const login = await logins.authenticate(name, password, remoteAddress);
+    if (!("token" in login)) throw new FlowMQError(login.message, { code: ErrorCode[login.name] });
+    const { token = "" } = login;
+    const permissions = logins.passwordPermissions(logins.hashOf(token));
+    if (permissions?.some((one) => covers(one, "login", MANAGEMENT_LOGIN)) ?? true) return token;
+    throw new FlowMQError(
+      `User ${name} is not allowed to use a password for these routes: this requires the ` +
+        `permission login=${MANAGEMENT_LOGIN}`,
+      { code: ErrorCode.permissionDenied },
+    );
   }
 
   /** Closes all clients, waiting up to `timeoutMs` for pending responses. */

@@ -100,6 +100,8 @@ const constants = new Set([
   "matches",
   "covers",
   "parsePermission",
+  "AMQP_LOGIN_PREFIX",
+  "MANAGEMENT_LOGIN",
   "PASSWORD_SALT_BYTES",
   "parsePasswordHash",
   "passwordHashProblem",

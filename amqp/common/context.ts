@@ -46,6 +46,14 @@ export interface DeliveryMemory {
   add(bytes: number): void;
 }
 
+/** Checks that a connection makes in addition to the cluster's. Each throws an `AmqpError`. */
+export interface AccessRules {
+  /** Checks a routing key of the default exchange. */
+  checkDefaultRoute(routingKey: string): void;
+  /** Checks the removal of a binding, by FlowMQ names. */
+  checkUnbind(topic: string, target: string): void;
+}
+
 /** An open connection. */
 export interface ConnectionContext {
   readonly port: PortContext;
@@ -57,6 +65,8 @@ export interface ConnectionContext {
   readonly frameMax: number;
   /** The token's user. In an open cluster, the name that the client logged in with. */
   readonly user: string;
+  /** Set if it logged in with a password. */
+  readonly rules: AccessRules | undefined;
   /** The queue that gets all of its publishes, if it is a shovel (`shovel.ts`). */
   readonly shovelQueue: string | undefined;
   readonly deliveryMemory: DeliveryMemory;

@@ -5,14 +5,22 @@
  * @module
  */
 
+import { AmqpError } from "../codec/amqp_error.ts";
+
 /** Maps the names of one virtual host. */
 export class VirtualHost {
   readonly name: string;
   readonly prefix: string;
+  /** The known virtual hosts whose prefixes start with this one's, such as `shop` for `/`. */
+  readonly inner: readonly VirtualHost[];
 
-  constructor(name: string) {
+  /** @param known Virtual hosts whose names this one must not reach. It may be among them. */
+  constructor(name: string, known: readonly VirtualHost[] = []) {
     this.name = name === "" ? "/" : name;
     this.prefix = this.name === "/" ? "" : `${name}/`;
+    this.inner = known.filter(({ prefix }) =>
+      prefix !== this.prefix && prefix.startsWith(this.prefix)
+    );
   }
 
   /** The virtual host, other than `/`, whose prefix also covers this one's names. */
@@ -22,8 +30,29 @@ export class VirtualHost {
     return end > 0 ? this.name.slice(0, end) : undefined;
   }
 
-  /** The FlowMQ name of an AMQP queue, or the topic name (without `topic:`) of an exchange. */
+  /** The inner virtual host to which a FlowMQ name belongs, if any. */
+  innerOwner(native: string): VirtualHost | undefined {
+    return this.inner.find(({ prefix }) => native.startsWith(prefix));
+  }
+
+  /** @throws {AmqpError} If an AMQP name belongs to an inner virtual host. */
+  checkName(name: string): void {
+    const owner = this.inner.length === 0 ? undefined : this.innerOwner(this.prefix + name);
+    if (owner === undefined) return;
+    throw new AmqpError(
+      "ACCESS_REFUSED",
+      `the name '${name}' in vhost '${this.name}' belongs to vhost '${owner.name}': connect to ` +
+        "that one, or choose another name",
+    );
+  }
+
+  /**
+   * The FlowMQ name of an AMQP queue, or the topic name (without `topic:`) of an exchange.
+   *
+   * @throws {AmqpError} If it belongs to an inner virtual host.
+   */
   toNative(name: string): string {
+    this.checkName(name);
     return this.prefix + name;
   }
 

@@ -26,7 +26,7 @@ import {
   readMethod,
   ReplyCode,
 } from "../codec/mod.ts";
-import type { ConnectionContext, DeliveryMemory } from "../common/context.ts";
+import type { AccessRules, ConnectionContext, DeliveryMemory } from "../common/context.ts";
 import { amqpErrorOf } from "../common/errors.ts";
 import { type PartClass, Parts } from "../common/parts.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
@@ -112,6 +112,10 @@ export class Connection implements ChannelOwner {
 
   get user(): string {
     return this.#login.user ?? this.#login.claimedName;
+  }
+
+  get rules(): AccessRules | undefined {
+    return this.#login.rules;
   }
 
   get channelCount(): number {
@@ -294,7 +298,7 @@ export class Connection implements ChannelOwner {
 
   async #open(virtualHost: string): Promise<void> {
     if (this.port.unavailable !== undefined) throw this.port.unavailable;
-    this.virtualHost = virtualHostOf(virtualHost);
+    this.virtualHost = this.#login.enter(virtualHostOf(virtualHost));
     this.#socket.virtualHost = this.virtualHost.name;
     const { parent } = this.virtualHost;
     if (parent !== undefined) {

@@ -11,7 +11,9 @@ import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import { localDialer } from "../../runtime/local_streams.ts";
 import type { ByteStream } from "../../runtime/runtime.ts";
 import { AmqpError, ByteWriter, decodeTable, lossyUtf8Of, type MethodOf } from "../codec/mod.ts";
+import type { VirtualHost } from "../common/virtual_host.ts";
 import type { ConnectionHost } from "./host.ts";
+import { PasswordRules } from "./password_rules.ts";
 
 export const MECHANISMS = "PLAIN AMQPLAIN";
 
@@ -45,10 +47,13 @@ export class Login {
   user: string | undefined;
   /** The user name that the client sent. */
   claimedName = "";
+  /** Set once a login with a password has entered its virtual host. */
+  rules: PasswordRules | undefined;
   readonly #host: ConnectionHost;
   readonly #remoteAddress: string;
   #token: string | undefined;
   #tokenHash: string | undefined;
+  #isPassword = false;
   /** The node's end of the client's current connection. */
   #stream: ByteStream | undefined;
 
@@ -61,9 +66,25 @@ export class Login {
     return this.#tokenHash;
   }
 
-  /** Returns an error if the token has expired or was revoked, or if one is now required. */
+  /** Returns an error if the login has expired or was revoked, or if one is now required. */
   check(): AmqpError | undefined {
-    return this.#host.node.logins.accepts(this.#tokenHash) ? undefined : this.revocation();
+    const isAccepted = this.#host.node.logins.accepts(this.#tokenHash);
+    return isAccepted ? this.rules?.loginError() : this.revocation();
+  }
+
+  /**
+   * Returns the virtual host as this login may use it.
+   *
+   * @throws {AmqpError} If it may not.
+   */
+  enter(virtualHost: VirtualHost): VirtualHost {
+    const { logins } = this.#host.node;
+    if (!this.#isPassword) return virtualHost;
+    const permissions = () => logins.passwordPermissions(this.#tokenHash) ?? [];
+    this.rules = new PasswordRules(this.user!, virtualHost.name, permissions);
+    const error = this.check();
+    if (error !== undefined) throw error;
+    return this.rules.virtualHost;
   }
 
   /** The error for a login that is no longer valid. */
@@ -79,14 +100,20 @@ export class Login {
     const [name, password] = credentialsOf(method);
     this.claimedName = name;
     [this.#token, this.#tokenHash] = await this.#verify(name, password);
-    this.user = this.#host.node.logins.userOf(this.#tokenHash);
+    const { logins } = this.#host.node;
+    this.user = logins.userOf(this.#tokenHash);
+    this.#isPassword = logins.passwordPermissions(this.#tokenHash) !== undefined;
   }
 
-  /** Replaces the token or password with another one of the same user. */
+  /** Replaces the token or password with another one of the same user and kind. */
   async update(secret: Uint8Array, client: Client): Promise<void> {
     const [token, tokenHash] = await this.#verify(this.user ?? "", lossyUtf8Of(secret));
-    if (this.#host.node.logins.userOf(tokenHash) !== this.user) {
+    const { logins } = this.#host.node;
+    if (logins.userOf(tokenHash) !== this.user) {
       throw new AmqpError("NOT_ALLOWED", "the new secret belongs to another user");
+    }
+    if (this.#isPassword !== (logins.passwordPermissions(tokenHash) !== undefined)) {
+      throw new AmqpError("NOT_ALLOWED", "cannot switch between a password and a token: reconnect");
     }
     [this.#token, this.#tokenHash] = [token, tokenHash];
     coreOf(client).settings.token = token;

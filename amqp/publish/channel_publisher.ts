@@ -148,7 +148,7 @@ export class ChannelPublisher {
 
   #encode(method: MethodOf<"basic.publish">, properties: Uint8Array): EncodedMessage {
     const { exchange, routingKey } = method;
-    const { virtualHost, connection: { user } } = this.#channel;
+    const { virtualHost, connection: { user, rules } } = this.#channel;
     const topic = exchange === "" ? undefined : virtualHost.toNative(exchange);
     if (this.#shovelTarget !== undefined) {
       return this.#encoder.encode(topic, routingKey, properties);
@@ -156,6 +156,10 @@ export class ChannelPublisher {
     const isRequest = propertyOf(properties, "replyTo") === REPLY_TO;
     const replyTo = isRequest ? this.#channel.part(ReplyAddress).address : undefined;
     const message = this.#encoder.encode(topic, routingKey, properties, replyTo);
+    if (rules !== undefined && exchange === "") {
+      rules.checkDefaultRoute(routingKey);
+      for (const key of message.extraRoutingKeys) rules.checkDefaultRoute(key);
+    }
     if (message.userId !== undefined && message.userId !== user) {
       throw new AmqpError(
         "PRECONDITION_FAILED",

@@ -276,6 +276,7 @@ async function unsubscribe(
 ): Promise<void> {
   const topic = await findTopic(channel, exchange, "consume");
   if (topic === undefined) return;
+  channel.connection.rules?.checkUnbind(topic.name, target);
   for (const filter of possibleFilters(channel, topic, binding)) {
     await channel.client.topic(topic.name).unsubscribe(target, filter);
   }

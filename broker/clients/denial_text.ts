@@ -22,6 +22,7 @@ const ACTIONS: { readonly [V in Verb]: string } = {
   manage: "manage",
   monitor: "see",
   backup: "back up",
+  login: "log in to",
   admin: "administer",
 };
 

@@ -8,6 +8,7 @@
 import { hostOf } from "../listeners/port.ts";
 import { passwordOf } from "../../queue/format/users.ts";
 import type { AccessKey } from "../../queue/mod.ts";
+import { type ParsedPermission, parsePermission } from "../../queue/tables/access.ts";
 import { isLoopback } from "../../runtime/address.ts";
 import type { Address, Clock } from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -88,6 +89,8 @@ export interface ClientLogins {
   accepts(tokenHash: string | undefined): boolean;
   /** The token's user; `undefined` if there is none, as in an open cluster. */
   userOf(tokenHash: string | undefined): string | undefined;
+  /** The permissions of the user whose password has this hash; `undefined` for a token. */
+  passwordPermissions(tokenHash: string | undefined): ParsedPermission[] | undefined;
   /**
    * Returns why a client is rejected; `undefined` if it is accepted. An unknown token is retried
    * for a while, because it may not have replicated here yet. The delay also slows down guessing.
@@ -162,6 +165,12 @@ export class Logins implements ClientLogins {
     if (tokenHash === undefined) return undefined;
     const { clusterClock } = this.#host;
     return this.#host.userShard()?.machine.access.login(tokenHash, clusterClock.now());
+  }
+
+  passwordPermissions(tokenHash: string | undefined): ParsedPermission[] | undefined {
+    const user = this.#host.userShard()?.machine.access.find(this.userOf(tokenHash) ?? "");
+    const isPassword = user !== undefined && passwordOf(user)?.hash === tokenHash;
+    return isPassword ? user.allow.map(parsePermission) : undefined;
   }
 
   /** Returns an authenticated client's user and permissions. */

@@ -45,8 +45,9 @@ const permissionsNote =
   "Permissions: publish (send messages), consume (receive and settle messages), " +
   "cancel (cancel jobs and remove messages by id), manage (cancel, and create, " +
   "edit, purge and delete queues), monitor (view queues and nodes, but not messages), backup " +
-  "(take backups) and admin (everything). With :local after the verb, as in publish:local=*, " +
-  "the * matches neither / nor topic:, so it stays within one AMQP virtual host.";
+  "(take backups), login (use a password, as in login=amqp:shop or login=management) and admin " +
+  "(everything). With :local after the verb, as in publish:local=*, the * matches neither / nor " +
+  "topic:, so it stays within one AMQP virtual host.";
 
 const userAdd = clusterCommand({
   name: "user add",

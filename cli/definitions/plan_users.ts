@@ -61,7 +61,16 @@ export function planUsers(planner: Planner, prune: boolean): void {
     users,
     (user) => passwordStep(user, passwordOf(current.get(user.name))),
   );
+  for (const user of users) warnOfUnusablePassword(planner, user);
   if (prune) pruneUsers(planner, users);
+}
+
+function warnOfUnusablePassword({ notes }: Planner, user: UserDefinition): void {
+  const { name, allow, password, passwordHash = password, path = [] } = user;
+  if (!passwordHash || allow.some((one) => /^(admin$|login\b)/.test(one))) return;
+  const message = `The password of user ${name} works nowhere: add a permission such as ` +
+    "login=amqp:/ or login=management";
+  notes.push({ path: [...path, "allow"], message });
 }
 
 /**

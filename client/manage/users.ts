@@ -83,7 +83,7 @@ export class Users {
    *
    * @param name 1 to 100 letters, digits, dots, dashes, underscores and @.
    * @param allow The permissions, such as `["publish=orders.*", "monitor"]`. The verbs are
-   *   `publish`, `consume`, `cancel`, `manage`, `monitor`, `backup` and `admin`.
+   *   `publish`, `consume`, `cancel`, `manage`, `monitor`, `backup`, `login` and `admin`.
    * @param options The token's label and expiry, timeout and abort signal.
    * @returns The user and the token.
    * @throws {FlowMQError} with code `userExists` when the name is taken.
@@ -162,9 +162,10 @@ export class Users {
   }
 
   /**
-   * Sets or replaces a user's password, for AMQP logins and the RabbitMQ management routes. The
-   * cluster closes the connections that used another one. The password is listed among the user's
-   * `tokens`, and {@linkcode removeToken} removes it. Requires FlowMQ 0.5.0 or later on all nodes.
+   * Sets or replaces a user's password, for AMQP logins and the RabbitMQ management routes, as far
+   * as the user's `login` permissions allow. The cluster closes the connections that used another
+   * one. The password is listed among the user's `tokens`, and {@linkcode removeToken} removes it.
+   * Requires FlowMQ 0.5.0 or later on all nodes.
    *
    * @param name The user.
    * @param passwordHash `sha256:`, `sha512:` or `md5:`, followed by a `password_hash` of RabbitMQ.

@@ -204,7 +204,7 @@ export const FEATURES = {
   replicaChecks: 4,
   /** Large changes of settings and releases of leases run in slices (`bulk_change.ts`). */
   bulkChanges: 4,
-  /** Users can have a password (`users.ts`). */
+  /** Users can have a password (`users.ts`), and the `login` permission (`access.ts`). */
   passwords: 4,
   /** Permissions can be confined to one virtual host, as in `publish:local=*` (`access.ts`). */
   localPermissions: 4,

@@ -12,6 +12,7 @@
  * | `manage`  | creating, editing, pausing, purging, replaying, deleting queues |
  * | `monitor` | viewing queues, their statistics and the nodes, but no messages |
  * | `backup`  | taking backups; cluster-wide; from feature level 4 on           |
+ * | `login`   | using the password: `login=amqp:VHOST` or `login=management`    |
  * | `admin`   | everything, including users; cluster-wide, so takes no pattern  |
  *
  * From feature level 4 on, `publish:local=*` confines a pattern to one virtual host
@@ -47,13 +48,18 @@ import { hasFeature } from "../format/feature_level.ts";
 
 /** The verbs that cover queues. */
 export const VERBS = ["publish", "consume", "cancel", "manage", "monitor", "admin"] as const;
-export type Verb = (typeof VERBS)[number] | "backup";
+export type Verb = (typeof VERBS)[number] | "backup" | "login";
 
 const LOCAL = ":local";
+
+/** The names that `login` covers: an AMQP virtual host, and RabbitMQ's management routes. */
+export const AMQP_LOGIN_PREFIX = "amqp:";
+export const MANAGEMENT_LOGIN = "management";
 
 /** Whether users can have a verb at a feature level. */
 export function isGrantable(verb: string, level: number): boolean {
   if (verb === "backup") return hasFeature(level, "backupPermission");
+  if (verb === "login") return hasFeature(level, "passwords");
   return verb !== "cancel" || hasFeature(level, "cancelPermission");
 }
 
@@ -90,20 +96,25 @@ export function covers(permission: ParsedPermission, verb: Verb, queue: string):
  * assertEquals(
  *   permissionProblem("write=orders"),
  *   '"write=orders" is not a valid permission: ' +
- *     "it must start with publish, consume, cancel, manage, monitor, backup or admin",
+ *     "it must start with publish, consume, cancel, manage, monitor, backup, login or admin",
  * );
  * ```
  */
 export function permissionProblem(permission: string): string | undefined {
   const { verb, isLocal, pattern } = parsePermission(permission);
   const quoted = JSON.stringify(permission);
-  if (verb !== "backup" && !(VERBS as readonly string[]).includes(verb)) {
+  if (![...VERBS, "backup", "login"].includes(verb)) {
     return `${quoted} is not a valid permission: it must start with publish, consume, cancel, ` +
-      "manage, monitor, backup or admin";
+      "manage, monitor, backup, login or admin";
   }
   if (pattern === undefined && !isLocal) return undefined;
   if (verb === "admin" || verb === "backup") {
     return `${quoted} is not a valid permission: ${verb} is cluster-wide and takes no queue`;
+  }
+  const isPlace = pattern === MANAGEMENT_LOGIN || /^amqp:./.test(pattern ?? "");
+  if (verb === "login" && (isLocal || !isPlace)) {
+    return `${quoted} is not a valid permission: use login, login=${MANAGEMENT_LOGIN}, or ` +
+      `login=${AMQP_LOGIN_PREFIX}VHOST, as in login=${AMQP_LOGIN_PREFIX}/`;
   }
   if (pattern === undefined) {
     return `${quoted} is not a valid permission: add a pattern, as in ${permission}=*`;

@@ -189,10 +189,14 @@ Deno.test("local permissions, backup and passwords are validated, and need featu
   for (const permission of ["admin:local", "backup:local=*", "backup=jobs"]) {
     assertMatch(permissionProblem(permission)!, /is cluster-wide/);
   }
+  for (const permission of ["login=shop", "login=amqp:", "login:local=amqp:*", "login:local"]) {
+    assertMatch(permissionProblem(permission)!, /as in login=amqp:\//);
+  }
   const password = (digit: string) => ({ ...token(digit), passwordHash: `md5:${"A".repeat(27)}=` });
   const users = [
     user("a", ["publish:local=*"]),
     user("a", ["backup"]),
+    user("a", ["login", "login=amqp:/", "login=management"]),
     user("a", [], password("1")),
   ];
   for (const one of users) {

@@ -16,7 +16,7 @@ Deno.test("a password logs in over AMQP until it changes, and its hash logs in n
   await using admin = await connect(server);
   await admin.users.add("ann", ["admin"]);
   const passwordHash = hashPassword("first", new Uint8Array(4));
-  const allow = ["publish:local=*", "manage:local=*"];
+  const allow = ["publish:local=*", "manage:local=*", "login=amqp:/"];
   const user = await admin.users.setPassword("guest", passwordHash, { create: true, allow });
   const { hash } = passwordOf(user)!;
   const refusals = Promise.all([
@@ -49,4 +49,68 @@ Deno.test("a password logs in over AMQP until it changes, and its hash logs in n
   const lastClosed = closeOf(await amqp.connect(3, { password: "second" }));
   await admin.users.removeToken("guest", passwordOf(changed)!.hash);
   assertMatch(await lastClosed, /320.*was revoked/);
+});
+
+Deno.test("a password follows RabbitMQ's rules for virtual hosts, unbinding and replies", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using admin = await connect(formatAddress(amqp.cluster.nodes.get(1)!.clientAddress));
+  await admin.users.add("ann", ["admin"]);
+  const verbs = ["publish", "consume", "manage"];
+  const allow = [...verbs, "login=amqp:/", "login=amqp:shop"];
+  const passwordHash = hashPassword("secret", new Uint8Array(4));
+  await admin.users.setPassword("guest", passwordHash, { create: true, allow });
+  const { token } = await admin.users.addToken("guest");
+  const open = (vhost: string, password = "secret") => amqp.connect(1, { password, vhost });
+  const channelIn = async (vhost: string, password?: string) =>
+    (await (await open(vhost, password)).createConfirmChannel()).on("error", () => {});
+  type Channel = Awaited<ReturnType<typeof channelIn>>;
+  const refusal = async (vhost: string, act: (channel: Channel) => unknown): Promise<string> => {
+    const channel = await channelIn(vhost);
+    const error = new Promise((resolve) => channel.on("error", resolve));
+    await Promise.resolve(act(channel)).catch(() => {});
+    return String(await error);
+  };
+
+  await assertRejects(() => open("bank"), Error, "ConnectionClose");
+  await (await channelIn("bank", token)).assertQueue("jobs");
+
+  const [root, shop] = [await channelIn("/"), await channelIn("shop")];
+  for (const channel of [root, shop]) {
+    await channel.assertQueue("jobs");
+    await channel.assertExchange("events", "fanout");
+    await channel.bindQueue("jobs", "events", "");
+  }
+  const body = Buffer.from("x");
+  for (
+    const act of [
+      (one: Channel) => one.bindQueue("jobs", "shop/events", ""),
+      (one: Channel) => one.bindExchange("shop/events", "events", ""),
+      (one: Channel) => one.assertExchange("other", "direct", { alternateExchange: "shop/events" }),
+      (one: Channel) => one.assertQueue("other", { deadLetterExchange: "shop/events" }),
+      (one: Channel) => one.get("shop/jobs"),
+      (one: Channel) => one.sendToQueue("shop/jobs", body),
+      (one: Channel) => one.sendToQueue("jobs", body, { CC: "shop/jobs" }),
+    ]
+  ) assertMatch(await refusal("/", act), /403.*belongs to vhost 'shop'/, String(act));
+
+  await root.consume("amq.rabbitmq.reply-to", () => {}, { noAck: true });
+  root.sendToQueue("jobs", body, { replyTo: "amq.rabbitmq.reply-to" });
+  await root.waitForConfirms();
+  const { replyTo } = (await root.get("jobs", { noAck: true }) || undefined)!.properties;
+  shop.sendToQueue(replyTo, body);
+  await shop.waitForConfirms();
+
+  const closed = closeOf(await open("/"));
+  const worker = ["consume=shop/jobs", "manage=shop/jobs", "publish=topic:shop/*", "publish=jobs"];
+  await admin.users.edit("guest", [...worker, "login=amqp:shop"]);
+  assertMatch(await closed, /530.*requires the permission login=amqp:\//);
+  assertMatch(
+    await refusal("shop", (one) => one.sendToQueue(replyTo, body)),
+    /403.*requires the permission publish=shop\/QUEUE/,
+  );
+  assertMatch(
+    await refusal("shop", (one) => one.unbindQueue("jobs", "events", "")),
+    /403.*requires the permission consume=topic:shop\/events/,
+  );
+  assertEquals((await admin.queue("shop/jobs").subscriptions()).length, 1);
 });

@@ -109,6 +109,12 @@ Deno.test("the queue routes accept a password or a token, and hide other users' 
   const { token } = await admin.users.add("keda", ["monitor=shop/*"]);
   await admin.users.setPassword("keda", hashPassword("sé:cret", new Uint8Array(4)));
 
+  const untagged = await get(node, "queues/shop", "keda:sé:cret");
+  assertEquals(untagged.status, 403);
+  assertMatch(untagged.body.detail, /requires the permission login=management/);
+  assertEquals((await get(node, "queues/shop", `anyone:${token}`)).status, 200);
+  await admin.users.edit("keda", ["monitor=shop/*", "login=management"]);
+
   for (const login of ["keda:sé:cret", `anyone:${token}`]) {
     assertEquals(namesOf((await get(node, "queues/", login)).body), ["shop/jobs"]);
     assertEquals((await get(node, "queues/%2F?page=1", login)).body.total_count, 1);

@@ -23,7 +23,7 @@ export const FLOWER_PACKAGES: readonly string[] = [
 
 /** @param source A checkout of Flower. */
 export async function testFlower({ test, admin }: RecipeCluster, source: string): Promise<void> {
-  const allow = ["publish", "consume", "manage"];
+  const allow = ["publish", "consume", "manage", "login"];
   const password = hashPassword("secret", new Uint8Array(4));
   await admin.users.setPassword("celery", password, { allow, create: true });
   const [first, second] = test.cluster.nodes;

@@ -58,7 +58,7 @@ schedules:
   - { queue: work, id: nightly, cron: "0 3 * * *", headers: { a: b }, body: private }
 users:
   - name: app
-    allow: [publish=shop.*]
+    allow: [publish=shop.*, login]
     password: { env: PASSWORD }
     tokens:
       - { secret: { env: APP }, label: web, expiresAt: 2999-01-01T00:00:00Z }

@@ -90,12 +90,13 @@ Deno.test("users keep their passwords, except guest, and no administrator become
   assert(matchesPassword(users.shop!.passwordHash!, "shop-secret"));
   assertEquals(users.guest!.passwordHash, undefined);
   assertEquals(users.cert!.passwordHash, "", "a password that RabbitMQ has cleared is removed");
-  assertEquals(users.ops!.allow, ["monitor"]);
-  assertEquals(users.sensor!.allow, ["publish=topic:shop/audit"]);
-  const all = (patterns: string[]): string[] =>
-    ["consume", "manage", "publish"].flatMap((verb) => patterns.map((one) => verb + one));
-  assertEquals(users.shop!.allow, all(["=shop/*", "=topic:shop/*"]));
-  assertEquals(users.mailer!.allow, all([":local=*", ":local=topic:*"]));
+  assertEquals(users.ops!.allow, ["login=management", "monitor"]);
+  assertEquals(users.sensor!.allow, ["login=amqp:shop", "publish=topic:shop/audit"]);
+  const all = (vhost: string, patterns: string[]): string[] =>
+    ["consume", "manage", "publish"].flatMap((verb) => patterns.map((one) => verb + one))
+      .concat(`login=amqp:${vhost}`).sort();
+  assertEquals(users.shop!.allow, all("shop", ["=shop/*", "=topic:shop/*"]));
+  assertEquals(users.mailer!.allow, all("/", [":local=*", ":local=topic:*"]));
   assert(users.billing!.allow.includes("publish=billing/*"));
 });
 

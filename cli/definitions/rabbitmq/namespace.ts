@@ -24,16 +24,17 @@ export class Namespace extends VirtualHost {
     queue: new Set(),
     exchange: new Set(),
   };
-  readonly #inner: readonly VirtualHost[];
 
   /** @param all Every virtual host of the file. */
   constructor(name: string, all: readonly VirtualHost[]) {
-    super(name);
-    this.#inner = all.filter((other) =>
-      other.name !== name && other.prefix.startsWith(this.prefix)
-    );
+    super(name, all);
     // The cluster may have virtual hosts that the file does not mention.
-    this.isLocal = this.prefix === "" || this.#inner.length > 0;
+    this.isLocal = this.prefix === "" || this.inner.length > 0;
+  }
+
+  /** Never throws, because the import reports such names with {@linkcode nameProblem}. */
+  override toNative(name: string): string {
+    return this.prefix + name;
   }
 
   /** The name or pattern as permissions and subscriptions write it. */
@@ -45,7 +46,7 @@ export class Namespace extends VirtualHost {
   nameProblem(kind: ResourceKind, name: string): string | undefined {
     if (name === "") return "its name is empty";
     const native = this.toNative(name);
-    const owner = this.#inner.find(({ prefix }) => native.startsWith(prefix));
+    const owner = this.innerOwner(native);
     if (owner !== undefined) {
       return `its FlowMQ name ${quoted(native)} belongs to virtual host ${quoted(owner.name)}`;
     }
@@ -59,7 +60,7 @@ export class Namespace extends VirtualHost {
     const native = this.toNative(glob);
     // A local `*` matches no slash, so only a slash of the pattern leads into another virtual host.
     const escapes = glob.includes("/") &&
-      this.#inner.some(({ prefix }) => overlaps(native, `${prefix}*`));
+      this.inner.some(({ prefix }) => overlaps(native, `${prefix}*`));
     return !escapes && !this.prefix.includes("*") && this.nameProblem(kind, glob) === undefined;
   }
 

@@ -7,8 +7,10 @@
  * - `publish` on a queue needs write on `amq.default`. If the user may bind, it also needs write on
  *   the queue, because it allows binding it.
  * - `manage` needs configure, read and write, because it also allows purging, binding, and routing
- *   dead letters or unrouted messages. It also removes bindings, as a deletion would.
+ *   dead letters or unrouted messages.
  * - `monitor` needs configure. It lets a user declare what already exists.
+ *
+ * `amqp/connection/password_rules.ts` enforces the rules that no verb expresses.
  *
  * @module
  */

@@ -43,6 +43,7 @@ Deno.test("a user can do nothing that RabbitMQ forbids, and every loss is listed
       const names = [...existing, ...later];
 
       for (const host of VHOSTS.map((name) => new VirtualHost(name))) {
+        assertEquals(table.allows("app", "login", `amqp:${host.name}`), host.name === vhost);
         // RabbitMQ's rules: `rabbit_channel.erl`. A topic permission must allow every key.
         const test = (source: string) => (name: string) =>
           host.name === vhost && new RegExp(source || "^$").test(name);

@@ -6,7 +6,12 @@
 
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
 import { passwordHashProblem } from "../../../queue/format/users.ts";
-import { userNameProblem } from "../../../queue/tables/access.ts";
+import {
+  AMQP_LOGIN_PREFIX,
+  MANAGEMENT_LOGIN,
+  permissionProblem,
+  userNameProblem,
+} from "../../../queue/tables/access.ts";
 import type { UserDefinition } from "../model.ts";
 import type { RabbitFile, RabbitPermission, RabbitUser } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
@@ -79,9 +84,16 @@ export function convertUsers(
     }
     const monitors = tags.some((tag) => MONITORING_TAGS.includes(tag));
     const seesAll = !monitors && tags.some((tag) => MANAGEMENT_TAGS.includes(tag));
+    const own = permissions.get(name) ?? [];
+    // These come first: the limit below must not drop a login that keeps virtual hosts apart.
+    const general = [
+      ...own.flatMap(({ vhost }) => loginTo(vhost) ?? []),
+      ...monitors || seesAll ? [`login=${MANAGEMENT_LOGIN}`] : [],
+      ...monitors ? ["monitor"] : [],
+    ];
     const grants = [
-      ...monitors ? [{ permission: "monitor", isUsed: true }] : [],
-      ...(permissions.get(name) ?? []).flatMap((entry) => grantsOf(entry, seesAll)),
+      ...general.map((permission) => ({ permission, isUsed: true })),
+      ...own.flatMap((entry) => grantsOf(entry, seesAll)),
     ].sort((a, b) => Number(b.isUsed) - Number(a.isUsed)).map(({ permission }) => permission);
     const { permissionsMax } = COMMAND_BOUNDS;
     if (grants.length > permissionsMax) {
@@ -93,6 +105,12 @@ export function convertUsers(
     const allow = grants.slice(0, permissionsMax).sort();
     return [{ path, name, allow, ...passwordOf(user, note) }];
   });
+}
+
+/** `undefined` if no permission names exactly this virtual host. */
+function loginTo(vhost: string): string | undefined {
+  const permission = `login=${AMQP_LOGIN_PREFIX}${vhost}`;
+  return vhost.includes("*") || permissionProblem(permission) ? undefined : permission;
 }
 
 function passwordOf(
