@@ -12,7 +12,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { type Lock, LOCK_QUEUE } from "./lock.ts";
 import { pipelined } from "./pipelined.ts";
-import type { Usage } from "./plan_pruning.ts";
+import type { Usage } from "./prune_selection.ts";
 import type { Plan } from "./planner.ts";
 import type { Step } from "./step.ts";
 

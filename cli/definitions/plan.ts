@@ -11,12 +11,13 @@ import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.t
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
 import type { Definitions, PolicyDefinition } from "./model.ts";
-import { planPruning, type PruneOptions } from "./plan_pruning.ts";
+import { planPruning } from "./plan_pruning.ts";
 import { QueueSteps } from "./plan_queues.ts";
 import { scheduleStep } from "./plan_schedules.ts";
 import { missingTargetMessage, subscriptionStep, topicStep } from "./plan_topics.ts";
 import { planUsers } from "./plan_users.ts";
 import { type Plan, Planner } from "./planner.ts";
+import type { PruneOptions } from "./prune_selection.ts";
 import { policyTable, targetsOf } from "./settings.ts";
 import { fieldChanges, type Step } from "./step.ts";
 
