@@ -127,6 +127,7 @@ class Server implements HttpServer, Transport {
       responses: new Map(),
       rejections: new Map(),
       inFlight: 0,
+      sampledQueues: 0,
       memory: this.memory,
       measureAmqp: options.measureAmqp,
     };

@@ -15,6 +15,8 @@ export interface HttpStats {
   readonly rejections: Map<Rejection, number>;
   /** Requests that are being handled, including long polls and streams. */
   inFlight: number;
+  /** The queues with samples for the rates of RabbitMQ's routes. */
+  sampledQueues: number;
   readonly memory: { readonly bytes: number; readonly bytesMax: number };
 }
 

@@ -49,6 +49,7 @@ export function portMetrics(
       "Memory limit for HTTP requests and responses",
       http.memory.bytesMax,
     ),
+    gauge("http_sampled_queues", "Queues sampled for RabbitMQ's message rates", http.sampledQueues),
     ...amqpMetrics(http.measureAmqp?.()),
   ];
 }

@@ -7,6 +7,7 @@
 
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
+import type { HttpStats } from "../common/stats.ts";
 import type { CountedQueue } from "./queue_reader.ts";
 
 /** The time between the samples of a queue, unless requests are less frequent. As in RabbitMQ. */
@@ -30,11 +31,13 @@ interface Sample extends Pick<CountedQueue, "published" | "delivered"> {
 
 export class MessageRates {
   readonly #clock: Clock;
+  readonly #stats: Pick<HttpStats, "sampledQueues">;
   /** One or two samples by queue id, newest first. The least recently sampled queue comes first. */
   readonly #samples = new Map<number, readonly Sample[]>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, stats: Pick<HttpStats, "sampledQueues">) {
     this.#clock = clock;
+    this.#stats = stats;
   }
 
   /** Counts queues and returns their rates. If one has no usable sample, counts twice. */
@@ -71,6 +74,7 @@ export class MessageRates {
     this.#samples.delete(id);
     this.#samples.set(id, newest === undefined ? [sample] : [sample, newest]);
     if (this.#samples.size > QUEUES_MAX) this.#samples.delete(this.#samples.keys().next().value!);
+    this.#stats.sampledQueues = this.#samples.size;
     return newest && ratesBetween(newest, sample);
   }
 }

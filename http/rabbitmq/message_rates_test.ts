@@ -14,7 +14,8 @@ Deno.test("a rate covers the time since an earlier request, or else one second",
     pass(ms);
     queueMicrotask(callback);
   };
-  const rates = new MessageRates({ monotonic: () => nowMs, setTimeout } as unknown as Clock);
+  const stats = { sampledQueues: 0 };
+  const rates = new MessageRates({ monotonic: () => nowMs, setTimeout } as unknown as Clock, stats);
   const queue = { id: 1, name: "jobs", ready: 0, leased: 0, consumers: 0, delivered: 0 };
   /** Returns the rate, and whether the request waited. */
   const measureAfter = async (ms: number) => {
@@ -32,4 +33,9 @@ Deno.test("a rate covers the time since an earlier request, or else one second",
   pass(600_000);
   perSecond = 2;
   assertEquals(await measureAfter(0), [2, true]);
+  assertEquals(stats.sampledQueues, 1);
+
+  const many = Array.from({ length: 10_001 }, (_, at) => ({ ...queue, published, id: 2 + at }));
+  assertEquals((await rates.measure(() => Promise.resolve(many))).length, many.length);
+  assertEquals([stats.sampledQueues, await measureAfter(0)], [10_000, [2, true]]);
 });

@@ -37,7 +37,7 @@ interface Call {
 
 /** Creates the request handler. */
 export function rabbitMqHandler(host: HttpHost): Handler<HttpResponse> {
-  const rates = new MessageRates(host.clock);
+  const rates = new MessageRates(host.clock, host.stats);
   return async (request) => {
     const path = pathOf(request);
     const route = ROUTE.exec(path);
