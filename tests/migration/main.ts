@@ -5,7 +5,7 @@
  * @module
  */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { parseArgs } from "@std/cli/parse-args";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { freePort } from "../../cli/local_cluster/ports.ts";
@@ -201,6 +201,12 @@ const backlog = (await depths("shop")).orders! + (await depths("billing")).celer
 assert(backlog >= messages, `The backlog has only ${backlog} messages`);
 report("2. Switch the consumers");
 
+const unreachable = `nodes=localhost:${freePort()}; sleep() { :; }`;
+await assertRejects(
+  () => withFunctions(`${unreachable}\n${commandsUnder("3. Move the backlog")[0]}`),
+  Error,
+  "Shovel to-flowmq.orders of shop is not running",
+);
 await follow("3. Move the backlog");
 // The messages of a deleted queue wait in RabbitMQ, until it exists and the step is repeated.
 await operator.output("flowmq queue add deleted");
