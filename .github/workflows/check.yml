@@ -1,5 +1,5 @@
 # Checks every push to a branch and every pull request. `.ci/run` also has the suites that need a
-# browser, proxies or SQS clients: see docs/TESTING.md.
+# browser, a database, or SQS or AMQP clients: see docs/TESTING.md.
 name: check
 on:
   push:

@@ -34,8 +34,11 @@ jobs:
             command: deno task test:random --seed "${GITHUB_RUN_NUMBER}000000" --seeds 10000 --keep-going
           - name: AMQP simulator
             command: FLOWMQ_AMQP_SEEDS=200 deno test -A tests/simulation/scenarios/amqp_faults_test.ts
-          - name: runtimes and bundlers
-            command: deno test -A --no-check --preload=tests/guards.ts tests/runtimes/runtimes_test.ts
+          - name: runtimes, bundlers and proxies
+            command: |
+              sudo apt-get update
+              sudo apt-get install -y nginx haproxy
+              deno task test:runtimes
           - name: large messages
             command: deno task test:large
           - name: queue model

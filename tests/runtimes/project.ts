@@ -16,9 +16,6 @@ import { TestCluster } from "../cluster/test_cluster.ts";
 import { tracingFiles, tracingPackages } from "./tracing.ts";
 import { testBrokerFiles } from "./test_broker_files.ts";
 
-/** `.ci/run` leaves the slow bundlers to the nightly workflow. */
-export const skipsBundlers: boolean = Deno.env.has("FLOWMQ_SKIP_BUNDLERS");
-
 const bundlerPackages = {
   "@rollup/plugin-node-resolve": "16.0.3",
   "@vercel/ncc": "0.38.4",
@@ -35,7 +32,7 @@ const manifest = {
   dependencies: {
     "@flowmq/flowmq": "file:flowmq.tgz",
     ...tracingPackages,
-    ...(!skipsBundlers && bundlerPackages),
+    ...bundlerPackages,
     "@types/node": "20.19.43",
     "esbuild": "0.28.2",
     "jest": "30.5.2",

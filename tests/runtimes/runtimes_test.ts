@@ -6,7 +6,7 @@
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { hasConda } from "../process/client_programs.ts";
-import { Project, skipsBundlers } from "./project.ts";
+import { Project } from "./project.ts";
 import { checkTracingOnDeno, checkTracingOnNode } from "./tracing.ts";
 
 /** Shared by all tests. */
@@ -19,11 +19,6 @@ Deno.test.afterAll(() => project?.remove());
 /** Cases that some machines must skip. */
 const ignored: Readonly<Record<string, boolean>> = {
   "Bun": Deno.build.os !== "linux",
-  "a bundle of Rollup": skipsBundlers,
-  "a bundle of webpack": skipsBundlers,
-  "a bundle of ncc": skipsBundlers,
-  "Next.js, with webpack": skipsBundlers,
-  "Next.js, with Turbopack": skipsBundlers,
 };
 
 /**
