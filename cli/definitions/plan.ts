@@ -2,19 +2,24 @@
  * Plans the changes that make a cluster match a file, in the order of their dependencies. Planning
  * has no I/O.
  *
+ * Messages flow during an apply, and it may stop at any step. New routes are therefore complete
+ * before a setting uses them, and old ones are removed last.
+ *
  * @module
  */
 
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.ts";
+import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
-import type { Definitions, PolicyDefinition } from "./model.ts";
+import type { Definitions, PolicyDefinition, TopicDefinition } from "./model.ts";
+import { addLinks } from "./plan_links.ts";
 import { planPruning } from "./plan_pruning.ts";
 import { QueueSteps } from "./plan_queues.ts";
 import { scheduleStep } from "./plan_schedules.ts";
-import { missingTargetMessage, subscriptionStep, topicStep } from "./plan_topics.ts";
+import { missingTargetMessage, topicStep } from "./plan_topics.ts";
 import { planUsers } from "./plan_users.ts";
 import { type Plan, Planner } from "./planner.ts";
 import type { PruneOptions } from "./prune_selection.ts";
@@ -27,7 +32,7 @@ export function makePlan(
   definitions: Definitions,
   prune?: PruneOptions,
 ): Plan {
-  const { policies = [], topics = [], subscriptions = [], schedules = [] } = definitions;
+  const { policies = [], topics = [], schedules = [] } = definitions;
   const planner = new Planner(state, definitions);
   const current = new Map(state.policies.map((policy) => [policy.name, policy]));
   const declared = new Set(policies.map(({ name }) => name));
@@ -40,9 +45,13 @@ export function makePlan(
       ...policies.filter((policy) => policyProblem(policy) === undefined),
     ]),
   );
+  const isNew = ({ name }: TopicDefinition): boolean => {
+    const entry = state.entries.get(topicTarget(name));
+    return entry === undefined || isDeletedExchange(entry);
+  };
   const create = (exceeding: boolean): void => {
     const isDue = ({ exceedsPolicy = false }) => exceedsPolicy === exceeding;
-    planner.phase(topics.filter(isDue), (topic) => topicStep(planner, topic));
+    planner.phase(topics.filter(isNew).filter(isDue), (topic) => topicStep(planner, topic));
     queues.create(isDue);
   };
 
@@ -54,11 +63,16 @@ export function makePlan(
   }));
   planner.phase(policies, (policy) => policyStep(policy, current.get(policy.name)));
   create(false);
-  queues.edit();
   // A rejected queue or topic would cause a second error at each reference to it.
+  const hasLinks = planner.problems.length === 0;
+  if (hasLinks) addLinks(planner);
+  queues.edit();
+  planner.phase(
+    topics.filter((topic) => !isNew(topic) && !(hasLinks && topic.options.fallback)),
+    (topic) => topicStep(planner, topic),
+  );
   if (planner.problems.length === 0) {
     checkTargets(planner);
-    planner.phase(subscriptions, (subscription) => subscriptionStep(planner, subscription));
     const stored = new Map(state.schedules.map((one) => [`${one.queue}\0${one.id}`, one]));
     planner.phase(
       schedules,

@@ -12,7 +12,7 @@ import type { QueueInfo } from "../../queue/format/queue_info.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { formatMany } from "../terminal/format.ts";
 import { accessOf } from "./cluster_state.ts";
-import { subscriptionChange } from "./plan_topics.ts";
+import { removeSubscriptions } from "./plan_links.ts";
 import type { Planner } from "./planner.ts";
 import { type PruneOptions, PruneSelection } from "./prune_selection.ts";
 import { Routes } from "./routes.ts";
@@ -42,11 +42,7 @@ export function planPruning(planner: Planner, options: PruneOptions): void {
     request: { kind: "removeSchedule", partitionId: 0, id },
     path: ["schedules"],
   }));
-  planner.phase(selection.subscriptions(), (subscription) => ({
-    change: subscriptionChange("delete", subscription),
-    request: { kind: "unsubscribe", subscription },
-    path: ["subscriptions"],
-  }));
+  removeSubscriptions(planner, selection.subscriptions());
 }
 
 /**

@@ -10,7 +10,7 @@ import { type QueueSettings, queueSettingsProblem } from "../../queue/format/set
 import { topicNameOf } from "../../queue/format/topic.ts";
 import type { Policies } from "../../queue/policies/policies.ts";
 import { changesDestination, routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
-import { editWarnings } from "./edit_warnings.ts";
+import { queueWarnings } from "./edit_warnings.ts";
 import type { QueueDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { changedSettings, declaredSettings, shortestSettings } from "./settings.ts";
@@ -106,7 +106,10 @@ export class QueueSteps {
     const reset =
       "settings from AMQP arguments are reset, although declarations with them still succeed";
     const warnings = this.#warnings(
-      [...editWarnings(current, wanted), ...resetsArguments ? [reset] : []],
+      [
+        ...queueWarnings(name, current, wanted, (target) => this.#keepsAll(target)),
+        ...resetsArguments ? [reset] : [],
+      ],
       changed,
     );
     // With a new destination, the cluster would otherwise choose `forDeadLetters` itself.
@@ -117,6 +120,19 @@ export class QueueSteps {
       request: { kind: "editQueue", name, settings },
       path,
     };
+  }
+
+  /** Whether a name is a queue, or a topic with a queue that gets whatever is unmatched. */
+  #keepsAll(name: string): boolean {
+    const { catalog } = this.#planner;
+    const isQueue = (one = ""): boolean => !!catalog.find(one) && !catalog.find(one)!.topic;
+    const topic = topicNameOf(name);
+    if (topic === undefined) return isQueue(name);
+    return isQueue(catalog.find(name)?.topic?.fallback) ||
+      catalog.topics.subscriptions.ofTopic(topic).values().some(
+        ({ target, routingKey, pattern = "#", headers }) =>
+          isQueue(target) && routingKey === undefined && pattern === "#" && headers === undefined,
+      );
   }
 
   /** Adds a warning if the settings turn an existing work queue into a dead-letter queue. */

@@ -16,6 +16,7 @@ import {
 } from "../../queue/format/topic.ts";
 import { asPortTags, reservedNamesIn } from "../../queue/ports/reserved_tags.ts";
 import { isDeletedExchange } from "../../queue/topics/topics.ts";
+import { topicWarnings } from "./edit_warnings.ts";
 import type { SubscriptionDefinition, TopicDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
@@ -57,9 +58,10 @@ export function topicStep(planner: Planner, definition: TopicDefinition): Step |
   if (current !== undefined && fields.length === 0) return undefined;
   const resets = Object.entries(before).map(([option, value]) => [option, DEFAULTS[typeof value]]);
   const removals = Object.fromEntries(Object.keys(amqpDeclaration).map((field) => [field, null]));
+  const warnings = topicWarnings(before, wanted);
   return {
     change: current
-      ? { action: "update", kind: "topic", name, fields }
+      ? { action: "update", kind: "topic", name, fields, ...(warnings.length > 0 && { warnings }) }
       : { action: "create", kind: "topic", name, fields: fields.map(({ from: _, ...to }) => to) },
     request: {
       kind: "createTopic",

@@ -208,7 +208,13 @@ function pruneUsers(planner: Planner, users: readonly UserDefinition[]): void {
   const declared = new Map(users.map((user) => [user.name, user]));
   const revoked = current.flatMap(({ name, tokens }) => {
     const { tokens: wanted, password, passwordHash = password, path } = declared.get(name) ?? {};
-    if (wanted === undefined) return [];
+    if (wanted === undefined) {
+      if (declared.has(name) && passwordHash === undefined && tokens.some(isPassword)) {
+        const message = `Keeping the password of user ${name}: to remove it, set passwordHash: ""`;
+        notes.push({ message });
+      }
+      return [];
+    }
     const isWanted = (token: TokenRecord): boolean =>
       isPassword(token)
         ? passwordHash !== undefined

@@ -132,7 +132,9 @@ function plannerFor(
   const names = [...queues.map(({ name }) => name), ...topics.map(({ name }) => topicTarget(name))];
   let last: { readonly basis: unknown; readonly plan: Plan } | undefined;
   return async () => {
-    const state = await readState(client, { names, withSchedules: !!schedules }, { signal });
+    // A plan lists the schedules that end with a pruned queue.
+    const withSchedules = prune || schedules !== undefined;
+    const state = await readState(client, { names, withSchedules }, { signal });
     const pruning = prune
       ? { usage: await readUsage(client, { signal }), deleteMessages }
       : undefined;

@@ -157,11 +157,46 @@ Deno.test("an omitted setting is reset, and a change that can lose messages has 
     const { stdout } = await apply(call, file);
     assertMatch(stdout, /~ queue a: ttlMs 0 -> 1d, historyMs 1h -> 0, deadLetterQueue b -> ""\n/);
     assertMatch(stdout, /warning: messages expire sooner\n +warning: older message history/);
+    assertMatch(stdout, /fallback a -> none.*\n +warning: messages that match no subscription/);
     assertEquals((await apply(call, file)).stdout, "no changes\n");
     await using client = await connect(server);
     assertEquals((await client.queue("a").info()).settings.partitions, 2);
     const { fallback, amqpDeclaration, tags } = await client.topic("t").info();
     assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {}]);
+  }));
+
+Deno.test("a change that drops overflowing, failing or dead-lettered messages has a warning", () =>
+  withNode(async (call) => {
+    const fileOf = (queues: object[]) =>
+      JSON.stringify({
+        queues: [...queues.map((one, at) => ({ name: `q${at}`, ...one })), { name: "parked" }],
+        topics: [{ name: "keyed" }, { name: "all" }],
+        subscriptions: [
+          { topic: "keyed", target: "parked", routingKey: "dead" },
+          { topic: "all", target: "parked" },
+        ],
+      });
+    const full = { maxMessages: 2, overflow: "dropOldest" };
+    const keyed = { deadLetterTopic: "keyed" };
+    const cases: [before: object, after: object, warning?: string][] = [
+      [{ ...full, deadLetterOverflow: true }, full, "over the size limit"],
+      [{ discardDeadLetters: true, maxDeliveries: 0 }, { discardDeadLetters: true }, "fewer"],
+      [{ forDeadLetters: true }, { maxDeliveries: 1 }, "fewer"],
+      [{}, { maxDeliveries: 1 }],
+      [{ ...keyed, deadLetterRoutingKey: "dead" }, keyed, "new route"],
+      [{}, { deadLetterForward: "none.{routingKey}" }, "new route"],
+      [{}, { deadLetterTopic: "all" }],
+      [{}, { deadLetterForward: "parked" }],
+    ];
+    await apply(call, fileOf(cases.map(([before]) => before)));
+    const { stdout } = await apply(call, fileOf(cases.map(([, after]) => after)), " --json");
+    const changes: { warnings?: string[] }[] = JSON.parse(stdout).changes;
+    assertEquals(
+      changes.map(({ warnings }) =>
+        warnings?.join().match(/over the size limit|fewer|new route|$/)![0]
+      ),
+      cases.map(([, , warning]) => warning),
+    );
   }));
 
 Deno.test("pruning spares messages, protected, temporary and dead-letter queues, and the operator", () =>

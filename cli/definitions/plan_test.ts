@@ -5,6 +5,7 @@ import type { ClusterState } from "./cluster_state.ts";
 import type { Definitions } from "./model.ts";
 import { makePlan } from "./plan.ts";
 import type { Planner } from "./planner.ts";
+import { Rehearsal } from "./rehearsal.ts";
 
 const QUEUES = ["a", "b", "c", "d", "e"];
 const TOPICS = ["s", "t", "u", "v"];
@@ -41,6 +42,23 @@ const anyCase = fc.record({
   omitted: fc.subarray(["queues", "topics", "subscriptions"], { maxLength: 2 }),
 });
 
+type Case = typeof anyCase extends fc.Arbitrary<infer Value> ? Value : never;
+
+function fileOf(
+  { queues, topics, subscriptions }: Case,
+  has = (_: { isDeclared: boolean }) => true,
+): Definitions {
+  return {
+    queues: queues.filter(has).map(({ name, route, isProtected }) => (
+      { name, settings: { ...route, deletionProtection: isProtected } }
+    )),
+    topics: topics.filter(has).map(({ name, fallback, hasFallback }) => (
+      { name, options: hasFallback ? { fallback } : {} }
+    )),
+    subscriptions: subscriptions.filter(has).map(({ topic, target }) => ({ topic, target })),
+  };
+}
+
 const EMPTY: ClusterState = {
   isAdmin: true,
   shardCount: 1,
@@ -53,6 +71,7 @@ const EMPTY: ClusterState = {
   users: [],
 };
 
+/** @param plan A planner or a rehearsal. */
 function stateAfter(plan: unknown): ClusterState {
   const { catalog } = plan as Planner;
   return {
@@ -82,21 +101,15 @@ function routesOf({ entries, subscriptions }: ClusterState) {
 Deno.test("pruning cuts no route that the file leaves undecided, and deletes the rest", () => {
   const seen = { deleted: 0, chains: 0 };
   fc.assert(
-    fc.property(anyCase, ({ queues, topics, subscriptions, omitted }) => {
-      const fileOf = (has: (item: { isDeclared: boolean }) => boolean): Definitions => ({
-        queues: queues.filter(has).map(({ name, route, isProtected }) => (
-          { name, settings: { ...route, deletionProtection: isProtected } }
-        )),
-        topics: topics.filter(has).map(({ name, fallback, hasFallback }) => (
-          { name, options: hasFallback ? { fallback } : {} }
-        )),
-        subscriptions: subscriptions.filter(has).map(({ topic, target }) => ({ topic, target })),
-      });
-      const creation = makePlan(EMPTY, fileOf(() => true));
+    fc.property(anyCase, (given) => {
+      const { queues, omitted } = given;
+      const creation = makePlan(EMPTY, fileOf(given));
       fc.pre(creation.problems.length === 0);
       const before = stateAfter(creation);
       const file: Definitions = Object.fromEntries(
-        Object.entries(fileOf((one) => one.isDeclared)).filter(([key]) => !omitted.includes(key)),
+        Object.entries(fileOf(given, (one) => one.isDeclared)).filter(([key]) =>
+          !omitted.includes(key)
+        ),
       );
       const usage = new Map(
         queues.map(({ name, hasMessages }) => [name, { messages: +hasMessages, consumers: 0 }]),
@@ -168,4 +181,57 @@ Deno.test("pruning cuts no route that the file leaves undecided, and deletes the
     { numRuns: 300 },
   );
   assert(seen.deleted > 300 && seen.chains > 10, JSON.stringify(seen));
+});
+
+/** Whether a topic's messages, or a queue's dead letters, reach a queue. Nothing is filtered. */
+function delivers({ entries, subscriptions }: ClusterState, source: string): boolean {
+  const { deadLetterTopic, deadLetterForward } = entries.get(source)!.settings;
+  if (topicNameOf(source) === undefined && deadLetterTopic === "") {
+    return deadLetterForward === "" || entries.has(deadLetterForward);
+  }
+  const reached = new Set([deadLetterTopic === "" ? source : topicTarget(deadLetterTopic)]);
+  for (const name of reached) {
+    const entry = entries.get(name);
+    if (entry === undefined) continue;
+    if (entry.topic === undefined) return true;
+    const own = subscriptions.filter(({ topic }) => topicTarget(topic) === name);
+    for (const { target } of own) reached.add(target);
+    if (own.length === 0 && entry.topic.fallback) reached.add(entry.topic.fallback);
+  }
+  return false;
+}
+
+/** Has no cycle of topics, and gives each topic without subscriptions a fallback. */
+const anyLinkedCase = anyCase.map((given) => {
+  const isForward = (topic: string, target: string) => topic < (topicNameOf(target) ?? "z");
+  const subscriptions = given.subscriptions.filter((one) => isForward(one.topic, one.target));
+  const topics = given.topics.map((one) => ({
+    ...one,
+    fallback: isForward(one.name, one.fallback) ? one.fallback : "a",
+    hasFallback: one.hasFallback || !subscriptions.some(({ topic }) => topic === one.name),
+  }));
+  return { ...given, topics, subscriptions };
+});
+
+Deno.test("if the old and the new state drop no messages, no step between them does", () => {
+  let checked = 0;
+  fc.assert(
+    fc.property(anyLinkedCase, anyLinkedCase, (first, second) => {
+      const creation = makePlan(EMPTY, fileOf(first));
+      const before = stateAfter(creation);
+      const plan = makePlan(before, fileOf(second), { usage: new Map(), deleteMessages: false });
+      fc.pre(creation.problems.length + plan.problems.length === 0);
+      const dropping = (state: ClusterState) =>
+        [...state.entries.keys()].filter((name) => !delivers(state, name));
+      assertEquals(dropping(before), []);
+      const rehearsal = new Rehearsal(before);
+      for (const step of plan.phases.flat()) {
+        assertEquals(rehearsal.perform(step), undefined);
+        assertEquals(dropping(stateAfter(rehearsal)), [], `after ${JSON.stringify(step.change)}`);
+        checked++;
+      }
+    }),
+    { numRuns: 200 },
+  );
+  assert(checked > 1_000, `${checked}`);
 });
