@@ -8,6 +8,9 @@ spec:
   secretTargetRef:
     - { parameter: username, name: flowmq-keda, key: username }
     - { parameter: password, name: flowmq-keda, key: password }
+    # For a secured cluster:
+    # - { parameter: tls, name: flowmq-keda, key: tls }
+    # - { parameter: ca, name: flowmq-keda, key: ca }
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -25,10 +28,11 @@ spec:
       metadata:
         # Over AMQP, the scaler cannot see running jobs, and stops busy workers.
         protocol: http
-        # A secured cluster needs https://, and the parameters `tls: enable` and `ca` above.
+        # A secured cluster needs https://, and the two commented parameters above.
         host: http://flowmq-client.default.svc:7401
         vhostName: /
         queueName: orders
+        # The rate modes stop busy workers, or never reach zero.
         mode: QueueLength
         # Jobs per pod.
         value: "10"

@@ -193,7 +193,7 @@ Deno.test("a change that drops overflowing, failing or dead-lettered messages ha
     const changes: { warnings?: string[] }[] = JSON.parse(stdout).changes;
     assertEquals(
       changes.map(({ warnings }) =>
-        warnings?.join().match(/over the size limit|fewer|new route|$/)![0]
+        warnings?.join().match(/over the size limit|fewer|new route|$/)?.[0]
       ),
       cases.map(([, , warning]) => warning),
     );
