@@ -263,6 +263,7 @@ assertEquals(moved.lost, 0);
 await finish([...consumers, mailer], "SIGTERM");
 await finish(startPublishers(newAddresses[0]!, newAddresses[1]!, "1000", "100"));
 const returned = await startConsumers(oldAddress, oldAddress);
+await operator.output("flowmq queue rm deleted");
 for (let run = 0; run < 2; run++) await follow("Rollback");
 const all = await account();
 await until("FlowMQ is empty", async () => await follow("Rollback", 1) === "", longSeconds);

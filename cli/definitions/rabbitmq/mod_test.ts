@@ -225,3 +225,16 @@ Deno.test("a user who may publish only to an exchange is told that it loses CC a
   });
   assertMatch(unmapped.map(({ message }) => message).join(), /can no longer send CC or BCC/);
 });
+
+Deno.test("a tag shows only the user's virtual hosts, and read shows exchanges", () => {
+  const none = { vhost: "a", configure: "", write: "", read: "" };
+  const { definitions } = convertRabbitMq({
+    vhosts: [{ name: "a" }, { name: "b" }],
+    users: [{ name: "keda", tags: ["monitoring"] }, { name: "reader" }],
+    permissions: [{ ...none, user: "keda" }, { ...none, user: "reader", read: ".*" }],
+  });
+  assertEquals(definitions.users!.map(({ allow }) => allow), [
+    ["login=amqp:a", "login=management", "monitor=a/*", "monitor=topic:a/*"],
+    ["consume=a/*", "login=amqp:a", "monitor=topic:a/*"],
+  ]);
+});

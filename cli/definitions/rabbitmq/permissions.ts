@@ -8,7 +8,7 @@
  *   the queue, because it allows binding it.
  * - `manage` needs configure, read and write, because it also allows purging, binding, and routing
  *   dead letters or unrouted messages.
- * - `monitor` needs configure. It lets a user declare what already exists.
+ * - `monitor` needs configure or read. It lets a user declare what already exists.
  *
  * `amqp/connection/password_rules.ts` enforces the rules that no verb expresses.
  *
@@ -125,6 +125,9 @@ export function translatePermission(
   if (known.exchange.some(publishTopics.has) && !known.queue.every(publishQueues.has)) {
     losses.push("send CC or BCC to queues on which it lacks publish");
   }
+  if (write.has(DEFAULT_EXCHANGE) && isWithin(read, NONE)) {
+    losses.push("answer a direct reply-to, because it consumes no queue");
+  }
   const unmanaged = [
     ...isWithin(configure, manageQueues) && isWithin(configure, manageTopics)
       ? []
@@ -141,10 +144,13 @@ export function translatePermission(
     const verbs = kind === "queue"
       ? { publish: publishQueues, consume: read, manage: manageQueues }
       : { publish: publishTopics, consume: consumeTopics, manage: manageTopics };
-    const visible = seesAll ? ALL : configure;
-    // Any verb shows a queue or topic.
-    const monitor = Object.values(verbs).some((names) => isWithin(visible, names)) ? NONE : visible;
-    for (const [verb, names] of Object.entries({ ...verbs, monitor })) {
+    const granted = Object.entries(verbs);
+    for (const visible of seesAll ? [ALL] : [configure, read]) {
+      // Any verb shows a queue or topic.
+      const isShown = granted.some(([, names]) => names === visible || isWithin(visible, names));
+      if (!isShown) granted.push(["monitor", visible]);
+    }
+    for (const [verb, names] of granted) {
       const globs = names.globs.filter((glob) => namespace.confines(kind, glob));
       const listed = known[kind].filter(names.has);
       const translated = grantsFor(verb, kind, globs, listed, namespace);

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
 import { FEATURE_LEVEL } from "../../../queue/format/feature_level.ts";
-import { AccessTable, userProblem, type Verb } from "../../../queue/tables/access.ts";
+import { AccessTable, userProblem, type Verb, VERBS } from "../../../queue/tables/access.ts";
 import { anyName, anyRegex } from "./_testing.ts";
 import { convertRabbitMq } from "./mod.ts";
 
@@ -65,6 +65,7 @@ Deno.test("a user can do nothing that RabbitMQ forbids, and every loss is listed
         for (const [x, y] of own.flatMap((x) => own.map((y) => [x, y] as const))) {
           const operations: Record<string, [flowMq: boolean, rabbitMq: boolean]> = {
             "consume": [onQueue(x, "consume"), r(x)],
+            "declare an exchange passively": [r(x) && onTopic(x, ...VERBS), r(x)],
             "purge": [onQueue(x, "manage"), r(x)],
             "publish by name": [onQueue(x, "publish"), w("amq.default")],
             "publish": [onTopic(x, "publish"), w(x) && anyKey(x, "write")],

@@ -29,9 +29,8 @@ type Password = Pick<UserDefinition, "password" | "passwordHash">;
 /** The first user of every secured cluster. */
 const ADMIN = "admin";
 
-/** The tags that show all virtual hosts, and those that show the user's own. */
-const MONITORING_TAGS = ["administrator", "monitoring"];
-const MANAGEMENT_TAGS = ["management", "policymaker"];
+/** The tags that show the queues of the user's virtual hosts. Only `administrator` shows all. */
+const MANAGEMENT_TAGS = ["management", "policymaker", "monitoring"];
 
 export function convertUsers(
   file: RabbitFile,
@@ -78,11 +77,11 @@ export function convertUsers(
           "is an administrator, and only gets monitor for that. Grant admin with flowmq user edit",
         );
       } else if (tag === "policymaker") note("can no longer set policies, which requires admin");
-      else if (tag !== "monitoring" && tag !== "management") {
+      else if (!MANAGEMENT_TAGS.includes(tag)) {
         note(`has the tag ${quoted(tag)}, which has no equivalent. Check whether you depend on it`);
       }
     }
-    const monitors = tags.some((tag) => MONITORING_TAGS.includes(tag));
+    const monitors = tags.includes("administrator");
     const seesAll = !monitors && tags.some((tag) => MANAGEMENT_TAGS.includes(tag));
     const own = permissions.get(name) ?? [];
     // These come first: the limit below must not drop a login that keeps virtual hosts apart.
@@ -91,10 +90,9 @@ export function convertUsers(
       ...monitors || seesAll ? [`login=${MANAGEMENT_LOGIN}`] : [],
       ...monitors ? ["monitor"] : [],
     ];
-    const grants = [
-      ...general.map((permission) => ({ permission, isUsed: true })),
-      ...own.flatMap((entry) => grantsOf(entry, seesAll)),
-    ].sort((a, b) => Number(b.isUsed) - Number(a.isUsed)).map(({ permission }) => permission);
+    const specific = own.flatMap((entry) => grantsOf(entry, seesAll))
+      .sort((a, b) => Number(b.isUsed) - Number(a.isUsed)).map(({ permission }) => permission);
+    const grants = [...new Set([...general, ...specific])];
     const { permissionsMax } = COMMAND_BOUNDS;
     if (grants.length > permissionsMax) {
       note(
