@@ -11,6 +11,7 @@ import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
 import { chartPath, manifestOf, manifestPath as path } from "../../packaging/manifest.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { ownHost } from "../../tests/loopback.ts";
+import { until } from "../../tests/waiting.ts";
 
 interface Manifest {
   readonly kind: string;
@@ -105,7 +106,7 @@ Deno.test("a stopping pod removes its node only on a scale-down, and not on a sc
     const asked: string[] = [];
     await using api = Deno.serve({ hostname, port: 0, cert, key, onListen() {} }, (request) => {
       asked.push(`${new URL(request.url).pathname} ${request.headers.get("authorization")}`);
-      return answer;
+      return answer.clone();
     });
     const files = { "ca.crt": authority.cert, token: "secret", namespace: "shop" };
     for (const [name, text] of Object.entries(files)) {
@@ -121,7 +122,10 @@ Deno.test("a stopping pod removes its node only on a scale-down, and not on a sc
         ? new Response("no", { status: replicas })
         : Response.json({ spec: replicas });
       const words = ["kubernetes", "stop", "mq-3", "--service-account", directory];
-      return flowmq([...words, "-s", cluster.server(4)], new MemoryTerminal({ variables }));
+      return flowmq(
+        [...words, "-s", cluster.server(4), "--timeout", "2s"],
+        new MemoryTerminal({ variables }),
+      );
     };
     for (const replicas of [{ replicas: 4 }, { replicas: 0 }, {}, 404]) {
       const { code, stdout, stderr } = await stop(replicas);
@@ -130,10 +134,14 @@ Deno.test("a stopping pod removes its node only on a scale-down, and not on a sc
     const { code, stderr } = await stop(403);
     assertEquals(code, ExitCode.unreachable);
     assertMatch(stderr.join("\n"), /so the node stays a member: 403 no/);
-    assertEquals(
-      (await stop({ replicas: 3 })).stdout,
-      "node 4 has left, because mq was scaled to 3 replicas\n",
-    );
+
+    // A rolling update has stopped other pods, so the first attempt fails.
+    for (const id of [1, 2]) await cluster.stopNode(id);
+    const askedBefore = asked.length;
+    const leaving = stop({ replicas: 3 });
+    await until("the hook retries", () => asked.length > askedBefore + 1);
+    for (const id of [1, 2]) await cluster.startNode(id);
+    assertEquals((await leaving).stdout, "node 4 has left, because mq was scaled to 3 replicas\n");
     assertEquals(
       new Set(asked),
       new Set(["/apis/apps/v1/namespaces/shop/statefulsets/mq/scale Bearer secret"]),

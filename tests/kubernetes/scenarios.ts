@@ -229,9 +229,9 @@ async function single(cluster: KubernetesCluster): Promise<void> {
   );
   const tls = { enabled: true, secretName: "secrets", certificateSecretName: "certificate" };
   await cluster.run(`echo '${JSON.stringify({ ...baseValues, tls })}' >single.yaml`);
-  const upgrade = async (replicas: number): Promise<void> => {
+  const upgrade = async (replicas: number, more = ""): Promise<void> => {
     await mq.helm(
-      `upgrade flowmq ${chartPath} --install -f single.yaml --set replicas=${replicas} --force-conflicts`,
+      `upgrade flowmq ${chartPath} --install -f single.yaml --set replicas=${replicas} --force-conflicts ${more}`,
     );
     if (replicas > 0) await mq.settled(replicas);
   };
@@ -247,7 +247,7 @@ async function single(cluster: KubernetesCluster): Promise<void> {
     await mq.kubectl("delete pvc/data-flowmq-0 pod/flowmq-0");
     await mq.settled(3);
   });
-  await load.step("scale from 3 to 1", () => upgrade(1));
+  await load.step("scale from 3 to 1 with a new image", () => upgrade(1, "--set image.tag=next"));
   await load.finish();
   await mq.helm("rollback flowmq 1");
   assertEquals(await allowsBootstrap(mq), false);
@@ -260,6 +260,11 @@ async function single(cluster: KubernetesCluster): Promise<void> {
   await mq.stopped();
   await upgrade(1);
   console.log("  scaled to 0 and back");
+  await mq.helm("uninstall flowmq");
+  await mq.stopped();
+  await mq.kubectl("delete pvc data-flowmq-1 data-flowmq-2");
+  await upgrade(3);
+  console.log("  uninstalled, and installed again with 3 pods");
   await mq.checkBacklog();
   await mq.remove();
 }

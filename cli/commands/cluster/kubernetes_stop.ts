@@ -4,6 +4,10 @@
  * A stopped pod usually restarts, so the node leaves the cluster only if the StatefulSet was scaled
  * down below this pod's ordinal. Scaling to zero shuts the whole cluster down and removes no node.
  *
+ * Kubernetes stops the node when the hook ends. If the removal fails, as while another pod restarts,
+ * the hook therefore retries: the cluster may need this node for its quorum. The pod's grace period
+ * limits that.
+ *
  * @module
  */
 
@@ -20,10 +24,13 @@ import { exists } from "../../terminal/paths.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
+import { sleep } from "../../terminal/waiting.ts";
 import { messageOf } from "../../../runtime/thrown.ts";
 
 /** Timeout for the Kubernetes API request. */
 const API_TIMEOUT_MS = 10_000;
+
+const RETRY_MS = 2_000;
 
 export const kubernetesStop = clusterCommand({
   name: "kubernetes stop",
@@ -51,21 +58,33 @@ export const kubernetesStop = clusterCommand({
       terminal.environment(`KUBERNETES_SERVICE_${name}`)
     );
     const api = `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
-    const wanted = await desiredReplicas(api, set, serviceAccount);
-    if (wanted === 0 || Number(ordinal) < wanted) {
-      return { json: { pod, wanted, removed: false }, text: `${pod} stays a member` };
+    for (;; await sleep(RETRY_MS, terminal.interrupted, terminal.clock)) {
+      const wanted = await desiredReplicas(api, set, serviceAccount);
+      if (wanted === 0 || Number(ordinal) < wanted) {
+        return { json: { pod, wanted, removed: false }, text: `${pod} stays a member` };
+      }
+      try {
+        const node = await withPeerLogin(flags, terminal, async (client) => {
+          const { nodeId } = await client.cluster.nodeStatus(server[0]);
+          await new MemberChanges(client, terminal, timeout).remove(nodeId);
+          return nodeId;
+        });
+        return {
+          json: { pod, wanted, removed: true, node },
+          text: `node ${node} has left, because ${set} was scaled to ${wanted} replicas`,
+        };
+      } catch (error) {
+        if (terminal.interrupted.aborted || isDenial(error)) throw error;
+        terminal.stderr.line(`cannot leave yet, retrying: ${messageOf(error)}`);
+      }
     }
-    const node = await withPeerLogin(flags, terminal, async (client) => {
-      const { nodeId } = await client.cluster.nodeStatus(server[0]);
-      await new MemberChanges(client, terminal, timeout).remove(nodeId);
-      return nodeId;
-    });
-    return {
-      json: { pod, wanted, removed: true, node },
-      text: `node ${node} has left, because ${set} was scaled to ${wanted} replicas`,
-    };
   },
 });
+
+function isDenial(error: unknown): boolean {
+  const { loginRequired, loginFailed, permissionDenied } = ErrorCode;
+  return hasCode(error, loginRequired, loginFailed, permissionDenied);
+}
 
 /**
  * Runs `work` with a client that authenticates with the peer secret, which stays valid when the
@@ -88,7 +107,7 @@ async function withPeerLogin<T>(
         work,
       );
     } catch (error) {
-      if (!hasCode(error, ErrorCode.loginFailed, ErrorCode.permissionDenied)) throw error;
+      if (!isDenial(error)) throw error;
     }
   }
   return await withClient(flags, terminal, name, work);

@@ -1,4 +1,8 @@
 {{- $name := include "flowmq.name" . -}}
+{{- /* The volumes of an earlier, smaller installation have a cluster that the further pods must join. */ -}}
+{{- $hasFirst := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) -}}
+{{- $hasThird := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-2" $name) -}}
+{{- $isSmall := or (has (int .Values.replicas) (list 1 2)) (and $hasFirst (not $hasThird)) -}}
 # While `allow` is true, pods with empty volumes may start a new cluster.
 apiVersion: v1
 kind: ConfigMap
@@ -11,4 +15,4 @@ metadata:
 data:
   allow: {{ include "flowmq.allowsBootstrap" . | quote }}
   # Further pods join these.
-  nodes: "{{ if has (int .Values.replicas) (list 1 2) }}1{{ else }}3{{ end }}"
+  nodes: "{{ if $isSmall }}1{{ else }}3{{ end }}"
