@@ -83,11 +83,13 @@ async function send(client: Client, step: Step): Promise<unknown> {
 }
 
 async function deleteIfEmpty(client: Client, name: string): Promise<unknown> {
+  // In this order, because a message in transit may arrive meanwhile.
+  const { count: inTransit } = await client.queue(name).incoming({ limit: 0 });
   const report = await client.queue(name).info();
   // The cluster checks the condition atomically only for a single partition.
-  if (report.partitions.length === 1) return await client.deleteQueue(name, { ifEmpty: true });
-  if (messagesIn(report) + (await client.queue(name).incoming()).count === 0) {
-    return await client.deleteQueue(name);
+  const ifEmpty = report.partitions.length === 1;
+  if (inTransit === 0 && (ifEmpty || messagesIn(report) === 0)) {
+    return await client.deleteQueue(name, { ifEmpty });
   }
   throw new CommandError(`queue ${JSON.stringify(name)} is no longer empty`, ExitCode.refused);
 }

@@ -67,8 +67,13 @@ export function makePlan(
   const hasLinks = planner.problems.length === 0;
   if (hasLinks) addLinks(planner);
   queues.edit();
+  const losesFallback = ({ name, options }: TopicDefinition): boolean =>
+    prune !== undefined && !options.fallback &&
+    !!planner.catalog.topics.find(name)?.topic?.fallback;
   planner.phase(
-    topics.filter((topic) => !isNew(topic) && !(hasLinks && topic.options.fallback)),
+    topics.filter((one) =>
+      !isNew(one) && !(hasLinks && one.options.fallback) && !losesFallback(one)
+    ),
     (topic) => topicStep(planner, topic),
   );
   if (planner.problems.length === 0) {
@@ -81,7 +86,7 @@ export function makePlan(
   }
   planUsers(planner, prune !== undefined);
   if (prune !== undefined && planner.problems.length === 0) {
-    planPruning(planner, prune);
+    planPruning(planner, prune, topics.filter(losesFallback));
     // An `autoDelete` topic ends with its last subscription, even if the file declares it.
     planner.phase(
       topics.filter(({ options }) => options.autoDelete),
@@ -116,7 +121,11 @@ function flatten({ name: _, defaults, limits, maxQueues, ...others }: Policy): M
 /** The cluster accepts a route to a missing queue or topic, and then drops the messages. */
 function checkTargets(planner: Planner): void {
   const { catalog, definitions: { queues = [], topics = [] } } = planner;
-  const entries = [...queues, ...topics.map((one) => ({ ...one, name: topicTarget(one.name) }))];
+  const entries = [
+    ...queues,
+    ...topics.filter(({ options }) => options.fallback)
+      .map((one) => ({ ...one, name: topicTarget(one.name) })),
+  ];
   for (const { name, path = [], allowMissingTargets } of entries) {
     const entry = catalog.find(name);
     if (entry === undefined || allowMissingTargets) continue;

@@ -2,23 +2,30 @@
  * Plans the deletion of the queues, topics, subscriptions and schedules that a file omits. Only the
  * sections that the file has are pruned, and only what the operator may manage.
  *
- * `prune_selection.ts` decides what is deleted. The order of the deletions keeps the routes of a
- * queue that stays only because its own deletion fails.
+ * `prune_selection.ts` decides what is deleted. Routes are removed from their upstream end, so that
+ * no message enters one that leads nowhere. A queue that gets a message meanwhile is not deleted,
+ * which stops the apply before the targets of its dead letters are.
  *
  * @module
  */
 
 import type { QueueInfo } from "../../queue/format/queue_info.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
+import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
 import { formatMany } from "../terminal/format.ts";
 import { accessOf } from "./cluster_state.ts";
-import { removeSubscriptions } from "./plan_links.ts";
+import type { TopicDefinition } from "./model.ts";
+import { subscriptionChange, topicStep } from "./plan_topics.ts";
 import type { Planner } from "./planner.ts";
 import { type PruneOptions, PruneSelection } from "./prune_selection.ts";
-import { Routes } from "./routes.ts";
+import { Routes, upstreamFirst } from "./routes.ts";
 import type { Step } from "./step.ts";
 
-export function planPruning(planner: Planner, options: PruneOptions): void {
+/** @param losingFallback The declared topics whose edit removes a fallback, and so is planned here. */
+export function planPruning(
+  planner: Planner,
+  options: PruneOptions,
+  losingFallback: readonly TopicDefinition[],
+): void {
   const { state } = planner;
   if (!accessOf(state.operator).seesAll) {
     return planner.reject(
@@ -29,42 +36,37 @@ export function planPruning(planner: Planner, options: PruneOptions): void {
   }
   const routes = new Routes(planner);
   const selection = new PruneSelection(planner, routes, options);
-  const schedulesOf = Map.groupBy(state.schedules, ({ queue }) => queue);
-  for (const entries of deletionOrder(routes, selection.entries)) {
-    planner.phase(entries, (entry) => {
-      const schedules = schedulesOf.get(entry.name)?.map(({ id }) => id) ?? [];
-      return deletion(planner, entry, schedules, options);
-    });
-  }
-
   planner.phase(selection.schedules(), ({ queue, id }) => ({
     change: { action: "delete", kind: "schedule", name: id, of: queue },
     request: { kind: "removeSchedule", partitionId: 0, id },
     path: ["schedules"],
   }));
-  removeSubscriptions(planner, selection.subscriptions());
-}
 
-/**
- * Groups the deletions into phases. A queue may get a message and so survive, which stops the apply.
- * It is therefore deleted before the queues that it routes to, and topics are last.
- */
-function deletionOrder(routes: Routes, entries: ReadonlyMap<string, QueueInfo>): QueueInfo[][] {
-  const routedFrom = (name: string): string[] => {
-    const entry = entries.get(name);
-    if (entry === undefined) return [];
-    return [...routes.settingsOf(entry).map(([, target]) => target), ...routes.subscribersOf(name)];
-  };
-  const phases: QueueInfo[][] = [];
-  for (let queues = [...entries.values()].filter(({ topic }) => !topic); queues.length > 0;) {
-    const reached = new Set(queues.flatMap(({ name }) => routedFrom(name)));
-    for (const name of reached) for (const next of routedFrom(name)) reached.add(next);
-    const sources = queues.filter(({ name }) => !reached.has(name));
-    // Without sources, the rest is a cycle and what it routes to.
-    phases.push(sources.length > 0 ? sources : queues);
-    queues = sources.length > 0 ? queues.filter(({ name }) => reached.has(name)) : [];
+  const { entries } = selection;
+  const subscriptionsOf = Map.groupBy(selection.subscriptions(), ({ topic }) => topicTarget(topic));
+  const editsOf = Map.groupBy(losingFallback, ({ name }) => topicTarget(name));
+  const schedulesOf = Map.groupBy(state.schedules, ({ queue }) => queue);
+  const names = planner.catalog.list().filter(({ name, topic }) => topic || entries.has(name))
+    .map(({ name }) => name);
+  for (const level of upstreamFirst(names, (name) => routes.from(name))) {
+    planner.phase(level.flatMap((name) => subscriptionsOf.get(name) ?? []), (subscription) => ({
+      change: subscriptionChange("delete", subscription),
+      request: { kind: "unsubscribe", subscription },
+      path: ["subscriptions"],
+    }));
+    planner.phase(
+      level.flatMap((name) => editsOf.get(name) ?? []),
+      (one) => topicStep(planner, one),
+    );
+    // In a cycle, a queue that survives keeps at least its dead-letter topic.
+    for (const isTopic of [false, true]) {
+      const due = level.flatMap((name) => entries.get(name) ?? []);
+      planner.phase(due.filter(({ topic }) => !!topic === isTopic), (entry) => {
+        const schedules = schedulesOf.get(entry.name)?.map(({ id }) => id) ?? [];
+        return deletion(planner, entry, schedules, options);
+      });
+    }
   }
-  return [...phases, [...entries.values()].filter(({ topic }) => topic)];
 }
 
 /** The change names the subscriptions and schedules that end with the queue or topic. */

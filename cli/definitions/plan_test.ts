@@ -201,37 +201,58 @@ function delivers({ entries, subscriptions }: ClusterState, source: string): boo
   return false;
 }
 
-/** Has no cycle of topics, and gives each topic without subscriptions a fallback. */
-const anyLinkedCase = anyCase.map((given) => {
-  const isForward = (topic: string, target: string) => topic < (topicNameOf(target) ?? "z");
-  const subscriptions = given.subscriptions.filter((one) => isForward(one.topic, one.target));
-  const topics = given.topics.map((one) => ({
-    ...one,
-    fallback: isForward(one.name, one.fallback) ? one.fallback : "a",
-    hasFallback: one.hasFallback || !subscriptions.some(({ topic }) => topic === one.name),
-  }));
-  return { ...given, topics, subscriptions };
+/** Has no cycle of topics, and no route to a topic that drops its messages. */
+const anySoundCase = anyCase.map(({ queues, topics, subscriptions, omitted }) => {
+  const delivering = new Set(QUEUES);
+  const sound = { topics: [] as typeof topics, subscriptions: [] as typeof subscriptions };
+  for (const topic of topics) {
+    const own = subscriptions.filter((one) =>
+      one.topic === topic.name && delivering.has(one.target)
+    );
+    const hasFallback = (topic.hasFallback || own.length === 0) && delivering.has(topic.fallback);
+    sound.topics.push({ ...topic, hasFallback });
+    sound.subscriptions.push(...own);
+    if (hasFallback || own.length > 0) delivering.add(topicTarget(topic.name));
+  }
+  const isSound = ({ deadLetterTopic: topic }: { deadLetterTopic?: string }) =>
+    topic === undefined || delivering.has(topicTarget(topic));
+  return {
+    ...sound,
+    queues: queues.map((one) => ({ ...one, route: isSound(one.route) ? one.route : {} })),
+    omitted,
+  };
 });
 
 Deno.test("if the old and the new state drop no messages, no step between them does", () => {
-  let checked = 0;
+  const seen = { steps: 0, deletions: 0 };
   fc.assert(
-    fc.property(anyLinkedCase, anyLinkedCase, (first, second) => {
+    fc.property(anySoundCase, anySoundCase, (first, second) => {
       const creation = makePlan(EMPTY, fileOf(first));
       const before = stateAfter(creation);
-      const plan = makePlan(before, fileOf(second), { usage: new Map(), deleteMessages: false });
+      // `isDeclared` is rare, so this omits few items.
+      const file = fileOf(second, (one) => !one.isDeclared);
+      const plan = makePlan(before, file, { usage: new Map(), deleteMessages: false });
       fc.pre(creation.problems.length + plan.problems.length === 0);
-      const dropping = (state: ClusterState) =>
-        [...state.entries.keys()].filter((name) => !delivers(state, name));
-      assertEquals(dropping(before), []);
+      const after = stateAfter(plan);
+      fc.pre(routesOf(after).every(({ to }) => !topicNameOf(to) || delivers(after, to)));
+      // A deleted topic rejects its messages, so it must drop none before.
+      const sources = [...before.entries.keys()].filter((name) =>
+        delivers(before, name) &&
+        (after.entries.has(name) ? delivers(after, name) : topicNameOf(name))
+      );
       const rehearsal = new Rehearsal(before);
       for (const step of plan.phases.flat()) {
         assertEquals(rehearsal.perform(step), undefined);
-        assertEquals(dropping(stateAfter(rehearsal)), [], `after ${JSON.stringify(step.change)}`);
-        checked++;
+        const state = stateAfter(rehearsal);
+        const dropping = sources.filter((name) =>
+          state.entries.has(name) && !delivers(state, name)
+        );
+        assertEquals(dropping, [], `after ${JSON.stringify(step.change)}`);
+        seen.steps++;
       }
+      seen.deletions += before.entries.size - after.entries.size;
     }),
-    { numRuns: 200 },
+    { numRuns: 300 },
   );
-  assert(checked > 1_000, `${checked}`);
+  assert(seen.steps > 1_000 && seen.deletions > 100, JSON.stringify(seen));
 });

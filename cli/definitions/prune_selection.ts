@@ -141,8 +141,14 @@ export class PruneSelection {
   #keepDownstream(): void {
     const { catalog, definitions } = this.#planner;
     const routes = this.#routes;
+    const withoutFallback = new Set(
+      definitions.topics?.filter(({ options }) => !options.fallback)
+        .map(({ name }) => topicTarget(name)),
+    );
     for (const name of this.#staying) {
       for (const [setting, target] of routes.settingsOf(catalog.find(name)!)) {
+        // The plan removes it along with the rest of its route.
+        if (setting === "fallback" && withoutFallback.has(name)) continue;
         this.#keepTarget(target, `"${name}" has it as its ${setting}`);
       }
       if (definitions.subscriptions !== undefined) continue;

@@ -32,6 +32,13 @@ export class Routes {
     ];
   }
 
+  /** Everything that a queue or topic routes to. */
+  from(name: string): string[] {
+    const entry = this.#catalog.find(name);
+    if (entry === undefined) return [];
+    return [...this.settingsOf(entry).map(([, target]) => target), ...this.subscribersOf(name)];
+  }
+
   subscribersOf(name: string): string[] {
     const topic = topicNameOf(name);
     if (topic === undefined) return [];
@@ -65,6 +72,24 @@ export class Routes {
     names ??= this.#catalog.list().map(({ name }) => name).filter((one) => one.startsWith(prefix));
     this.#byPrefix.set(prefix, names);
     return names;
+  }
+}
+
+/** Groups names so that each comes before those that it routes to. All cycles share one group. */
+export function upstreamFirst(
+  names: Iterable<string>,
+  targetsOf: (name: string) => readonly string[],
+): string[][] {
+  const first: string[][] = [];
+  const last: string[][] = [];
+  for (let rest = new Set(names);;) {
+    const reached = new Set(rest.values().flatMap(targetsOf));
+    const sources = rest.difference(reached);
+    const isEnd = (name: string): boolean => !targetsOf(name).some((target) => rest.has(target));
+    const group = sources.size > 0 ? sources : new Set(rest.values().filter(isEnd));
+    if (group.size === 0) return [...first, [...rest], ...last.reverse()];
+    (group === sources ? first : last).push([...group]);
+    rest = rest.difference(group);
   }
 }
 

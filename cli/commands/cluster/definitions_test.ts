@@ -268,11 +268,10 @@ subscriptions: [{ topic: dlx, target: parked }, { topic: events, target: work }]
 schedules: [{ queue: work, id: tick, everyMs: 1h }]
 `;
 
-Deno.test("pruning keeps the whole route of a queue that stays, even by a late message", () =>
+Deno.test("pruning keeps the dead-letter route of a queue that stays, even by a late message", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
     await apply(call, DEAD_LETTER_ROUTE);
-    const before = (await call("definitions export")).stdout;
     const nothing = { queues: [], topics: [], subscriptions: [], schedules: [] };
     const plan = await makePlanFor(client, nothing);
     await client.queue("work").publish("arrives after the plan");
@@ -281,9 +280,20 @@ Deno.test("pruning keeps the whole route of a queue that stays, even by a late m
     for (const file of [nothing, { topics: [] }, { queues: [] }]) {
       assertEquals((await apply(call, JSON.stringify(file), " --prune")).stdout, "no changes\n");
     }
-    assertEquals((await call("definitions export")).stdout, before);
-    const { stdout } = await apply(call, JSON.stringify(nothing), " --prune --delete-messages");
-    assertMatch(stdout, /^- queue work: subscribed to \["events"\], schedules \["tick"\]\n/);
+    // Its source was deleted first, so that no message was published into a dead end.
+    assertEquals((await client.topics.list()).map((one) => [one.name, one.subscriptions]), [[
+      "dlx",
+      1,
+    ]]);
+    const { stdout } = await apply(
+      call,
+      '{ "queues": [], "topics": [] }',
+      " --prune --delete-messages",
+    );
+    assertMatch(
+      stdout,
+      /^- queue work: schedules \["tick"\]\n.*- topic dlx: subscribers \["parked"\]/s,
+    );
     assertEquals([await queueNames(client), await client.topics.list()], [[], []]);
   }));
 
