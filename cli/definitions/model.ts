@@ -83,8 +83,13 @@ export interface UserDefinition extends Located {
   readonly password?: string;
 }
 
+/** The start of the names of the policies that an import creates. */
+export const IMPORTED_POLICY_PREFIX = "rabbitmq.";
+
 /** An absent section is left alone, also when pruning. */
 export interface Definitions {
+  /** Set if they were converted from RabbitMQ's file, which cannot see what earlier imports left. */
+  readonly isImport?: true;
   readonly policies?: readonly PolicyDefinition[];
   readonly queues?: readonly QueueDefinition[];
   readonly topics?: readonly TopicDefinition[];

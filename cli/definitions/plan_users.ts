@@ -19,7 +19,7 @@ import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
 export function planUsers(planner: Planner, prune: boolean): void {
-  const { state, definitions: { users } } = planner;
+  const { state, definitions: { users, isImport } } = planner;
   if (users === undefined || users.length === 0 && !prune) return;
   if (!state.isAdmin) {
     const fix = "run the command as an admin, or remove the section";
@@ -35,8 +35,9 @@ export function planUsers(planner: Planner, prune: boolean): void {
   if (first === false) return;
 
   const problemCount = planner.problems.length;
+  const granted = new Set(isImport ? state.users.flatMap(({ allow }) => allow) : []);
   planner.phase(
-    users.filter((user) => user !== first?.user),
+    users.filter((user) => user !== first?.user).map((user) => keptLocal(planner, user, granted)),
     (user) => userStep(planner, user, current.get(user.name)?.allow),
   );
   if (planner.problems.length > problemCount) return;
@@ -63,6 +64,26 @@ export function planUsers(planner: Planner, prune: boolean): void {
   );
   for (const user of users) warnOfUnusablePassword(planner, user);
   if (prune) pruneUsers(planner, users);
+}
+
+/** A pattern that an earlier import confined stays so: its inner virtual host may still exist here. */
+function keptLocal(
+  { notes }: Planner,
+  user: UserDefinition,
+  granted: ReadonlySet<string>,
+): UserDefinition {
+  const allow = user.allow.map((permission) => {
+    const local = permission.replace("=", ":local=");
+    return granted.has(local) ? local : permission;
+  });
+  const kept = allow.find((permission) => !user.allow.includes(permission));
+  if (kept !== undefined) {
+    const message =
+      `User ${user.name} gets local permissions such as ${kept}, because the cluster ` +
+      "has them to separate a virtual host that is not in this file";
+    notes.push({ ...(user.path && { path: user.path }), message });
+  }
+  return { ...user, allow };
 }
 
 function warnOfUnusablePassword({ notes }: Planner, user: UserDefinition): void {

@@ -438,6 +438,28 @@ Deno.test("RabbitMQ's definitions.json is applied, with what cannot be mapped li
     assertEquals((await apply(call, exported, `${flags} --prune`)).stdout, "no changes\n");
   }));
 
+Deno.test("a repeated import lifts a removed policy, and keeps a removed virtual host apart", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    const { token } = await client.users.add("me", ["admin"]);
+    const file = {
+      rabbit_version: "4.2.5",
+      vhosts: [{ name: "a" }],
+      queues: [{ vhost: "a", name: "jobs", durable: true }],
+      users: [{ name: "app", password: "secret", tags: [] }],
+      permissions: [{ user: "app", vhost: "a", configure: ".*", write: ".*", read: ".*" }],
+    };
+    const first = {
+      ...file,
+      vhosts: [{ name: "a" }, { name: "a/eu" }],
+      policies: [{ vhost: "a", name: "cap", pattern: "^jobs$", definition: { "max-length": 5 } }],
+    };
+    await apply(call, JSON.stringify(first), ` --token ${token}`);
+    const { stdout, stderr } = await apply(call, JSON.stringify(file), ` --token ${token}`);
+    assertMatch(stdout, /^~ queue a\/jobs: .*maxReady 5 -> -1.*\n0 created, 1 updated/);
+    assertMatch(stderr.join(), /flowmq policy rm rabbitmq\.cap.*such as consume:local=a\/\*/);
+  }));
+
 Deno.test("a deferred upgrade is reported before any change", () =>
   withNode(async (call) => {
     const { code, stderr } = await definitions(call, "apply", "queues: [{ name: a }]");

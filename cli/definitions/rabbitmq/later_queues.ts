@@ -14,7 +14,7 @@
 import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
 import type { QueueSettings } from "../../../queue/format/settings.ts";
 import { hashToken } from "../../../wire/format/token_hash.ts";
-import type { PolicyDefinition } from "../model.ts";
+import { IMPORTED_POLICY_PREFIX, type PolicyDefinition } from "../model.ts";
 import { queueTagsOf, rejectionOf } from "./declarations.ts";
 import type { RabbitPolicy } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
@@ -177,5 +177,5 @@ function defaultsOf({ winners }: Region, namespace: Namespace): Defaults {
 /** A valid name that is unique for the pattern, and the same in every import. */
 function policyName(name: string, pattern: string): string {
   const readable = name.replace(/[^\w.-]/g, "_").slice(0, 60);
-  return `rabbitmq.${readable}.${hashToken(JSON.stringify(pattern)).slice(0, 8)}`;
+  return `${IMPORTED_POLICY_PREFIX}${readable}.${hashToken(JSON.stringify(pattern)).slice(0, 8)}`;
 }

@@ -6,7 +6,7 @@
  */
 
 import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
-import type { PolicyDefinition, ReadDefinitions } from "../model.ts";
+import type { Definitions, PolicyDefinition, ReadDefinitions } from "../model.ts";
 import { type Entry, readExportFile } from "./export_file.ts";
 import { Findings, quoted } from "./fields.ts";
 import { policiesForLaterQueues } from "./later_queues.ts";
@@ -55,7 +55,8 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
   // This can add built-in exchanges.
   const users = convertUsers(file, vhosts, findings);
   const topologies = Array.from(vhosts.values(), ({ topology }) => topology);
-  const definitions = {
+  const definitions: Definitions = {
+    isImport: true,
     policies,
     queues: topologies.flatMap(({ queues }) => queues),
     topics: topologies.flatMap(({ topics }) => topics),
