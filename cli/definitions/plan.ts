@@ -37,6 +37,25 @@ export function makePlan(
   definitions: Definitions,
   prune?: PruneOptions,
 ): Plan {
+  const first = planChanges(state, definitions, prune);
+  if (first.problems.length > 0) return first;
+  // An `autoDelete` topic ends with its last subscription, and its schedules and the routes to it end
+  // too. If the file declares it, that option is therefore off while the plan prunes.
+  const ended = new Set(definitions.topics?.filter(({ name }) => !first.catalog.topics.find(name)));
+  if (ended.size === 0) return first;
+  const topics = definitions.topics!.map((one) =>
+    ended.has(one) ? { ...one, options: { ...one.options, autoDelete: false } } : one
+  );
+  const second = planChanges(state, { ...definitions, topics }, prune);
+  second.phase(ended, (topic) => topicStep(second, topic));
+  return second;
+}
+
+function planChanges(
+  state: ClusterState,
+  definitions: Definitions,
+  prune: PruneOptions | undefined,
+): Planner {
   const { policies = [], topics = [], schedules = [] } = definitions;
   const planner = new Planner(state, definitions);
   const current = new Map(state.policies.map((policy) => [policy.name, policy]));
@@ -92,11 +111,6 @@ export function makePlan(
   planUsers(planner, prune !== undefined);
   if (prune !== undefined && planner.problems.length === 0) {
     planPruning(planner, prune, topics.filter(losesFallback));
-    // An `autoDelete` topic ends with its last subscription, even if the file declares it.
-    planner.phase(
-      topics.filter(({ options }) => options.autoDelete),
-      (one) => topicStep(planner, one),
-    );
   }
   return planner;
 }

@@ -49,15 +49,15 @@ export function planPruning(
   const names = planner.catalog.list().filter(({ name, topic }) => topic || entries.has(name))
     .map(({ name }) => name);
   for (const level of upstreamFirst(names, (name) => routes.from(name))) {
+    planner.phase(
+      level.flatMap((name) => editsOf.get(name) ?? []),
+      (one) => topicStep(planner, one),
+    );
     planner.phase(level.flatMap((name) => subscriptionsOf.get(name) ?? []), (subscription) => ({
       change: subscriptionChange("delete", subscription),
       request: { kind: "unsubscribe", subscription },
       path: ["subscriptions"],
     }));
-    planner.phase(
-      level.flatMap((name) => editsOf.get(name) ?? []),
-      (one) => topicStep(planner, one),
-    );
     // In a cycle, a queue that survives keeps at least its dead-letter topic.
     for (const isTopic of [false, true]) {
       const due = level.flatMap((name) => entries.get(name) ?? []);

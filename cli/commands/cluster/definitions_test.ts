@@ -321,12 +321,33 @@ subscriptions:
     );
     const file = `${declared}topics: [{ name: auto, autoDelete: true }]\nsubscriptions: []\n...`;
     const { stdout, stderr } = await apply(call, file, " --prune");
-    assertMatch(stdout, /^- queue eu\.b.*\n\+ topic auto.*\n1 created, 0 updated, 1 deleted/);
+    assertMatch(
+      stdout,
+      /^~ topic auto.*\n- queue eu\.b.*\n~ topic auto.*0 created, 2 updated, 1 deleted/s,
+    );
     assertMatch(stderr.join(), /Queue "wait" forwards each dead letter/);
     assertEquals((await apply(call, file, " --prune")).stdout, "no changes\n");
     await using client = await connect(server);
     await client.topic("first").publish("x");
     await until("it arrives", async () => (await client.queue("audit").info()).ready === 1);
+  }));
+
+Deno.test("a declared autoDelete topic outlives its last subscription, with the routes to it", () =>
+  withNode(async (call, server) => {
+    const link = { topic: "events", target: "topic:auto" };
+    const file = {
+      queues: [{ name: "out" }],
+      topics: [{ name: "events" }, { name: "auto", autoDelete: true, fallback: "out" }],
+      subscriptions: [link],
+      schedules: [{ queue: "topic:auto", id: "daily", cron: "@daily" }],
+    };
+    const subscriptions = [link, { topic: "auto", target: "out" }];
+    await apply(call, JSON.stringify({ ...file, subscriptions }));
+    await apply(call, JSON.stringify(file), " --prune");
+    assertEquals((await apply(call, JSON.stringify(file), " --prune")).stdout, "no changes\n");
+    await using client = await connect(server);
+    await client.topic("events").publish("x");
+    await until("it arrives", async () => (await client.queue("out").info()).ready === 1);
   }));
 
 Deno.test("an export has a deleted dead-letter queue, so that its round trip is identical", () =>
