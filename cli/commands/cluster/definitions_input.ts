@@ -32,7 +32,9 @@ function secretIn(variable: string, terminal: Terminal): string {
   }
   const secret = terminal.environment(variable)?.trim();
   if (secret) return secret;
-  throw new Error(`the variable ${variable} is not set, or empty: set it to the secret`);
+  // Any other name may be the secret itself, pasted by mistake.
+  const named = /^[A-Z][A-Z\d_]*$/.test(variable) ? variable : "that env names";
+  throw new Error(`the variable ${named} is not set, or empty: set it to the secret`);
 }
 
 export async function readInput(path: string, prune: boolean, terminal: Terminal): Promise<Input> {

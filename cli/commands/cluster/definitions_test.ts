@@ -388,6 +388,7 @@ Deno.test("cut values, placeholders and typographic quotes are rejected", () =>
       "queues:\n- name: “jobs”\n": /^stdin:2: .*typographic quote/,
       [user("UNSET")]: /UNSET holds an unexpanded placeholder/,
       [user("se/cret=")]: /^stdin:1: env must be the name of a variable[^/]*$/,
+      [user("fmq_pasted")]: /^stdin:1: (?!.*pasted).*is not set/,
     };
     for (const [text, expected] of Object.entries(cases)) {
       const { code, stderr } = await definitions(call, "apply", text, { UNSET: "${SHOP_SECRET}" });
