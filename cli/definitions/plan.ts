@@ -14,12 +14,8 @@ import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.t
 import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
-import {
-  type Definitions,
-  IMPORTED_POLICY_PREFIX,
-  type PolicyDefinition,
-  type TopicDefinition,
-} from "./model.ts";
+import type { Definitions, PolicyDefinition, TopicDefinition } from "./model.ts";
+import { withoutStaleImports } from "./plan_import.ts";
 import { addLinks } from "./plan_links.ts";
 import { planPruning } from "./plan_pruning.ts";
 import { QueueSteps } from "./plan_queues.ts";
@@ -113,22 +109,6 @@ function planChanges(
     planPruning(planner, prune, topics.filter(losesFallback));
   }
   return planner;
-}
-
-/** The policy of an earlier import must not give a queue a limit that RabbitMQ has since lifted. */
-function withoutStaleImports(
-  { definitions, notes }: Planner,
-  undeclared: readonly Policy[],
-): Policy[] {
-  const isStale = ({ name }: Policy): boolean =>
-    definitions.isImport === true && name.startsWith(IMPORTED_POLICY_PREFIX);
-  for (const { name, pattern } of undeclared.filter(isStale)) {
-    const message =
-      `Policy ${name} of an earlier import is not in this file, but still applies to ` +
-      `new queues that match "${pattern}". If RabbitMQ no longer has it, run: flowmq policy rm ${name}`;
-    notes.push({ message });
-  }
-  return undeclared.filter((policy) => !isStale(policy));
 }
 
 function policyStep(definition: PolicyDefinition, current: Policy | undefined): Step | undefined {

@@ -214,7 +214,7 @@ const anySoundCase = anyCase.map(({ queues, topics, subscriptions, omitted }) =>
     sound.subscriptions.push(...own);
     if (hasFallback || own.length > 0) delivering.add(topicTarget(topic.name));
   }
-  const isSound = ({ deadLetterTopic: topic }: { deadLetterTopic?: string }) =>
+  const isSound = ({ deadLetterTopic: topic }: Partial<Record<string, string>>) =>
     topic === undefined || delivering.has(topicTarget(topic));
   return {
     ...sound,

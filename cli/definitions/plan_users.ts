@@ -15,6 +15,7 @@ import {
 import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
+import { confinedUsers } from "./plan_import.ts";
 import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
@@ -35,9 +36,11 @@ export function planUsers(planner: Planner, prune: boolean): void {
   if (first === false) return;
 
   const problemCount = planner.problems.length;
-  const granted = new Set(isImport ? state.users.flatMap(({ allow }) => allow) : []);
+
   planner.phase(
-    users.filter((user) => user !== first?.user).map((user) => keptLocal(planner, user, granted)),
+    (isImport ? confinedUsers(planner, users) : users).filter(({ name }) =>
+      name !== first?.user.name
+    ),
     (user) => userStep(planner, user, current.get(user.name)?.allow),
   );
   if (planner.problems.length > problemCount) return;
@@ -64,26 +67,6 @@ export function planUsers(planner: Planner, prune: boolean): void {
   );
   for (const user of users) warnOfUnusablePassword(planner, user);
   if (prune) pruneUsers(planner, users);
-}
-
-/** A pattern that an earlier import confined stays so: its inner virtual host may still exist here. */
-function keptLocal(
-  { notes }: Planner,
-  user: UserDefinition,
-  granted: ReadonlySet<string>,
-): UserDefinition {
-  const allow = user.allow.map((permission) => {
-    const local = permission.replace("=", ":local=");
-    return granted.has(local) ? local : permission;
-  });
-  const kept = allow.find((permission) => !user.allow.includes(permission));
-  if (kept !== undefined) {
-    const message =
-      `User ${user.name} gets local permissions such as ${kept}, because the cluster ` +
-      "has them to separate a virtual host that is not in this file";
-    notes.push({ ...(user.path && { path: user.path }), message });
-  }
-  return { ...user, allow };
 }
 
 function warnOfUnusablePassword({ notes }: Planner, user: UserDefinition): void {

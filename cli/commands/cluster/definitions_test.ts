@@ -460,7 +460,7 @@ Deno.test("RabbitMQ's definitions.json is applied, with what cannot be mapped li
     assertEquals((await apply(call, exported, `${flags} --prune`)).stdout, "no changes\n");
   }));
 
-Deno.test("a repeated import lifts a removed policy, and keeps a removed virtual host apart", () =>
+Deno.test("a repeated import lifts a removed policy, and keeps changed virtual hosts apart", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
     const { token } = await client.users.add("me", ["admin"]);
@@ -474,12 +474,30 @@ Deno.test("a repeated import lifts a removed policy, and keeps a removed virtual
     const first = {
       ...file,
       vhosts: [{ name: "a" }, { name: "a/eu" }],
+      permissions: [{ ...file.permissions[0], vhost: "a/eu" }],
       policies: [{ vhost: "a", name: "cap", pattern: "^jobs$", definition: { "max-length": 5 } }],
     };
     await apply(call, JSON.stringify(first), ` --token ${token}`);
     const { stdout, stderr } = await apply(call, JSON.stringify(file), ` --token ${token}`);
-    assertMatch(stdout, /^~ queue a\/jobs: .*maxReady 5 -> -1.*\n0 created, 1 updated/);
+    assertMatch(stdout, /^~ queue a\/jobs: .*maxReady 5 -> -1/);
     assertMatch(stderr.join(), /flowmq policy rm rabbitmq\.cap.*such as consume:local=a\/\*/);
+    assertEquals(
+      (await apply(call, JSON.stringify(file), ` --token ${token}`)).stdout,
+      "no changes\n",
+    );
+
+    await client.createQueue("b/of-the-default-host");
+    const withNewHost = JSON.stringify({
+      ...file,
+      vhosts: [{ name: "a" }, { name: "b" }],
+      permissions: [{ ...file.permissions[0], vhost: "b" }],
+    });
+    const refused = await definitions(call, `apply --token ${token}`, withNewHost);
+    assertEquals(refused.code, ExitCode.refused);
+    assertMatch(
+      refused.stderr.join(),
+      /virtual host "b" would get access to "b\/of-the-default-host"/,
+    );
   }));
 
 Deno.test("a deferred upgrade is reported before any change", () =>
