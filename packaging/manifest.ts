@@ -41,6 +41,13 @@ const HEADER = `\
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 `;
 
+/** The manifest has no values, so there the Secret's existence enables TLS. */
+const SECURE_VOLUME = [
+  "emptyDir: {}",
+  "# 288 is 0440: for the group of the node.\n          " +
+  "secret: { secretName: flowmq-secure, optional: true, defaultMode: 288 }",
+] as const;
+
 /** Returns the manifest for the rendered templates. */
 export function manifestOf(rendered: string): string {
   const hash = createHash("sha256").update(rendered);
@@ -54,7 +61,10 @@ export async function renderChart(): Promise<string> {
   const only = TEMPLATES.map((name) => `--show-only=${name}`);
   const text = await runProgram("helm", ["template", "flowmq", chartPath, ...only]);
   return `${
-    text.replaceAll(/^# Source: .*\n/gm, "").replaceAll(/ +$|\n+(?=\n---)/gm, "").trim()
+    text.replace(...SECURE_VOLUME).replaceAll(/^# Source: .*\n/gm, "").replaceAll(
+      / +$|\n+(?=\n---)/gm,
+      "",
+    ).trim()
   }\n`;
 }
 

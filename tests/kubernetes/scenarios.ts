@@ -70,6 +70,8 @@ async function templates(cluster: KubernetesCluster): Promise<void> {
   const render = (values: string): Promise<string> =>
     cluster.run(`helm template mq ${chartPath} --namespace shop --set ${values}`);
   await assertRejects(() => render("replica=5"), Error, "replica");
+  // A Secret that exists early, or after a rollback, must not enable TLS.
+  assertEquals((await render("tls.enabled=false")).includes("mq-flowmq-secure"), false);
   await assertRejects(() => render("tls.secretName=mine"), Error, "tls.enabled is false");
   await assertRejects(() => render("backup.enabled=true"), Error, "backup.destination is empty");
   await assertRejects(() => render("definitions.content.users[0].name=a"), Error, "have users");

@@ -118,13 +118,15 @@ spec:
         - name: scripts
           configMap: { name: {{ $name }} }
         - name: secure
+          {{- if not .Values.tls.enabled }}
+          emptyDir: {}
+          {{- else if .Values.tls.certificateSecretName }}
           # 288 is 0440: for the group of the node.
-          {{- with .Values.tls.certificateSecretName }}
           projected:
             defaultMode: 288
             sources:
               - secret:
-                  name: {{ quote . }}
+                  name: {{ quote .Values.tls.certificateSecretName }}
                   items:
                     - { key: ca.crt, path: ca.pem }
                     - { key: tls.crt, path: node.pem }
@@ -135,7 +137,7 @@ spec:
                     - { key: peer.secret, path: peer.secret }
                     - { key: admin.token, path: admin.token }
           {{- else }}
-          secret: { secretName: {{ include "flowmq.secureSecret" . }}, optional: {{ not .Values.tls.enabled }}, defaultMode: 288 }
+          secret: { secretName: {{ include "flowmq.secureSecret" . }}, defaultMode: 288 }
           {{- end }}
   volumeClaimTemplates:
     - metadata:
