@@ -171,7 +171,13 @@ export class PruneSelection {
     const isDecided = this.#declared.has(name) || this.#declaredSources.has(name);
     if (isDecided || this.#relays.has(name)) return;
     this.#relays.add(name);
-    for (const target of this.#routes.subscribersOf(name)) {
+    const subscribers = this.#routes.subscribersOf(name);
+    if (subscribers.length > 0 && this.#planner.definitions.subscriptions !== undefined) {
+      const message = `Keeping the subscriptions of topic "${topicNameOf(name)}": messages still ` +
+        "reach it. To prune them, declare the topic";
+      this.#planner.notes.push({ message });
+    }
+    for (const target of subscribers) {
       this.#keepTarget(target, `it subscribes to "${name}"`);
     }
   }

@@ -277,6 +277,8 @@ Deno.test("pruning keeps the dead-letter route of a queue that stays, even by a 
     await client.queue("work").publish("arrives after the plan");
     const { error } = await execute(client, plan, { check: async () => {} }, NEVER);
     assert(hasCode(error, ErrorCode.queueNotEmpty));
+    const { stderr } = await apply(call, '{ "subscriptions": [] }', " --prune");
+    assertMatch(stderr.join(), /Keeping the subscriptions of topic "dlx"/);
     for (const file of [nothing, { topics: [] }, { queues: [] }]) {
       assertEquals((await apply(call, JSON.stringify(file), " --prune")).stdout, "no changes\n");
     }
