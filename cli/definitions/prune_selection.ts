@@ -79,11 +79,22 @@ export class PruneSelection {
     const { state, definitions: { subscriptions } } = this.#planner;
     if (subscriptions === undefined) return [];
     const declared = new Set(subscriptions.map(subscriptionKey));
-    return state.subscriptions.filter((one) => {
-      const source = topicTarget(one.topic);
-      return !declared.has(subscriptionKey(one)) && this.#prunesInputsOf(one.target) &&
-        !this.entries.has(source) && !this.#relays.has(source);
-    });
+    const omitted = state.subscriptions.filter((one) =>
+      !declared.has(subscriptionKey(one)) && !this.entries.has(topicTarget(one.topic)) &&
+      !this.entries.has(one.target) && !this.#relays.has(topicTarget(one.topic))
+    );
+    for (const one of omitted) if (this.#receivers.has(one.target)) this.#noteKept(one);
+    return omitted.filter(({ target }) => !this.#receivers.has(target));
+  }
+
+  /** Other users' routes, and those of temporary queues, are not worth a note. */
+  #noteKept({ topic, target }: Subscription): void {
+    const { state, notes } = this.#planner;
+    if (!this.#isDecided(topicTarget(topic)) || isTemporary(state.entries.get(target)!)) return;
+    const message =
+      `Keeping the subscription of "${target}" to topic "${topic}", because you may ` +
+      "not manage that target, or it is kept. To remove it, use flowmq topic unsubscribe";
+    notes.push({ message });
   }
 
   /** The schedules to remove, apart from those that end with a deleted entry. */
@@ -92,12 +103,13 @@ export class PruneSelection {
     if (schedules === undefined) return [];
     const declared = new Set(schedules.map(({ queue, id }) => `${queue}\0${id}`));
     return state.schedules.filter(({ queue, id }) =>
-      !declared.has(`${queue}\0${id}`) && this.#prunesInputsOf(queue)
+      !declared.has(`${queue}\0${id}`) && !this.entries.has(queue) && !this.#receivers.has(queue)
     );
   }
 
-  #prunesInputsOf(name: string): boolean {
-    return !this.entries.has(name) && !this.#receivers.has(name);
+  /** If the file declares a topic or one of its subscriptions, it also decides about the others. */
+  #isDecided(name: string): boolean {
+    return this.#declared.has(name) || this.#declaredSources.has(name);
   }
 
   /** Sorts the entries, ignoring routes. Returns those that are protected or hold messages. */
@@ -167,9 +179,7 @@ export class PruneSelection {
   }
 
   #keepSubscribers(name: string): void {
-    // If the file declares a topic or one of its subscriptions, it also decides about the others.
-    const isDecided = this.#declared.has(name) || this.#declaredSources.has(name);
-    if (isDecided || this.#relays.has(name)) return;
+    if (this.#isDecided(name) || this.#relays.has(name)) return;
     this.#relays.add(name);
     const subscribers = this.#routes.subscribersOf(name);
     if (subscribers.length > 0 && this.#planner.definitions.subscriptions !== undefined) {

@@ -381,6 +381,20 @@ Deno.test("a tenant prunes only if it sees all routes, and only its own queues",
     assertEquals(await queueNames(client), ["billing", "shop.parked"]);
   }));
 
+Deno.test("pruning reports a subscription that it keeps for another user's queue", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.createQueue("partner");
+    await client.topics.create("events");
+    await client.topic("events").subscribe("partner");
+    await client.users.add("me", ["admin"]);
+    const { token } = await client.users.add("shop", ["manage=topic:events", "monitor"]);
+    const file = '{ "topics": [{ "name": "events" }], "subscriptions": [] }';
+    const { stdout, stderr } = await apply(call, file, ` --prune --token ${token}`);
+    assertEquals(stdout, "no changes\n");
+    assertMatch(stderr.join(), /Keeping the subscription of "partner" to topic "events"/);
+  }));
+
 Deno.test("cut values, placeholders and typographic quotes are rejected", () =>
   withNode(async (call) => {
     const user = (env: string) => `users: [{ name: a, allow: [], password: { env: ${env} } }]`;
