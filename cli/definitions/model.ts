@@ -89,7 +89,10 @@ export const IMPORTED_POLICY_PREFIX = "rabbitmq.";
 /** An absent section is left alone, also when pruning. */
 export interface Definitions {
   /** Set if they were converted from RabbitMQ's file, which cannot see what earlier imports left. */
-  readonly isImport?: true;
+  readonly imported?: {
+    /** The catalog names that were left out, because they have an inner virtual host's prefix. */
+    readonly shadowed: readonly string[];
+  };
   readonly policies?: readonly PolicyDefinition[];
   readonly queues?: readonly QueueDefinition[];
   readonly topics?: readonly TopicDefinition[];

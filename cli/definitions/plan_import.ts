@@ -9,6 +9,7 @@ import { VirtualHost } from "../../amqp/common/virtual_host.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { sourceQueueOf } from "../../queue/format/queue_name.ts";
 import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import { matches, matchesLocally } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
 import { IMPORTED_POLICY_PREFIX, type UserDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
@@ -19,7 +20,7 @@ export function withoutStaleImports(
   undeclared: readonly Policy[],
 ): Policy[] {
   const isStale = ({ name }: Policy): boolean =>
-    definitions.isImport === true && name.startsWith(IMPORTED_POLICY_PREFIX);
+    definitions.imported !== undefined && name.startsWith(IMPORTED_POLICY_PREFIX);
   for (const { name, pattern } of undeclared.filter(isStale)) {
     const message =
       `An earlier import's policy still applies to new queues that match "${pattern}", ` +
@@ -29,75 +30,66 @@ export function withoutStaleImports(
   return undeclared.filter((policy) => !isStale(policy));
 }
 
-/** Returns the users with permissions that keep the cluster's virtual hosts apart too. */
+/** Returns the users, with permissions that reach no existing name of another virtual host. */
 export function confinedUsers(
   planner: Planner,
   users: readonly UserDefinition[],
 ): readonly UserDefinition[] {
-  const granted = planner.state.users.flatMap(({ allow }) => allow);
-  const known = virtualHostsOf(granted);
-  const localPatterns = granted.map(parsePermission).filter(({ isLocal }) => isLocal)
-    .map(({ pattern }) => unmarked(pattern!));
-  const hosts = virtualHostsOf(users.flatMap(({ allow }) => allow));
-  const nesting = new Set<string>();
-  for (const [name, host] of hosts) {
-    if (host.prefix === "") continue;
-    if (!known.has(name)) checkNamesAreFree(planner, host);
-    const { inner, prefix } = new VirtualHost(name, [...known.values()]);
-    if (inner.length > 0 || localPatterns.some((one) => one.startsWith(prefix))) {
-      nesting.add(prefix);
-    }
-  }
-  return users.map((user) => withLocalPatterns(planner, user, [...nesting]));
+  const { state, definitions: { queues = [], topics = [], imported } } = planner;
+  const declared = new Set([
+    ...queues.map(({ name }) => name),
+    ...topics.map(({ name }) => topicTarget(name)),
+  ]);
+  const shadowed = new Set(imported!.shadowed);
+  const foreign = [...state.entries.keys()].filter((name) =>
+    name.includes("/") &&
+    (shadowed.has(name) || !declared.has(name) && !declared.has(sourceQueueOf(name)))
+  );
+  const known = virtualHostsOf(state.users);
+  for (const name of virtualHostsOf(users).difference(known)) checkIsFree(planner, name, foreign);
+  const current = new Map(state.users.map(({ name, allow }) => [name, allow]));
+  return users.map((user) => withLocalPatterns(planner, user, current.get(user.name), foreign));
 }
 
-/** The virtual hosts that permissions name, by name. */
-function virtualHostsOf(permissions: readonly string[]): Map<string, VirtualHost> {
+function virtualHostsOf(users: readonly Pick<UserDefinition, "allow">[]): Set<string> {
   const start = `login=${AMQP_LOGIN_PREFIX}`;
-  const names = permissions.filter((one) => one.startsWith(start))
-    .map((one) => one.slice(start.length));
-  return new Map(names.map((name) => [name, new VirtualHost(name)]));
-}
-
-/** A name or pattern without the prefix `topic:`. */
-function unmarked(name: string): string {
-  return topicNameOf(name) ?? name;
+  const logins = users.flatMap(({ allow }) => allow).filter((one) => one.startsWith(start));
+  return new Set(logins.map((one) => one.slice(start.length)));
 }
 
 /** The users of a new virtual host would get whatever an outer one has under its prefix. */
-function checkNamesAreFree(planner: Planner, { name, prefix }: VirtualHost): void {
-  const { state: { entries }, definitions: { queues = [], topics = [] } } = planner;
-  const taken = [...entries.keys()].filter((one) => unmarked(one).startsWith(prefix));
-  if (taken.length === 0) return;
-  const declared = new Set([
-    ...queues.map((one) => one.name),
-    ...topics.map((one) => topicTarget(one.name)),
-  ]);
-  const foreign = taken.find((one) => !declared.has(one) && !declared.has(sourceQueueOf(one)));
-  if (foreign === undefined) return;
+function checkIsFree(planner: Planner, virtualHost: string, foreign: readonly string[]): void {
+  const { prefix } = new VirtualHost(virtualHost);
+  const taken = foreign.find((name) => (topicNameOf(name) ?? name).startsWith(prefix));
+  if (prefix === "" || taken === undefined) return;
   planner.reject(
     ["vhosts"],
-    `The users of the new virtual host "${name}" would get access to "${foreign}", which is not ` +
-      `theirs in this file: delete it, or if it is theirs, first give a user the permission ` +
-      `login=${AMQP_LOGIN_PREFIX}${name}`,
+    `The users of the new virtual host "${virtualHost}" would get access to "${taken}", which ` +
+      "may belong to another one: rename the virtual host, or empty and delete that. If it is " +
+      `theirs, first give a user the permission login=${AMQP_LOGIN_PREFIX}${virtualHost}`,
   );
 }
 
+/** A new wildcard must not reach into a nested virtual host that has left the file. */
 function withLocalPatterns(
   { notes }: Planner,
   user: UserDefinition,
-  prefixes: readonly string[],
+  current: readonly string[] | undefined,
+  foreign: readonly string[],
 ): UserDefinition {
+  let example: string | undefined;
   const allow = user.allow.map((permission) => {
-    const { verb, pattern = "" } = parsePermission(permission);
-    const mayEscape = verb !== "login" && pattern.includes("*") &&
-      prefixes.some((prefix) => unmarked(pattern).startsWith(prefix));
-    return mayEscape ? `${verb}:local=${pattern}` : permission;
+    const { verb, isLocal, pattern = "" } = parsePermission(permission);
+    if (isLocal || !pattern.includes("*") || current?.includes(permission)) return permission;
+    const nested = foreign.find((name) => matches(pattern, name) && !matchesLocally(pattern, name));
+    example ??= nested;
+    return nested === undefined ? permission : `${verb}:local=${pattern}`;
   });
-  const changed = allow.find((permission) => !user.allow.includes(permission));
-  if (changed !== undefined) {
-    const message = `User ${user.name} gets local permissions such as ${changed}, because the ` +
-      "cluster has a nested virtual host that is not in this file";
+  if (example !== undefined) {
+    const message =
+      `The new wildcards of user ${user.name} do not match "/", because "${example}" ` +
+      "is not in this file, and may belong to a nested virtual host. To lift that, delete it and " +
+      "import again";
     notes.push({ ...(user.path && { path: user.path }), message });
   }
   return { ...user, allow };

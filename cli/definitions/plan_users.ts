@@ -20,7 +20,7 @@ import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
 export function planUsers(planner: Planner, prune: boolean): void {
-  const { state, definitions: { users, isImport } } = planner;
+  const { state, definitions: { users, imported } } = planner;
   if (users === undefined || users.length === 0 && !prune) return;
   if (!state.isAdmin) {
     const fix = "run the command as an admin, or remove the section";
@@ -38,7 +38,7 @@ export function planUsers(planner: Planner, prune: boolean): void {
   const problemCount = planner.problems.length;
 
   planner.phase(
-    (isImport ? confinedUsers(planner, users) : users).filter(({ name }) =>
+    (imported ? confinedUsers(planner, users) : users).filter(({ name }) =>
       name !== first?.user.name
     ),
     (user) => userStep(planner, user, current.get(user.name)?.allow),

@@ -490,13 +490,25 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
     const first = {
       ...file,
       vhosts: [{ name: "a" }, { name: "a/eu" }],
-      permissions: [{ ...file.permissions[0], vhost: "a/eu" }],
+      permissions: [{ ...file.permissions[0], vhost: "a/eu" }, {
+        user: "app",
+        vhost: "a",
+        configure: "",
+        write: "",
+        read: "^jobs$",
+      }],
       policies: [{ vhost: "a", name: "cap", pattern: "^jobs$", definition: { "max-length": 5 } }],
     };
     await apply(call, JSON.stringify(first), ` --token ${token}`);
+    assertEquals(
+      (await apply(call, JSON.stringify(first), ` --token ${token}`)).stdout,
+      "no changes\n",
+    );
+    await client.createQueue("a/eu/secret");
     const { stdout, stderr } = await apply(call, JSON.stringify(file), ` --token ${token}`);
     assertMatch(stdout, /^~ queue a\/jobs: .*maxReady 5 -> -1/);
-    assertMatch(stderr.join(), /flowmq policy rm rabbitmq\.cap.*such as consume:local=a\/\*/);
+    assertMatch(stderr.join(), /flowmq policy rm rabbitmq\.cap.*because "a\/eu\/secret"/);
+    assertMatch(stdout, /"consume:local=a\/\*"/);
     assertEquals(
       (await apply(call, JSON.stringify(file), ` --token ${token}`)).stdout,
       "no changes\n",
@@ -505,7 +517,11 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
     await client.createQueue("b/of-the-default-host");
     const withNewHost = JSON.stringify({
       ...file,
-      vhosts: [{ name: "a" }, { name: "b" }],
+      vhosts: [{ name: "/" }, { name: "a" }, { name: "b" }],
+      queues: [{ vhost: "/", name: "b/of-the-default-host" }, {
+        vhost: "b",
+        name: "of-the-default-host",
+      }],
       permissions: [{ ...file.permissions[0], vhost: "b" }],
     });
     const refused = await definitions(call, `apply --token ${token}`, withNewHost);

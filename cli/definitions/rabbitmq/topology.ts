@@ -36,6 +36,8 @@ export class Topology {
   readonly topics: TopicDefinition[] = [];
   /** By `subscriptionKey()`. */
   readonly subscriptions = new Map<string, SubscriptionDefinition>();
+  /** The catalog names that are not imported, because they belong to an inner virtual host. */
+  readonly shadowed: string[] = [];
   readonly #namespace: Namespace;
   readonly #policies: PolicySet;
   readonly #findings: Findings;
@@ -178,6 +180,10 @@ export class Topology {
 
   #add(kind: ResourceKind, entry: { name: string; path: Path }, convert: () => void): void {
     const problem = this.#namespace.nameProblem(kind, entry.name);
+    const namespace = this.#namespace;
+    if (namespace.innerOwner(namespace.toNative(entry.name))) {
+      this.shadowed.push(namespace.target(kind, entry.name));
+    }
     const reason = problem === undefined ? rejectionOf(convert) : `${problem}. Rename it`;
     if (reason === undefined) this.#namespace.imported[kind].add(entry.name);
     else this.#skip(kind, entry, reason);
