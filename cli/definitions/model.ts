@@ -90,8 +90,8 @@ export const IMPORTED_POLICY_PREFIX = "rabbitmq.";
 export interface Definitions {
   /** Set if they were converted from RabbitMQ's file, which cannot see what earlier imports left. */
   readonly imported?: {
-    /** The catalog names that were left out, because they have an inner virtual host's prefix. */
-    readonly shadowed: readonly string[];
+    /** The catalog names that were left out, each with the inner virtual host whose prefix it has. */
+    readonly shadowed: ReadonlyMap<string, string>;
   };
   readonly policies?: readonly PolicyDefinition[];
   readonly queues?: readonly QueueDefinition[];

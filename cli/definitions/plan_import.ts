@@ -13,6 +13,7 @@ import { matches, matchesLocally } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
 import { IMPORTED_POLICY_PREFIX, type UserDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
+import { overlaps } from "./rabbitmq/globs.ts";
 
 /** The policy of an earlier import must not give a queue a limit that RabbitMQ has since lifted. */
 export function withoutStaleImports(
@@ -40,13 +41,17 @@ export function confinedUsers(
     ...queues.map(({ name }) => name),
     ...topics.map(({ name }) => topicTarget(name)),
   ]);
-  const shadowed = new Set(imported!.shadowed);
+  const { shadowed } = imported!;
   const foreign = [...state.entries.keys()].filter((name) =>
     name.includes("/") &&
     (shadowed.has(name) || !declared.has(name) && !declared.has(sourceQueueOf(name)))
   );
-  const known = virtualHostsOf(state.users);
-  for (const name of virtualHostsOf(users).difference(known)) checkIsFree(planner, name, foreign);
+  const inFile = new Set(users.map(({ name }) => name));
+  const others = state.users.filter(({ name }) => !inFile.has(name));
+  const hosts = virtualHostsOf(users).union(new Set(shadowed.values()));
+  for (const name of hosts.difference(virtualHostsOf(state.users))) {
+    if (name !== "/") checkIsFree(planner, new VirtualHost(name), foreign, others);
+  }
   const current = new Map(state.users.map(({ name, allow }) => [name, allow]));
   return users.map((user) => withLocalPatterns(planner, user, current.get(user.name), foreign));
 }
@@ -57,17 +62,37 @@ function virtualHostsOf(users: readonly Pick<UserDefinition, "allow">[]): Set<st
   return new Set(logins.map((one) => one.slice(start.length)));
 }
 
-/** The users of a new virtual host would get whatever an outer one has under its prefix. */
-function checkIsFree(planner: Planner, virtualHost: string, foreign: readonly string[]): void {
-  const { prefix } = new VirtualHost(virtualHost);
-  const taken = foreign.find((name) => (topicNameOf(name) ?? name).startsWith(prefix));
-  if (prefix === "" || taken === undefined) return;
-  planner.reject(
-    ["vhosts"],
-    `The users of the new virtual host "${virtualHost}" would get access to "${taken}", which ` +
-      "may belong to another one: rename the virtual host, or empty and delete that. If it is " +
-      `theirs, first give a user the permission login=${AMQP_LOGIN_PREFIX}${virtualHost}`,
+/** Rejects a new virtual host if an outer one has names under its prefix, or users who reach it. */
+function checkIsFree(
+  planner: Planner,
+  { name, prefix }: VirtualHost,
+  foreign: readonly string[],
+  otherUsers: readonly Pick<UserDefinition, "name" | "allow">[],
+): void {
+  const unmarked = (one: string): string => topicNameOf(one) ?? one;
+  const taken = foreign.find((one) => unmarked(one).startsWith(prefix));
+  if (taken !== undefined) {
+    planner.reject(
+      ["vhosts"],
+      `The new virtual host "${name}" would get "${taken}", which may belong to another one: ` +
+        "rename the virtual host, or empty and delete that. If it belongs there, first give a " +
+        `user the permission login=${AMQP_LOGIN_PREFIX}${name}`,
+    );
+  }
+  // Only the users of earlier imports: an admin chose the patterns of the others.
+  const intruder = otherUsers.filter((user) => virtualHostsOf([user]).size > 0).find(({ allow }) =>
+    allow.map(parsePermission).some(({ verb, isLocal, pattern }) =>
+      verb !== "login" && !isLocal && pattern !== undefined &&
+      overlaps(unmarked(pattern), `${prefix}*`)
+    )
   );
+  if (intruder !== undefined) {
+    planner.reject(
+      ["vhosts"],
+      `User ${intruder.name} is not in this file, but would reach the new virtual host "${name}": ` +
+        "remove that user, or make its permissions local with flowmq user edit",
+    );
+  }
 }
 
 /** A new wildcard must not reach into a nested virtual host that has left the file. */

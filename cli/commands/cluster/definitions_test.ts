@@ -514,22 +514,25 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
       "no changes\n",
     );
 
-    await client.createQueue("b/of-the-default-host");
-    const withNewHost = JSON.stringify({
-      ...file,
+    const refusal = async (changes: object): Promise<string> => {
+      const text = JSON.stringify({ ...file, ...changes });
+      const { code, stderr } = await definitions(call, `apply --token ${token}`, text);
+      assertEquals(code, ExitCode.refused);
+      return stderr.join();
+    };
+    await client.createQueue("b/jobs");
+    const sameName = {
       vhosts: [{ name: "/" }, { name: "a" }, { name: "b" }],
-      queues: [{ vhost: "/", name: "b/of-the-default-host" }, {
-        vhost: "b",
-        name: "of-the-default-host",
-      }],
-      permissions: [{ ...file.permissions[0], vhost: "b" }],
-    });
-    const refused = await definitions(call, `apply --token ${token}`, withNewHost);
-    assertEquals(refused.code, ExitCode.refused);
-    assertMatch(
-      refused.stderr.join(),
-      /virtual host "b" would get access to "b\/of-the-default-host"/,
-    );
+      queues: [{ vhost: "/", name: "b/jobs" }, { vhost: "b", name: "jobs" }],
+    };
+    assertMatch(await refusal(sameName), /virtual host "b" would get "b\/jobs"/);
+    await client.users.add("deleted", ["login=amqp:c", "consume=c/*"]);
+    const nested = {
+      vhosts: [{ name: "c/eu" }],
+      queues: [],
+      permissions: [{ ...file.permissions[0], vhost: "c/eu" }],
+    };
+    assertMatch(await refusal(nested), /User deleted .* would reach the new virtual host "c\/eu"/);
   }));
 
 Deno.test("a deferred upgrade is reported before any change", () =>

@@ -56,7 +56,7 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
   const users = convertUsers(file, vhosts, findings);
   const topologies = Array.from(vhosts.values(), ({ topology }) => topology);
   const definitions: Definitions = {
-    imported: { shadowed: topologies.flatMap(({ shadowed }) => shadowed) },
+    imported: { shadowed: new Map(topologies.flatMap(({ shadowed }) => [...shadowed])) },
     policies,
     queues: topologies.flatMap(({ queues }) => queues),
     topics: topologies.flatMap(({ topics }) => topics),

@@ -36,8 +36,8 @@ export class Topology {
   readonly topics: TopicDefinition[] = [];
   /** By `subscriptionKey()`. */
   readonly subscriptions = new Map<string, SubscriptionDefinition>();
-  /** The catalog names that are not imported, because they belong to an inner virtual host. */
-  readonly shadowed: string[] = [];
+  /** The catalog names that are not imported, each with the inner virtual host whose prefix it has. */
+  readonly shadowed = new Map<string, string>();
   readonly #namespace: Namespace;
   readonly #policies: PolicySet;
   readonly #findings: Findings;
@@ -181,9 +181,8 @@ export class Topology {
   #add(kind: ResourceKind, entry: { name: string; path: Path }, convert: () => void): void {
     const problem = this.#namespace.nameProblem(kind, entry.name);
     const namespace = this.#namespace;
-    if (namespace.innerOwner(namespace.toNative(entry.name))) {
-      this.shadowed.push(namespace.target(kind, entry.name));
-    }
+    const owner = namespace.innerOwner(namespace.toNative(entry.name));
+    if (owner !== undefined) this.shadowed.set(namespace.target(kind, entry.name), owner.name);
     const reason = problem === undefined ? rejectionOf(convert) : `${problem}. Rename it`;
     if (reason === undefined) this.#namespace.imported[kind].add(entry.name);
     else this.#skip(kind, entry, reason);
