@@ -9,11 +9,10 @@ import { VirtualHost } from "../../amqp/common/virtual_host.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { sourceQueueOf } from "../../queue/format/queue_name.ts";
 import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
-import { matches, matchesLocally } from "../../queue/routing/glob.ts";
+import { matches, matchesLocally, overlaps } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
 import { IMPORTED_POLICY_PREFIX, type UserDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
-import { overlaps } from "./rabbitmq/globs.ts";
 
 /** The policy of an earlier import must not give a queue a limit that RabbitMQ has since lifted. */
 export function withoutStaleImports(

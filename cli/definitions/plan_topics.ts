@@ -19,10 +19,42 @@ import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import { topicWarnings } from "./edit_warnings.ts";
 import type { SubscriptionDefinition, TopicDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
+import { Routes, upstreamFirst } from "./routes.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
 /** By type: the value that resets an option. */
 const DEFAULTS: Readonly<Record<string, unknown>> = { string: "", number: 0, boolean: false };
+
+/**
+ * Plans the file's subscriptions, and the edits of its topics that have a fallback, from the queues
+ * upstream. No link then leads to a topic before that topic's own links exist.
+ */
+export function addLinks(planner: Planner): void {
+  const { catalog, definitions: { topics = [], subscriptions = [] } } = planner;
+  const links = [
+    ...subscriptions.map((one) => ({
+      source: topicTarget(one.topic),
+      target: one.target,
+      step: () => subscriptionStep(planner, one),
+    })),
+    ...topics.filter(({ options }) => options.fallback).map((one) => ({
+      source: topicTarget(one.name),
+      target: one.options.fallback!,
+      step: () => topicStep(planner, one),
+    })),
+  ];
+  const linksOf = Map.groupBy(links, ({ source }) => source);
+  const routes = new Routes(planner);
+  // An existing topic may lie between two new links.
+  const existing = catalog.list().filter(({ topic }) => topic).map(({ name }) => name);
+  const levels = upstreamFirst(new Set([...linksOf.keys(), ...existing]), (name) => [
+    ...routes.from(name),
+    ...linksOf.get(name)?.map(({ target }) => target) ?? [],
+  ]);
+  for (const names of levels.reverse()) {
+    planner.phase(names.flatMap((name) => linksOf.get(name) ?? []), ({ step }) => step());
+  }
+}
 
 export function topicStep(planner: Planner, definition: TopicDefinition): Step | undefined {
   const { name, options, path = [] } = definition;
@@ -79,7 +111,7 @@ export function topicStep(planner: Planner, definition: TopicDefinition): Step |
   };
 }
 
-export function subscriptionStep(
+function subscriptionStep(
   planner: Planner,
   definition: SubscriptionDefinition,
 ): Step | undefined {

@@ -35,3 +35,13 @@ export function matchesLocally(pattern: string, name: string): boolean {
   return matches(pattern, name) && pattern.split("/").length === name.split("/").length &&
     isTopic(pattern) === isTopic(name);
 }
+
+/** Whether any name matches both patterns. */
+export function overlaps(a: string, b: string): boolean {
+  if (!a.includes("*")) return matches(b, a);
+  if (!b.includes("*")) return matches(a, b);
+  const [partsA, partsB] = [a.split("*"), b.split("*")];
+  const [firstA, firstB, lastA, lastB] = [partsA[0]!, partsB[0]!, partsA.at(-1)!, partsB.at(-1)!];
+  return (firstA.startsWith(firstB) || firstB.startsWith(firstA)) &&
+    (lastA.endsWith(lastB) || lastB.endsWith(lastA));
+}

@@ -5,7 +5,7 @@
  */
 
 import { nameProblem } from "../../../queue/format/queue_name.ts";
-import { matches } from "../../../queue/routing/glob.ts";
+import { matches, overlaps } from "../../../queue/routing/glob.ts";
 import type { Regex, RegexNode } from "./regex.ts";
 
 /** Patterns that match only names of some set. */
@@ -108,16 +108,6 @@ function isDot(node: RegexNode): boolean {
 export function includes(outer: string, inner: string): boolean {
   // No pattern contains a control character, so only a `*` matches it.
   return matches(outer, inner.replaceAll("*", "\0"));
-}
-
-/** Whether any name matches both patterns. */
-export function overlaps(a: string, b: string): boolean {
-  if (!a.includes("*")) return matches(b, a);
-  if (!b.includes("*")) return matches(a, b);
-  const [partsA, partsB] = [a.split("*"), b.split("*")];
-  const [firstA, firstB, lastA, lastB] = [partsA[0]!, partsB[0]!, partsA.at(-1)!, partsB.at(-1)!];
-  return (firstA.startsWith(firstB) || firstB.startsWith(firstA)) &&
-    (lastA.endsWith(lastB) || lastB.endsWith(lastA));
 }
 
 /** The patterns for the names that are in both sets. */

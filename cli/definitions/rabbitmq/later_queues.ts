@@ -13,12 +13,13 @@
 
 import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
 import type { QueueSettings } from "../../../queue/format/settings.ts";
+import { overlaps } from "../../../queue/routing/glob.ts";
 import { hashToken } from "../../../wire/format/token_hash.ts";
 import { IMPORTED_POLICY_PREFIX, type PolicyDefinition } from "../model.ts";
 import { queueTagsOf, rejectionOf } from "./declarations.ts";
 import type { RabbitPolicy } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
-import { type Globs, globsOf, includes, overlaps } from "./globs.ts";
+import { type Globs, globsOf, includes } from "./globs.ts";
 import type { Namespace } from "./namespace.ts";
 import { appliesTo, argumentsOf, type PolicySet, QUEUE_TYPES } from "./policy_set.ts";
 

@@ -11,8 +11,8 @@ import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
 import { queueNameProblem } from "../../../queue/format/queue_name.ts";
 import { isReplyQueue } from "../../../queue/format/reply_queue.ts";
 import { TOPIC_PREFIX, topicNameProblem, topicTarget } from "../../../queue/format/topic.ts";
+import { overlaps } from "../../../queue/routing/glob.ts";
 import { quoted } from "./fields.ts";
-import { overlaps } from "./globs.ts";
 
 export type ResourceKind = "queue" | "exchange";
 
