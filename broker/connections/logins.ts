@@ -89,8 +89,6 @@ export interface ClientLogins {
   accepts(tokenHash: string | undefined): boolean;
   /** The token's user; `undefined` if there is none, as in an open cluster. */
   userOf(tokenHash: string | undefined): string | undefined;
-  /** The permissions of the user whose password has this hash; `undefined` for a token. */
-  passwordPermissions(tokenHash: string | undefined): ParsedPermission[] | undefined;
   /**
    * Returns why a client is rejected; `undefined` if it is accepted. An unknown token is retried
    * for a while, because it may not have replicated here yet. The delay also slows down guessing.
@@ -167,6 +165,7 @@ export class Logins implements ClientLogins {
     return this.#host.userShard()?.machine.access.login(tokenHash, clusterClock.now());
   }
 
+  /** The permissions of the user whose password has this hash; `undefined` for a token. */
   passwordPermissions(tokenHash: string | undefined): ParsedPermission[] | undefined {
     const user = this.#host.userShard()?.machine.access.find(this.userOf(tokenHash) ?? "");
     const isPassword = user !== undefined && passwordOf(user)?.hash === tokenHash;
