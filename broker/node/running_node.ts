@@ -31,7 +31,9 @@ export interface RunningNode {
   /** The buffers that the ports of the first thread share. */
   readonly buffers: BufferPool;
   /** Authenticates the clients of every port. */
-  readonly logins: ClientLogins & Pick<Logins, "authenticate" | "findKey" | "rejectSignature">;
+  readonly logins:
+    & ClientLogins
+    & Pick<Logins, "authenticate" | "findKey" | "passwordPermissions" | "rejectSignature">;
   /**
    * Resolves with the reason after a fatal error: a disk failure or a violated invariant. Nothing
    * is acknowledged after that; the process should exit.
