@@ -90,6 +90,7 @@ export const IMPORTED_POLICY_PREFIX = "rabbitmq.";
 export interface Definitions {
   /** Set if they were converted from RabbitMQ's file, which cannot see what earlier imports left. */
   readonly imported?: {
+    readonly virtualHosts: ReadonlySet<string>;
     /** The catalog names that were left out, each with the inner virtual host whose prefix it has. */
     readonly shadowed: ReadonlyMap<string, string>;
   };

@@ -30,29 +30,48 @@ export function withoutStaleImports(
   return undeclared.filter((policy) => !isStale(policy));
 }
 
-/** Returns the users, with permissions that reach no existing name of another virtual host. */
-export function confinedUsers(
-  planner: Planner,
-  users: readonly UserDefinition[],
-): readonly UserDefinition[] {
-  const { state, definitions: { queues = [], topics = [], imported } } = planner;
-  const declared = new Set([
-    ...queues.map(({ name }) => name),
-    ...topics.map(({ name }) => topicTarget(name)),
+/**
+ * Rejects a file whose virtual hosts would share names or users with those of the cluster. Returns
+ * its users, with permissions that reach no existing name of another virtual host.
+ */
+export function separateVirtualHosts(planner: Planner): readonly UserDefinition[] | undefined {
+  const { state, definitions: { queues = [], topics = [], users, imported } } = planner;
+  if (imported === undefined) return users;
+  const { virtualHosts, shadowed } = imported;
+  const declared = new Map([
+    ...queues.map(({ name, path }) => [name, path] as const),
+    ...topics.map(({ name, path }) => [topicTarget(name), path] as const),
   ]);
-  const { shadowed } = imported!;
   const foreign = [...state.entries.keys()].filter((name) =>
     name.includes("/") &&
     (shadowed.has(name) || !declared.has(name) && !declared.has(sourceQueueOf(name)))
   );
-  const inFile = new Set(users.map(({ name }) => name));
+  const known = virtualHostsOf(state.users);
+  const inFile = new Set(users?.map(({ name }) => name));
   const others = state.users.filter(({ name }) => !inFile.has(name));
-  const hosts = virtualHostsOf(users).union(new Set(shadowed.values()));
-  for (const name of hosts.difference(virtualHostsOf(state.users))) {
-    if (name !== "/") checkIsFree(planner, new VirtualHost(name), foreign, others);
+  // Without users, a virtual host stays new in every import, and its own later names do no harm.
+  const exposed = virtualHostsOf(users ?? []).union(new Set(shadowed.values()));
+  for (const name of virtualHosts.difference(known)) {
+    if (name === "/") continue;
+    checkIsFree(planner, new VirtualHost(name), exposed.has(name) ? foreign : [], others);
+  }
+  const innermostFirst = Array.from(known.union(virtualHosts), (name) => new VirtualHost(name))
+    .sort((a, b) => b.prefix.length - a.prefix.length);
+  for (const [name, path] of declared) {
+    const owner = innermostFirst.find(({ prefix }) => unmarked(name).startsWith(prefix))!;
+    if (virtualHosts.has(owner.name)) continue;
+    planner.reject(
+      path,
+      `"${name}" belongs to the cluster's virtual host "${owner.name}": rename it`,
+    );
   }
   const current = new Map(state.users.map(({ name, allow }) => [name, allow]));
-  return users.map((user) => withLocalPatterns(planner, user, current.get(user.name), foreign));
+  return users?.map((user) => withLocalPatterns(planner, user, current.get(user.name), foreign));
+}
+
+/** A name or pattern without the prefix `topic:`. */
+function unmarked(name: string): string {
+  return topicNameOf(name) ?? name;
 }
 
 function virtualHostsOf(users: readonly Pick<UserDefinition, "allow">[]): Set<string> {
@@ -68,7 +87,6 @@ function checkIsFree(
   foreign: readonly string[],
   otherUsers: readonly Pick<UserDefinition, "name" | "allow">[],
 ): void {
-  const unmarked = (one: string): string => topicNameOf(one) ?? one;
   const taken = foreign.find((one) => unmarked(one).startsWith(prefix));
   if (taken !== undefined) {
     planner.reject(

@@ -15,12 +15,13 @@ import {
 import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
-import { confinedUsers } from "./plan_import.ts";
+import { separateVirtualHosts } from "./plan_import.ts";
 import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
 export function planUsers(planner: Planner, prune: boolean): void {
-  const { state, definitions: { users, imported } } = planner;
+  const { state } = planner;
+  const users = separateVirtualHosts(planner);
   if (users === undefined || users.length === 0 && !prune) return;
   if (!state.isAdmin) {
     const fix = "run the command as an admin, or remove the section";
@@ -38,9 +39,7 @@ export function planUsers(planner: Planner, prune: boolean): void {
   const problemCount = planner.problems.length;
 
   planner.phase(
-    (imported ? confinedUsers(planner, users) : users).filter(({ name }) =>
-      name !== first?.user.name
-    ),
+    users.filter(({ name }) => name !== first?.user.name),
     (user) => userStep(planner, user, current.get(user.name)?.allow),
   );
   if (planner.problems.length > problemCount) return;

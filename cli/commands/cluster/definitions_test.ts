@@ -533,6 +533,11 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
       permissions: [{ ...file.permissions[0], vhost: "c/eu" }],
     };
     assertMatch(await refusal(nested), /User deleted .* would reach the new virtual host "c\/eu"/);
+    // The export of one virtual host has no users.
+    const alone = (vhost: string, name: string) =>
+      refusal({ vhosts: [{ name: vhost }], queues: [{ vhost, name }], users: [], permissions: [] });
+    assertMatch(await alone("c/eu", "jobs"), /User deleted .* would reach/);
+    assertMatch(await alone("/", "a/jobs"), /belongs to the cluster's virtual host "a"/);
   }));
 
 Deno.test("a deferred upgrade is reported before any change", () =>

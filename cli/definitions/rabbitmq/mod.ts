@@ -56,7 +56,10 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
   const users = convertUsers(file, vhosts, findings);
   const topologies = Array.from(vhosts.values(), ({ topology }) => topology);
   const definitions: Definitions = {
-    imported: { shadowed: new Map(topologies.flatMap(({ shadowed }) => [...shadowed])) },
+    imported: {
+      virtualHosts: new Set(all.map(({ name }) => name)),
+      shadowed: new Map(topologies.flatMap(({ shadowed }) => [...shadowed])),
+    },
     policies,
     queues: topologies.flatMap(({ queues }) => queues),
     topics: topologies.flatMap(({ topics }) => topics),
