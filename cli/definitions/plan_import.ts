@@ -9,6 +9,7 @@ import { VirtualHost } from "../../amqp/common/virtual_host.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { sourceQueueOf } from "../../queue/format/queue_name.ts";
 import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
 import { matches, matchesLocally, overlaps } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
 import { IMPORTED_POLICY_PREFIX, type UserDefinition } from "./model.ts";
@@ -57,7 +58,12 @@ export function separateVirtualHosts(planner: Planner): readonly UserDefinition[
   }
   const innermostFirst = Array.from(known.union(virtualHosts), (name) => new VirtualHost(name))
     .sort((a, b) => b.prefix.length - a.prefix.length);
-  for (const [name, path] of declared) {
+  const targets = [
+    ...queues.map(({ settings, path }) => [routeTargetOf(settings), path] as const),
+    ...topics.map(({ options, path }) => [options.fallback, path] as const),
+  ];
+  for (const [name, path] of [...declared, ...targets]) {
+    if (!name) continue;
     const owner = innermostFirst.find(({ prefix }) => unmarked(name).startsWith(prefix))!;
     if (virtualHosts.has(owner.name)) continue;
     planner.reject(

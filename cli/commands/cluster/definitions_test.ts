@@ -538,6 +538,11 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
       refusal({ vhosts: [{ name: vhost }], queues: [{ vhost, name }], users: [], permissions: [] });
     assertMatch(await alone("c/eu", "jobs"), /User deleted .* would reach/);
     assertMatch(await alone("/", "a/jobs"), /belongs to the cluster's virtual host "a"/);
+    const queues = [{ vhost: "/", name: "q", arguments: { "x-dead-letter-exchange": "a/dlx" } }];
+    assertMatch(
+      await refusal({ vhosts: [{ name: "/" }], queues, permissions: [] }),
+      /"topic:a\/dlx" belongs/,
+    );
   }));
 
 Deno.test("a deferred upgrade is reported before any change", () =>

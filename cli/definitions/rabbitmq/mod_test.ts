@@ -238,3 +238,24 @@ Deno.test("a tag shows only the user's virtual hosts, and read shows exchanges",
     ["consume=a/*", "login=amqp:a", "monitor=topic:a/*"],
   ]);
 });
+
+Deno.test("a queue or exchange that routes into another virtual host is listed", () => {
+  const forward = { "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "a/jobs" };
+  const { definitions, unmapped } = convertRabbitMq({
+    vhosts: [{ name: "/" }, { name: "a" }],
+    queues: [forward, { "x-dead-letter-exchange": "a/dlx" }]
+      .map((one, at) => ({ vhost: "/", name: `q${at}`, arguments: one })),
+    exchanges: [{
+      vhost: "/",
+      name: "x",
+      type: "topic",
+      arguments: { "alternate-exchange": "a/x" },
+    }],
+  });
+  assertEquals([definitions.queues, definitions.topics], [[], []]);
+  assertFindings(unmapped, [
+    /^queues.0: .*vhost 'a'/,
+    /^queues.1: .*vhost 'a'/,
+    /^exchanges.0: .*vhost 'a'/,
+  ]);
+});

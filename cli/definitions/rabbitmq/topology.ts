@@ -4,6 +4,7 @@
  * @module
  */
 
+import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
 import { bindingFilter } from "../../../amqp/topology/binding_filter.ts";
 import {
   BUILT_IN_NAMES,
@@ -67,7 +68,9 @@ export class Topology {
       const declared = queueTagsOf(durable, { ...queue.arguments, "x-queue-type": type });
       const resolved = this.#policies.effectiveArguments(queue, type);
       const effective = queueTagsOf(durable, { ...resolved, "x-queue-type": type });
-      const { tags: _, ...settings } = settingsOf(effective, this.#namespace);
+      // Unlike the namespace, this rejects a dead-letter target in an inner virtual host.
+      const host = new VirtualHost(this.#namespace.name, this.#namespace.inner);
+      const { tags: _, ...settings } = settingsOf(effective, host);
       this.queues.push({
         path,
         name: this.#namespace.toNative(name),
@@ -166,6 +169,7 @@ export class Topology {
 
   #addTopic(name: string, declaration: ExchangeDeclaration, path: Path): void {
     const alternate = declaration["alternate-exchange"] ?? this.#policies.alternateOf(name);
+    if (alternate) this.#namespace.checkName(alternate);
     this.#declarations.set(name, declaration);
     this.topics.push({
       path,
