@@ -259,3 +259,16 @@ Deno.test("a queue or exchange that routes into another virtual host is listed",
     /^exchanges.0: .*vhost 'a'/,
   ]);
 });
+
+Deno.test("a queue whose routing keys can reach another virtual host is imported and listed", () => {
+  const { definitions, unmapped } = convertRabbitMq({
+    vhosts: [{ name: "/" }, { name: "a" }],
+    queues: ["/", "a"].map((vhost) => ({
+      vhost,
+      name: "q",
+      arguments: { "x-dead-letter-exchange": "" },
+    })),
+  });
+  assertEquals(definitions.queues!.length, 2);
+  assertFindings(unmapped, [/^queues.0: .* can name a queue of virtual host "a"/]);
+});

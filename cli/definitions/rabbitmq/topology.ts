@@ -19,6 +19,7 @@ import type { GivenSettings } from "../../../queue/format/settings.ts";
 import type { Tags } from "../../../queue/format/tags.ts";
 import { subscriptionKey, subscriptionProblem } from "../../../queue/format/topic.ts";
 import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
+import { forwardPrefixOf } from "../../../queue/routing/dead_letter_route.ts";
 import type { Path, QueueDefinition, SubscriptionDefinition, TopicDefinition } from "../model.ts";
 import { queueTagsOf, rejectionOf, tableOf } from "./declarations.ts";
 import type { RabbitBinding, RabbitExchange, RabbitQueue } from "./export_file.ts";
@@ -80,6 +81,14 @@ export class Topology {
         implied: impliedSettings(effective).filter((setting) => !supplied.has(setting)),
       });
       this.#noteArguments("Queue", queue, isKnownArgument);
+      const [inner] = host.inner;
+      if (inner !== undefined && forwardPrefixOf(settings.deadLetterForward ?? "") !== undefined) {
+        this.#findings.note(
+          path,
+          `${this.#namespace.subject("Queue", name)} dead-letters by routing key, which can name ` +
+            `a queue of virtual host ${quoted(inner.name)}. Give it a dead-letter routing key`,
+        );
+      }
     });
   }
 
