@@ -1,6 +1,6 @@
 /**
  * RabbitMQ's access rules that permissions on names cannot express. They apply only to logins with
- * a password, so that an imported user can do nothing that RabbitMQ forbids.
+ * a password, which imported users have. `docs/MIGRATING.md` lists the remaining differences.
  *
  * @module
  */

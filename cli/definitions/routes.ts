@@ -75,7 +75,7 @@ export class Routes {
   }
 }
 
-/** Groups names so that each comes before those that it routes to. All cycles share one group. */
+/** Sorts names topologically into levels, sources first. All cycles share one level. */
 export function upstreamFirst(
   names: Iterable<string>,
   targetsOf: (name: string) => readonly string[],

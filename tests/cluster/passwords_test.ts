@@ -74,6 +74,12 @@ Deno.test("a password follows RabbitMQ's rules for virtual hosts, unbinding and 
   await assertRejects(() => open("bank"), Error, "ConnectionClose");
   await (await channelIn("bank", token)).assertQueue("jobs");
 
+  // A token's connection has no rules, so it must not continue with the password.
+  const byToken = await open("bank", token);
+  const switched = closeOf(byToken);
+  byToken.updateSecret(Buffer.from("secret"), "test").catch(() => {});
+  assertMatch(await switched, /530.*cannot switch between a password and a token/);
+
   const [root, shop] = [await channelIn("/"), await channelIn("shop")];
   for (const channel of [root, shop]) {
     await channel.assertQueue("jobs");
