@@ -15,9 +15,6 @@ import type { Address, ClientRuntime, Clock, Dialer } from "../runtime.ts";
 /** The longest delay that Deno's timers support. A longer one would fire immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
-/** How long an aborted dial may continue. */
-const CANCEL_DELAY_MS = 100;
-
 /** The system's clock. */
 export const denoClock: Clock = {
   now: () => Date.now(),
@@ -69,19 +66,18 @@ async function dialOne(
 }
 
 /**
- * `Deno.connect()` leaks the socket if its signal aborts just as the connection opens. So a dial is
- * canceled only if it is still pending a little later, which a dial to a live host rarely is.
+ * If its signal aborts just as the connection opens, `Deno.connect()` throws and leaks the socket.
+ * With a signal that never throws, it returns the socket, and the caller can close it.
  */
 async function cancelableConnect(address: Address, signal: AbortSignal): Promise<Deno.TcpConn> {
   const cancel = new AbortController();
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const cancelLater = (): void => void (timer = setTimeout(() => cancel.abort(), CANCEL_DELAY_MS));
-  signal.addEventListener("abort", cancelLater, { once: true });
+  cancel.signal.throwIfAborted = () => {};
+  const onAbort = (): void => cancel.abort();
+  signal.addEventListener("abort", onAbort, { once: true });
   try {
     return await Deno.connect({ ...address, signal: cancel.signal });
   } finally {
-    signal.removeEventListener("abort", cancelLater);
-    clearTimeout(timer);
+    signal.removeEventListener("abort", onAbort);
   }
 }
 
