@@ -1,13 +1,9 @@
 /**
  * A read-only, point-in-time view of a directory, usable while a node is running.
  *
- * All files are opened up front, and each is read only up to its size at that time. So later
- * appends, replacements and deletions have no effect, although the newest segment may end
- * mid-write. Log files get a shared lock, which stops the node from truncating them to reclaim
- * space (`trash.ts`). The lock does not block writes.
- *
- * The hard state is overwritten in place, so it is copied, before the log is opened. Its commit
- * index is then never past the end of the log.
+ * All files are opened up front (`open_tree.ts`), and each is read only up to its size at that
+ * time. So later appends, replacements and deletions have no effect, although the newest segment
+ * may end mid-write.
  *
  * After a crash, the journal may hold writes that the logs lack (`journal.ts`). The view shows the
  * logs as they will be after replay.
@@ -17,13 +13,13 @@
 
 import { readMeta, saltOf } from "../shard/data_dir.ts";
 import { CorruptFileError } from "../files/errors.ts";
-import { hardStateNames, readHardState } from "../shard/hard_state.ts";
+import { readHardState } from "../shard/hard_state.ts";
 import type { Finding } from "./findings.ts";
+import { closeTree, notFoundError, type OpenTree, openTree } from "./open_tree.ts";
 import type { JournalWrite } from "../log/journal_format.ts";
 import { isJournal, readJournal } from "../log/journal_recovery.ts";
 import {
   type DirectoryEntry,
-  errorCode,
   type FileHandle,
   type FileSystem,
   joinPath,
@@ -33,18 +29,8 @@ import {
 import { usedBytes } from "../segments/record_group.ts";
 import { decodeSegmentHeader, readHeaderBytes, segmentFirstIndex } from "../segments/segment.ts";
 
-/**
- * How often to try opening the view if files are created or deleted between listing and opening.
- */
+/** How often to try opening the view if elections interfere. */
 const attemptsMax = 20;
-
-/**
- * Files that the view omits: `lost+found`, which usually only root may read, and files in the
- * trash.
- */
-function isForeign(name: string): boolean {
-  return name === "lost+found" || name.endsWith(".trash");
-}
 
 /** An immutable view of a directory. */
 export class ReadOnlyView implements FileSystem, Disposable {
@@ -60,18 +46,15 @@ export class ReadOnlyView implements FileSystem, Disposable {
    */
   constructor(files: FileSystem, directory: string) {
     for (let attempt = 1;; attempt++) {
+      const tree = openTree(files, directory);
       try {
-        const journals = this.#readJournals(files, directory);
-        this.#open(files, directory, journals);
-        // The view must not show an old file together with its replacement.
-        const isCurrent = this.#isListingCurrent(files) && this.#areTermsCurrent(files);
-        if (isCurrent || attempt === attemptsMax) return;
-        this[Symbol.dispose]();
+        this.#freeze(tree, this.#readJournals(files, directory));
       } catch (error) {
-        this[Symbol.dispose]();
-        const vanished = errorCode(error) === "ENOENT" && files.exists(directory);
-        if (!vanished || attempt === attemptsMax) throw error;
+        closeTree(tree);
+        throw error;
       }
+      if (this.#areTermsCurrent(files) || attempt === attemptsMax) return;
+      this[Symbol.dispose]();
     }
   }
 
@@ -151,15 +134,6 @@ export class ReadOnlyView implements FileSystem, Disposable {
     this.#directories.clear();
   }
 
-  /** Whether the directory listings still match the files that were opened. */
-  #isListingCurrent(files: FileSystem): boolean {
-    return [...this.#directories].every(([directory, entries]) => {
-      const names = files.list(directory).filter(({ name }) => !isForeign(name));
-      return names.length === entries.length &&
-        names.every(({ name }, i) => name === entries[i]!.name);
-    });
-  }
-
   /** Whether no election has happened, after which a log could be ahead of the copied term. */
   #areTermsCurrent(files: FileSystem): boolean {
     return this.#directories.keys().every((directory) => {
@@ -191,53 +165,17 @@ export class ReadOnlyView implements FileSystem, Disposable {
     return found;
   }
 
-  #open(
-    files: FileSystem,
-    directory: string,
-    journals: ReadonlyMap<string, readonly JournalWrite[]>,
-  ): void {
-    const entries = files.list(directory).filter(({ name }) => !isForeign(name));
+  #freeze(tree: OpenTree, journals: ReadonlyMap<string, readonly JournalWrite[]>): void {
+    const { directory, entries } = tree;
     this.#directories.set(directory, entries);
     const newest = entries.findLast(({ name }) => segmentFirstIndex(name) !== undefined)?.name;
-    const copies = new Map(hardStateNames.map((name) => {
+    for (const [name, file] of tree.files) {
       const path = joinPath(directory, name);
-      return [path, copyOf(files, path)];
-    }));
-    for (const { name, isDirectory } of entries) {
-      const path = joinPath(directory, name);
-      if (isDirectory) this.#open(files, path, journals);
-      else {
-        const file = openShared(files, path);
-        const frozen = new FrozenFile(
-          path,
-          file,
-          name === newest,
-          journals.get(path),
-          copies.get(path),
-        );
-        this.#files.set(path, frozen);
-      }
+      const copy = tree.copies.get(name);
+      this.#files.set(path, new FrozenFile(path, file, name === newest, journals.get(path), copy));
     }
+    for (const child of tree.children) this.#freeze(child, journals);
   }
-}
-
-/** Returns `undefined` if the file is missing or unreadable, which a later read reports. */
-function copyOf(files: FileSystem, path: string): Uint8Array | undefined {
-  try {
-    return files.exists(path) ? files.readFile(path) : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-function openShared(files: FileSystem, path: string): FileHandle {
-  const file = files.open(path, { read: true });
-  // Only segments and snapshots are truncated to reclaim space, so only they need a shared lock.
-  // Locking the `lock` file would keep a node from starting.
-  if (!/\.(seg|snap)$/.test(path) || file.share()) return file;
-  // The lock was denied: the node has moved the file to the trash and is truncating it.
-  file.close();
-  throw notFoundError(path);
 }
 
 /** The read size when searching for trailing zeros. */
@@ -380,8 +318,4 @@ function containsWrite(file: FileHandle, { position, parts: [bytes] }: JournalWr
 
 function readOnlyError(operation: string, path: string): TypeError {
   return new TypeError(`Cannot ${operation} ${path} through a read-only view`);
-}
-
-function notFoundError(path: string): Error {
-  return Object.assign(new Error(`No such file or directory: ${path}`), { code: "ENOENT" });
 }

@@ -114,6 +114,26 @@ Deno.test("ReadOnlyView retries when a file is deleted before it is opened", () 
   assertEquals(text(view.readFile("d/inner/c")), "third");
 });
 
+Deno.test("ReadOnlyView opens a busy node, whose directories are never all unchanged at once", () => {
+  const disk = written();
+  disk.makeDirectory("d/other");
+  put(disk, "d/other/c", "third");
+  let opens = 0;
+  const busy = {
+    list: (path: string) => disk.list(path),
+    exists: (path: string) => disk.exists(path),
+    open(path: string, options: object) {
+      // A burst in one directory, and changes to it whenever the other is opened.
+      if (++opens < 2_000 && (opens < 500 || path === "d/other/c")) put(disk, "d/inner/new", "");
+      if (path === "d/inner/new") disk.remove(path);
+      return disk.open(path, options);
+    },
+  } as unknown as FileSystem;
+  using view = new ReadOnlyView(busy, "d");
+  assertEquals(view.list("d/inner").map(({ name }) => name), ["b"]);
+  assertEquals(text(view.readFile("d/other/c")), "third");
+});
+
 Deno.test("ReadOnlyView takes shared locks on log files only", () => {
   const disk = written();
   put(disk, "d/inner/1.seg", "records");
@@ -135,7 +155,7 @@ Deno.test("ReadOnlyView retries when a file that it just opened is being truncat
   put(disk, "d/inner/1.seg", "records");
   const cut = disk.open("d/inner/1.seg", { write: true });
   assert(cut.tryLock());
-  assertThrows(() => new ReadOnlyView(disk, "d"), Error, "No such file");
+  assertThrows(() => new ReadOnlyView(disk, "d"), Error, "files in d/inner were missing");
   let opened = 0;
   const renamed = {
     list: (path: string) => disk.list(path),

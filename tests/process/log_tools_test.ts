@@ -9,7 +9,7 @@ processTest("flowmq log inspects nodes under load, and shows confirmed messages"
 }, async (test) => {
   const json = async (line: string) => {
     const { code, stdout, stderr } = await test.shell.run(line);
-    assertEquals([code, stderr], [0, ""], line);
+    assertEquals([code, stderr], [0, ""], `${line}: ${stderr}`);
     return stdout.split("\n").filter(Boolean).map((one) => JSON.parse(one));
   };
   const connect = (name: string) => test.connect(name);
