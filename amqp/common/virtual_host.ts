@@ -13,9 +13,12 @@ export class VirtualHost {
   readonly prefix: string;
   /** The known virtual hosts whose prefixes start with this one's, such as `shop` for `/`. */
   readonly inner: readonly VirtualHost[];
+  /** Whether wildcards and routing keys must not match `/`, which could reach another one. */
+  readonly isLocal: boolean;
 
   /** @param known Virtual hosts whose names this one must not reach. It may be among them. */
-  constructor(name: string, known: readonly VirtualHost[] = []) {
+  constructor(name: string, known: readonly VirtualHost[] = [], isLocal = false) {
+    this.isLocal = isLocal;
     this.name = name === "" ? "/" : name;
     this.prefix = this.name === "/" ? "" : `${name}/`;
     this.inner = known.filter(({ prefix }) =>

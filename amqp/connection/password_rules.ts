@@ -9,6 +9,7 @@ import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
 import {
   AMQP_LOGIN_PREFIX,
   covers,
+  coversPrefix,
   type ParsedPermission,
   type Verb,
 } from "../../queue/tables/access.ts";
@@ -32,7 +33,10 @@ export class PasswordRules implements AccessRules {
         ? new VirtualHost(pattern.slice(AMQP_LOGIN_PREFIX.length))
         : []
     );
-    this.virtualHost = new VirtualHost(virtualHost, others);
+    const { prefix, inner } = new VirtualHost(virtualHost, others);
+    const isLocal = inner.length > 0 ||
+      !permissions().some((one) => coversPrefix(one, "publish", prefix, false));
+    this.virtualHost = new VirtualHost(virtualHost, others, isLocal);
   }
 
   /** Returns an error if the user may not be connected to the virtual host. */

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
+import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
+import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
 import type { QueueSettings } from "../../wire/mod.ts";
 import { AmqpError } from "../common/errors.ts";
 import type { VirtualHost } from "../common/virtual_host.ts";
@@ -28,9 +29,10 @@ export function deadLetterSettings(
   }
   const deadLetterRoutingKey = routingKey ?? OWN_ROUTING_KEY;
   // `deadLetterForward` would expand the end of such a key. The key that it inserts stays literal.
-  const queue = deadLetterRoutingKey.endsWith(OWN_ROUTING_KEY)
-    ? OWN_ROUTING_KEY
-    : deadLetterRoutingKey;
+  const placeholder = vhost.isLocal ? LOCAL_ROUTING_KEY : OWN_ROUTING_KEY;
+  const queue = forwardPrefixOf(deadLetterRoutingKey) === undefined
+    ? deadLetterRoutingKey
+    : placeholder;
   return {
     ...(exchange === ""
       ? { deadLetterForward: vhost.toNative(queue) }

@@ -49,7 +49,7 @@ import {
   publishSessionId,
   type RequestOf,
 } from "../../wire/mod.ts";
-import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
+import { forwardPrefixOf, isLocalForward } from "../../queue/routing/dead_letter_route.ts";
 import { denialText, type MissingPermission } from "./denial_text.ts";
 
 /**
@@ -273,7 +273,7 @@ function missingForDeadLetters(
   const prefix = forwardPrefixOf(forward);
   const isAllowed = prefix === undefined
     ? access.allows(user, "publish", forward)
-    : access.allowsPrefix(user, "publish", prefix);
+    : access.allowsPrefix(user, "publish", prefix, isLocalForward(forward));
   return isAllowed
     ? undefined
     : { verbs: ["publish"], queue: prefix === undefined ? forward : `${prefix}*` };

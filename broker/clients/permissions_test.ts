@@ -390,6 +390,18 @@ Deno.test("routing dead letters requires publish permission on every possible de
   );
   const both = { deadLetterTopic: "failed", deadLetterForward: "other" };
   assertEquals(missing(both), "other");
+
+  apply({
+    kind: "setUser",
+    name: "manage",
+    create: false,
+    allow: ["manage", "publish:local=eu/*"],
+  });
+  assertEquals(
+    ["eu/{localRoutingKey}", "eu/{routingKey}", "eu/a/{localRoutingKey}", "{localRoutingKey}"]
+      .map((deadLetterForward) => missing({ deadLetterForward })),
+    [undefined, "eu/*", "eu/a/*", "*"],
+  );
 });
 
 Deno.test("a reply queue is accessible only to the user in its name, and for replies", () => {

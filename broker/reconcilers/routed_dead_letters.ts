@@ -5,7 +5,7 @@
  * @module
  */
 
-import { forwardPrefixOf } from "../../queue/routing/dead_letter_route.ts";
+import { forwardPrefixOf, isLocalForward } from "../../queue/routing/dead_letter_route.ts";
 import {
   DEATH_HISTORY_HEADER,
   type DeathEntry,
@@ -24,7 +24,7 @@ import type { MessageHeaders } from "../../wire/mod.ts";
 type Death = NonNullable<Transfer["death"]>;
 
 /** Why a dead letter is dropped in transit. */
-export type DropReason = "target not found" | "dead-letter cycle";
+export type DropReason = "target not found" | "dead-letter cycle" | "routing key contains a slash";
 
 /** What happens to a dead letter instead of a transfer to its current target. */
 export type Diversion =
@@ -48,6 +48,9 @@ export function diversionOf(
 ): Diversion | undefined {
   const routingKey = routingKeyOf(death!, headers);
   if (death!.route?.byKey) {
+    if (isLocalForward(target.queue) && routingKey.includes("/")) {
+      return { dropped: "routing key contains a slash" };
+    }
     const queue = forwardPrefixOf(target.queue) + routingKey;
     const isOrdinary = queueNameProblem(queue) === undefined && !isReplyQueue(queue) &&
       topicNameOf(queue) === undefined;

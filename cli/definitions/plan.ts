@@ -15,7 +15,7 @@ import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
 import type { Definitions, PolicyDefinition, TopicDefinition } from "./model.ts";
-import { withoutStaleImports } from "./plan_import.ts";
+import { separateVirtualHosts, withoutStaleImports } from "./plan_import.ts";
 import { planPruning } from "./plan_pruning.ts";
 import { QueueSteps } from "./plan_queues.ts";
 import { scheduleStep } from "./plan_schedules.ts";
@@ -53,6 +53,7 @@ function planChanges(
 ): Planner {
   const { policies = [], topics = [], schedules = [] } = definitions;
   const planner = new Planner(state, definitions);
+  planner.definitions = separateVirtualHosts(planner);
   const current = new Map(state.policies.map((policy) => [policy.name, policy]));
   const declared = new Set(policies.map(({ name }) => name));
   const undeclared = state.policies.filter(({ name }) => !declared.has(name));

@@ -8,11 +8,22 @@
 import { VirtualHost } from "../../amqp/common/virtual_host.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { sourceQueueOf } from "../../queue/format/queue_name.ts";
+import { LOCAL_ROUTING_KEY } from "../../queue/format/setting_kinds.ts";
+import type { QueueSettings } from "../../queue/format/settings.ts";
 import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
-import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
+import {
+  forwardPrefixOf,
+  isLocalForward,
+  routeTargetOf,
+} from "../../queue/routing/dead_letter_route.ts";
 import { matches, matchesLocally, overlaps } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
-import { IMPORTED_POLICY_PREFIX, type UserDefinition } from "./model.ts";
+import {
+  type Definitions,
+  IMPORTED_POLICY_PREFIX,
+  type QueueDefinition,
+  type UserDefinition,
+} from "./model.ts";
 import type { Planner } from "./planner.ts";
 
 /** The policy of an earlier import must not give a queue a limit that RabbitMQ has since lifted. */
@@ -33,11 +44,12 @@ export function withoutStaleImports(
 
 /**
  * Rejects a file whose virtual hosts would share names or users with those of the cluster. Returns
- * its users, with permissions that reach no existing name of another virtual host.
+ * it with permissions and dead-letter routes that reach no name of another virtual host.
  */
-export function separateVirtualHosts(planner: Planner): readonly UserDefinition[] | undefined {
-  const { state, definitions: { queues = [], topics = [], users, imported } } = planner;
-  if (imported === undefined) return users;
+export function separateVirtualHosts(planner: Planner): Definitions {
+  const { state, definitions } = planner;
+  const { queues = [], topics = [], users, imported } = definitions;
+  if (imported === undefined) return definitions;
   const { virtualHosts, shadowed } = imported;
   const declared = new Map([
     ...queues.map(({ name, path }) => [name, path] as const),
@@ -54,7 +66,9 @@ export function separateVirtualHosts(planner: Planner): readonly UserDefinition[
   const exposed = virtualHostsOf(users ?? []).union(new Set(shadowed.values()));
   for (const name of virtualHosts.difference(known)) {
     if (name === "/") continue;
-    checkIsFree(planner, new VirtualHost(name), exposed.has(name) ? foreign : [], others);
+    const host = new VirtualHost(name);
+    checkIsFree(planner, host, exposed.has(name) ? foreign : [], others);
+    checkIsUnreachable(planner, host, known, declared);
   }
   const innermostFirst = Array.from(known.union(virtualHosts), (name) => new VirtualHost(name))
     .sort((a, b) => b.prefix.length - a.prefix.length);
@@ -72,7 +86,13 @@ export function separateVirtualHosts(planner: Planner): readonly UserDefinition[
     );
   }
   const current = new Map(state.users.map(({ name, allow }) => [name, allow]));
-  return users?.map((user) => withLocalPatterns(planner, user, current.get(user.name), foreign));
+  return {
+    ...definitions,
+    queues: queues.map((queue) => withLocalForward(planner, queue, innermostFirst, foreign)),
+    ...users && {
+      users: users.map((user) => withLocalPatterns(planner, user, current.get(user.name), foreign)),
+    },
+  };
 }
 
 /** A name or pattern without the prefix `topic:`. */
@@ -116,6 +136,57 @@ function checkIsFree(
         "remove that user, or make its permissions local with flowmq user edit",
     );
   }
+}
+
+/** The prefix of the names that a queue's dead letters reach by any routing key, if they do. */
+function reachOf({ deadLetterForward = "" }: Partial<QueueSettings>): string | undefined {
+  return isLocalForward(deadLetterForward) ? undefined : forwardPrefixOf(deadLetterForward);
+}
+
+/** Rejects a new virtual host if a client of an imported one declared a queue that can reach it. */
+function checkIsUnreachable(
+  planner: Planner,
+  { name, prefix }: VirtualHost,
+  known: ReadonlySet<string>,
+  declared: ReadonlyMap<string, unknown>,
+): void {
+  const outer = Array.from(known, (one) => new VirtualHost(one).prefix)
+    .filter((one) => prefix.startsWith(one));
+  const source = planner.state.entries.values().find(({ name, settings }) =>
+    !declared.has(name) && Object.keys(settings.amqpDeclaration).length > 0 &&
+    outer.some((one) => one === reachOf(settings))
+  );
+  if (source === undefined) return;
+  planner.reject(
+    ["vhosts"],
+    `Queue "${source.name}" is not in this file, but could dead-letter into the new virtual host ` +
+      `"${name}": set its --dead-letter-forward to "${
+        reachOf(source.settings)
+      }${LOCAL_ROUTING_KEY}" ` +
+      "with flowmq queue edit",
+  );
+}
+
+/** A routing key must not reach into a nested virtual host that is not in the file. */
+function withLocalForward(
+  { state, notes }: Planner,
+  queue: QueueDefinition,
+  all: readonly VirtualHost[],
+  foreign: readonly string[],
+): QueueDefinition {
+  const reach = reachOf(queue.settings);
+  if (reach === undefined) return queue;
+  const isNested = (name: string): boolean =>
+    name.startsWith(reach) && name.includes("/", reach.length);
+  const isNew = reachOf(state.entries.get(queue.name)?.settings ?? {}) !== reach;
+  const example = all.map(({ prefix }) => prefix).find(isNested) ??
+    (isNew ? foreign.find(isNested) : undefined);
+  if (example === undefined) return queue;
+  const message = `Queue "${queue.name}" drops dead letters whose routing key contains "/", ` +
+    `because "${example}" is not in this file, and may belong to a nested virtual host`;
+  notes.push({ ...(queue.path && { path: queue.path }), message });
+  const settings = { ...queue.settings, deadLetterForward: reach + LOCAL_ROUTING_KEY };
+  return { ...queue, settings };
 }
 
 /** A new wildcard must not reach into a nested virtual host that has left the file. */

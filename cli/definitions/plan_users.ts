@@ -15,13 +15,11 @@ import {
 import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
 import type { Path, TokenDefinition, UserDefinition } from "./model.ts";
-import { separateVirtualHosts } from "./plan_import.ts";
 import type { Planner } from "./planner.ts";
 import { type Change, fieldChanges, type Step } from "./step.ts";
 
 export function planUsers(planner: Planner, prune: boolean): void {
-  const { state } = planner;
-  const users = separateVirtualHosts(planner);
+  const { state, definitions: { users } } = planner;
   if (users === undefined || users.length === 0 && !prune) return;
   if (!state.isAdmin) {
     const fix = "run the command as an admin, or remove the section";

@@ -20,7 +20,8 @@ export interface Plan {
 
 export class Planner implements Plan {
   readonly state: ClusterState;
-  readonly definitions: Definitions;
+  /** An import is first narrowed to fit the cluster. */
+  definitions: Definitions;
   readonly phases: Step[][] = [];
   readonly problems: Finding[] = [];
   readonly notes: Finding[] = [];

@@ -208,6 +208,8 @@ export const FEATURES = {
   passwords: 4,
   /** Permissions can be confined to one virtual host, as in `publish:local=*` (`access.ts`). */
   localPermissions: 4,
+  /** `deadLetterForward` can be confined to one virtual host (`dead_letter_route.ts`). */
+  localForwards: 4,
   /** Users can have the `backup` permission (`access.ts`). */
   backupPermission: 4,
   /** A queue can be protected from deletion (`deletion_protection.ts`). */

@@ -80,7 +80,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   deadLetterTopic:
     "Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they are dropped.",
   deadLetterForward:
-    "Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A trailing {routingKey} stands for the routing key. If the queue does not exist, they are dropped.",
+    "Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A trailing {routingKey} stands for the routing key, and {localRoutingKey} for one without a slash. If the queue does not exist, they are dropped.",
   deadLetterRoutingKey:
     "The routing key of dead letters, with deadLetterTopic or deadLetterForward. {routingKey} keeps the message's own.",
   discardDeadLetters: "Drop messages instead of dead-lettering them.",

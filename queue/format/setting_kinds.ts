@@ -84,6 +84,9 @@ export function queueName(): Setting<string> {
  */
 export const OWN_ROUTING_KEY = "{routingKey}";
 
+/** Like {@linkcode OWN_ROUTING_KEY} in `deadLetterForward`, but only for keys without a slash. */
+export const LOCAL_ROUTING_KEY = "{localRoutingKey}";
+
 export function deadLetterTopicSetting(): Setting<string> {
   return textSetting("", (value) => value === "" ? undefined : topicNameProblem(value));
 }
@@ -93,10 +96,14 @@ export function deadLetterRoutingKeySetting(): Setting<string> {
 }
 
 export function deadLetterForwardSetting(): Setting<string> {
-  return textSetting("", (value) => {
-    if (topicNameOf(value) !== undefined) return "It names a topic. Use deadLetterTopic instead";
-    return value === "" ? undefined : queueNameProblem(value);
-  });
+  return {
+    ...textSetting("", (value) => {
+      if (topicNameOf(value) !== undefined) return "It names a topic. Use deadLetterTopic instead";
+      return value === "" ? undefined : queueNameProblem(value);
+    }),
+    levelOf: (value) =>
+      value.endsWith(LOCAL_ROUTING_KEY) ? FEATURES.localForwards : FEATURES.deadLetterRoutes,
+  };
 }
 
 function textSetting(

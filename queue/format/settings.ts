@@ -179,7 +179,8 @@ export interface QueueSettings {
   readonly deadLetterTopic: string;
   /**
    * Forward dead letters to this ordinary queue, which is neither created nor marked as a dead-letter queue. A
-   * trailing {routingKey} stands for the routing key. If the queue does not exist, they are dropped. @default {""}
+   * trailing {routingKey} stands for the routing key, and {localRoutingKey} for one without a slash. If the queue
+   * does not exist, they are dropped. @default {""}
    */
   readonly deadLetterForward: string;
   /**
@@ -282,7 +283,7 @@ export const QUEUE_SETTINGS = {
   ),
   singleActiveConsumer: since("consumerControl", booleanSetting()),
   deadLetterTopic: since("deadLetterRoutes", deadLetterTopicSetting()),
-  deadLetterForward: since("deadLetterRoutes", deadLetterForwardSetting()),
+  deadLetterForward: deadLetterForwardSetting(),
   deadLetterRoutingKey: since("deadLetterRoutes", deadLetterRoutingKeySetting()),
   discardDeadLetters: since("deadLetterRoutes", booleanSetting()),
   deadLetterOverflow: since("deadLetterRoutes", booleanSetting()),

@@ -78,7 +78,7 @@ export type DeathCause = Pick<DeadLetterRecord, "reason" | "detail" | "stack">;
 export interface DeadLetterRoute {
   /** Replaces the message's routing key. */
   readonly routingKey?: string;
-  /** The target ends in `{routingKey}`, which the reconciler has yet to resolve. */
+  /** The target ends in a placeholder for the routing key, which the reconciler has yet to resolve. */
   readonly byKey?: true;
 }
 

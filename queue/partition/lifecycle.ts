@@ -681,7 +681,7 @@ export class Lifecycle implements FeatureHost {
     const target = deadLetterTargetOf(queueName, settings);
     const canWait = cause.reason !== "overflow";
     if (this.#parksDeadLetters && !outbox.admitsDeadLetter(target, canWait)) return false;
-    const route = routeOf(settings);
+    const route = routeOf(settings, this.shard.level);
     const jobs = this.features.get(JOBS);
     const isTaken = outbox.deadLetter(
       {

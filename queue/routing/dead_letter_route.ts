@@ -5,8 +5,9 @@
  * @module
  */
 
+import { hasFeature } from "../format/feature_level.ts";
 import { deadLetterQueueOf } from "../format/queue_name.ts";
-import { OWN_ROUTING_KEY } from "../format/setting_kinds.ts";
+import { LOCAL_ROUTING_KEY, OWN_ROUTING_KEY } from "../format/setting_kinds.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { topicTarget } from "../format/topic.ts";
 import type { DeadLetterRoute } from "../format/transfer.ts";
@@ -50,18 +51,28 @@ export function deadLetterTargetOf(queue: string, settings: QueueSettings): stri
 }
 
 /** The route that a dead letter carries through the outbox; `undefined` for a dead-letter queue. */
-export function routeOf(settings: QueueSettings): DeadLetterRoute | undefined {
+export function routeOf(settings: QueueSettings, level: number): DeadLetterRoute | undefined {
   if (routeTargetOf(settings) === undefined) return undefined;
   const { deadLetterRoutingKey: routingKey, deadLetterForward } = settings;
+  // Older nodes read the local placeholder as part of a name.
+  const byKey = isLocalForward(deadLetterForward)
+    ? hasFeature(level, "localForwards")
+    : forwardPrefixOf(deadLetterForward) !== undefined;
   return {
     ...(routingKey === OWN_ROUTING_KEY ? {} : { routingKey }),
-    ...(forwardPrefixOf(deadLetterForward) === undefined ? {} : { byKey: true }),
+    ...(byKey && { byKey }),
   };
 }
 
-/** The text before `{routingKey}` in `deadLetterForward`; `undefined` if it names one queue. */
+/** The text before the placeholder in `deadLetterForward`; `undefined` if it names one queue. */
 export function forwardPrefixOf(forward: string): string | undefined {
-  return forward.endsWith(OWN_ROUTING_KEY) ? forward.slice(0, -OWN_ROUTING_KEY.length) : undefined;
+  const placeholder = isLocalForward(forward) ? LOCAL_ROUTING_KEY : OWN_ROUTING_KEY;
+  return forward.endsWith(placeholder) ? forward.slice(0, -placeholder.length) : undefined;
+}
+
+/** Whether `deadLetterForward` rejects keys with a slash, which could name another virtual host. */
+export function isLocalForward(forward: string): boolean {
+  return forward.endsWith(LOCAL_ROUTING_KEY);
 }
 
 /** What happens to dead letters, as in "dead letters are …"; `undefined` for a dead-letter queue. */

@@ -86,6 +86,21 @@ export function covers(permission: ParsedPermission, verb: Verb, queue: string):
 }
 
 /**
+ * Whether a permission covers every name that starts with a prefix.
+ *
+ * @param isLocal Only the names without a slash after the prefix count.
+ */
+export function coversPrefix(
+  permission: ParsedPermission,
+  verb: Verb,
+  prefix: string,
+  isLocal: boolean,
+): boolean {
+  // No pattern contains a control character, so only a trailing `*` matches it.
+  return (isLocal || !permission.isLocal) && covers(permission, verb, `${prefix}\0`);
+}
+
+/**
  * Validates a permission. Returns an error message, or `undefined` if it is valid.
  *
  * @example
@@ -236,11 +251,8 @@ export class AccessTable {
   }
 
   /** Whether a user has a permission on every name that starts with a prefix. */
-  allowsPrefix(user: string, verb: Verb, prefix: string): boolean {
-    // No pattern contains a control character, so only a trailing `*` matches it. That matches
-    // every name, unless the permission is local.
-    return this.#permissions(user)
-      .some((permission) => !permission.isLocal && covers(permission, verb, `${prefix}\0`));
+  allowsPrefix(user: string, verb: Verb, prefix: string, isLocal = false): boolean {
+    return this.#permissions(user).some((one) => coversPrefix(one, verb, prefix, isLocal));
   }
 
   /**

@@ -120,3 +120,25 @@ Deno.test("a password follows RabbitMQ's rules for virtual hosts, unbinding and 
   );
   assertEquals((await admin.queue("shop/jobs").subscriptions()).length, 1);
 });
+
+Deno.test("a password with local permissions dead-letters by routing key within its virtual host", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  await using admin = await connect(formatAddress(amqp.cluster.nodes.get(1)!.clientAddress));
+  await admin.users.add("ann", ["admin"]);
+  await admin.createQueue("shop/jobs");
+  const allow = ["publish", "consume", "manage"]
+    .flatMap((verb) => [`${verb}:local=*`, `${verb}:local=topic:*`]).concat("login=amqp:/");
+  const passwordHash = hashPassword("secret", new Uint8Array(4));
+  await admin.users.setPassword("guest", passwordHash, { create: true, allow });
+  const channel = await (await amqp.connect(1, { password: "secret" })).createConfirmChannel();
+  await channel.assertQueue("jobs");
+  await channel.assertQueue("wait", { deadLetterExchange: "", messageTtl: 1 });
+  await channel.bindQueue("wait", "amq.fanout", "");
+  for (const key of ["shop/jobs", "jobs"]) channel.publish("amq.fanout", key, Buffer.from(key));
+  await channel.waitForConfirms();
+
+  const readyIn = async (name: string) => (await admin.queue(name).info()).ready;
+  await amqp.cluster.advanceUntil("one has arrived", async () => await readyIn("jobs") === 1);
+  assertEquals((await admin.queue("shop/jobs").incoming()).count, 0);
+  assertEquals([await readyIn("wait"), await readyIn("shop/jobs")], [0, 0]);
+});

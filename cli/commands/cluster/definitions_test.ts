@@ -507,7 +507,7 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
     await client.createQueue("a/eu/secret");
     const { stdout, stderr } = await apply(call, JSON.stringify(file), ` --token ${token}`);
     assertMatch(stdout, /^~ queue a\/jobs: .*maxReady 5 -> -1/);
-    assertMatch(stderr.join(), /flowmq policy rm rabbitmq\.cap.*because "a\/eu\/secret"/);
+    assertMatch(stderr.join(), /because "a\/eu\/secret".*flowmq policy rm rabbitmq\.cap/);
     assertMatch(stdout, /"consume:local=a\/\*"/);
     assertEquals(
       (await apply(call, JSON.stringify(file), ` --token ${token}`)).stdout,
@@ -543,6 +543,34 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
       await refusal({ vhosts: [{ name: "/" }], queues, permissions: [] }),
       /"topic:a\/dlx" belongs/,
     );
+  }));
+
+Deno.test("separate imports of nested virtual hosts leave no dead-letter route between them", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    const { token } = await client.users.add("ann", ["admin"]);
+    await using admin = await connect(server, { token: token! });
+    await admin.users.add("app", ["login=amqp:a", "login=amqp:b", "login=amqp:b/eu"]);
+    const importOf = (vhost: string, ...names: string[]) => {
+      const queues = names.map((name) => (
+        { vhost, name, arguments: { "x-dead-letter-exchange": "" } }
+      ));
+      const file = { rabbit_version: "4.2.5", vhosts: [{ name: vhost }], queues };
+      return definitions(call, `apply --token ${token}`, JSON.stringify(file));
+    };
+    const forwardOf = async (name: string) =>
+      (await admin.queue(name).info()).settings.deadLetterForward;
+
+    assertMatch((await importOf("b", "wait")).stderr.join(), /drops dead letters .* "b\/eu\/"/);
+    assertEquals(await forwardOf("b/wait"), "b/{localRoutingKey}");
+
+    await importOf("a", "wait");
+    assertEquals(await forwardOf("a/wait"), "a/{routingKey}");
+    assertMatch((await importOf("a/eu")).stderr.join(), /"a\/wait" .* could dead-letter into/);
+    await admin.editQueue("a/wait", { deadLetterForward: "a/{localRoutingKey}" });
+    assertEquals((await importOf("a/eu", "jobs")).code, ExitCode.ok);
+    await importOf("a", "wait");
+    assertEquals(await forwardOf("a/wait"), "a/{localRoutingKey}");
   }));
 
 Deno.test("a deferred upgrade is reported before any change", () =>

@@ -36,6 +36,7 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
     const supplied = new Set(translated.flatMap(({ defaults }) => Object.keys(defaults)));
     const topology = new Topology(namespace, set, findings);
     for (const queue of own(file.queues)) topology.addQueue(queue, supplied);
+    topology.noteUnreachableQueues();
     for (const exchange of own(file.exchanges)) topology.addExchange(exchange);
     for (const binding of own(file.bindings)) topology.addBinding(binding);
     topology.addBuiltInsWithAlternates(path);
@@ -47,8 +48,8 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
         `In virtual host ${
           quoted(name)
         }, wildcards do not match "/", so that they reach no other ` +
-          'virtual host. Grant permissions by name for later names with "/", and declare the ' +
-          'dead-letter exchange "" with a routing key',
+          'virtual host. Grant permissions by name for later names with "/", and do not ' +
+          'dead-letter to them through the exchange "" without a dead-letter routing key',
       );
     }
   }

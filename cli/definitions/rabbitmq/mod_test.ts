@@ -260,15 +260,18 @@ Deno.test("a queue or exchange that routes into another virtual host is listed",
   ]);
 });
 
-Deno.test("a queue whose routing keys can reach another virtual host is imported and listed", () => {
+Deno.test("routing keys of dead letters cannot reach another virtual host", () => {
+  const vhosts = ["/", "a", "b", "b/eu"];
   const { definitions, unmapped } = convertRabbitMq({
-    vhosts: [{ name: "/" }, { name: "a" }],
-    queues: ["/", "a"].map((vhost) => ({
-      vhost,
-      name: "q",
-      arguments: { "x-dead-letter-exchange": "" },
-    })),
+    vhosts: vhosts.map((name) => ({ name })),
+    queues: [
+      ...vhosts.map((vhost) => ({ vhost, name: "q", arguments: { "x-dead-letter-exchange": "" } })),
+      ...["a", "b"].map((vhost) => ({ vhost, name: "x/y" })),
+    ],
   });
-  assertEquals(definitions.queues!.length, 2);
-  assertFindings(unmapped, [/^queues.0: .* can name a queue of virtual host "a"/]);
+  assertEquals(
+    definitions.queues!.flatMap(({ settings }) => settings.deadLetterForward ?? []),
+    ["{localRoutingKey}", "a/{routingKey}", "b/{localRoutingKey}", "b/eu/{routingKey}"],
+  );
+  assertFindings(unmapped, [/^queues.2: .* drops dead letters .* such as "x\/y"/]);
 });

@@ -17,8 +17,6 @@ import { quoted } from "./fields.ts";
 export type ResourceKind = "queue" | "exchange";
 
 export class Namespace extends VirtualHost {
-  /** Whether its wildcards must be local, so that they reach no other virtual host. */
-  readonly isLocal: boolean;
   /** The AMQP names of what was imported. */
   readonly imported: Readonly<Record<ResourceKind, Set<string>>> = {
     queue: new Set(),
@@ -27,17 +25,16 @@ export class Namespace extends VirtualHost {
 
   /** @param all Every virtual host of the file. */
   constructor(name: string, all: readonly VirtualHost[]) {
-    super(name, all);
+    const { prefix, inner } = new VirtualHost(name, all);
     // The cluster may have virtual hosts that the file does not mention.
-    this.isLocal = this.prefix === "" || this.inner.length > 0;
+    super(name, all, prefix === "" || inner.length > 0);
   }
 
-  /** Never throws, because the import reports such names with {@linkcode nameProblem}. */
-  override toNative(name: string): string {
-    return this.prefix + name;
-  }
-
-  /** The name or pattern as permissions and subscriptions write it. */
+  /**
+   * The name or pattern as permissions and subscriptions write it.
+   *
+   * @throws {AmqpError} If it belongs to an inner virtual host.
+   */
   target(kind: ResourceKind, name: string): string {
     return kind === "queue" ? this.toNative(name) : topicTarget(this.toNative(name));
   }
@@ -45,7 +42,7 @@ export class Namespace extends VirtualHost {
   /** Why a name cannot be imported; `undefined` if it can. */
   nameProblem(kind: ResourceKind, name: string): string | undefined {
     if (name === "") return "its name is empty";
-    const native = this.toNative(name);
+    const native = this.prefix + name;
     const owner = this.innerOwner(native);
     if (owner !== undefined) {
       return `its FlowMQ name ${quoted(native)} belongs to virtual host ${quoted(owner.name)}`;
@@ -57,7 +54,7 @@ export class Namespace extends VirtualHost {
 
   /** Whether a pattern is valid, and reaches only this virtual host's resources of one kind. */
   confines(kind: ResourceKind, glob: string): boolean {
-    const native = this.toNative(glob);
+    const native = this.prefix + glob;
     // A local `*` matches no slash, so only a slash of the pattern leads into another virtual host.
     const escapes = glob.includes("/") &&
       this.inner.some(({ prefix }) => overlaps(native, `${prefix}*`));

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { VirtualHost } from "../../../amqp/common/virtual_host.ts";
 import { bindingFilter } from "../../../amqp/topology/binding_filter.ts";
 import {
   BUILT_IN_NAMES,
@@ -17,9 +16,9 @@ import { isKnownArgument } from "../../../amqp/topology/queue_declaration.ts";
 import { impliedSettings, settingsOf } from "../../../amqp/topology/queue_settings.ts";
 import type { GivenSettings } from "../../../queue/format/settings.ts";
 import type { Tags } from "../../../queue/format/tags.ts";
-import { subscriptionKey, subscriptionProblem } from "../../../queue/format/topic.ts";
+import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../queue/format/topic.ts";
 import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
-import { forwardPrefixOf } from "../../../queue/routing/dead_letter_route.ts";
+import { isLocalForward } from "../../../queue/routing/dead_letter_route.ts";
 import type { Path, QueueDefinition, SubscriptionDefinition, TopicDefinition } from "../model.ts";
 import { queueTagsOf, rejectionOf, tableOf } from "./declarations.ts";
 import type { RabbitBinding, RabbitExchange, RabbitQueue } from "./export_file.ts";
@@ -69,9 +68,7 @@ export class Topology {
       const declared = queueTagsOf(durable, { ...queue.arguments, "x-queue-type": type });
       const resolved = this.#policies.effectiveArguments(queue, type);
       const effective = queueTagsOf(durable, { ...resolved, "x-queue-type": type });
-      // Unlike the namespace, this rejects a dead-letter target in an inner virtual host.
-      const host = new VirtualHost(this.#namespace.name, this.#namespace.inner);
-      const { tags: _, ...settings } = settingsOf(effective, host);
+      const { tags: _, ...settings } = settingsOf(effective, this.#namespace);
       this.queues.push({
         path,
         name: this.#namespace.toNative(name),
@@ -81,15 +78,25 @@ export class Topology {
         implied: impliedSettings(effective).filter((setting) => !supplied.has(setting)),
       });
       this.#noteArguments("Queue", queue, isKnownArgument);
-      const [inner] = host.inner;
-      if (inner !== undefined && forwardPrefixOf(settings.deadLetterForward ?? "") !== undefined) {
-        this.#findings.note(
-          path,
-          `${this.#namespace.subject("Queue", name)} dead-letters by routing key, which can name ` +
-            `a queue of virtual host ${quoted(inner.name)}. Give it a dead-letter routing key`,
-        );
-      }
     });
+  }
+
+  /** Lists the queues that cannot dead-letter to all of the imported queues. Call it after those. */
+  noteUnreachableQueues(): void {
+    const example = this.#namespace.imported.queue.values().find((name) => name.includes("/"));
+    if (example === undefined) return;
+    for (const { name, path = [], settings } of this.queues) {
+      if (!isLocalForward(settings.deadLetterForward ?? "")) continue;
+      const subject = this.#namespace.subject("Queue", this.#namespace.fromNative(name));
+      this.#findings.note(
+        path,
+        `${subject} drops dead letters whose routing key contains "/", such as ${
+          quoted(example)
+        }, ` +
+          "so that they reach no other virtual host. If it has such messages, give it a named " +
+          "dead-letter exchange, and bind their queues to that",
+      );
+    }
   }
 
   addExchange(exchange: RabbitExchange): void {
@@ -178,13 +185,13 @@ export class Topology {
 
   #addTopic(name: string, declaration: ExchangeDeclaration, path: Path): void {
     const alternate = declaration["alternate-exchange"] ?? this.#policies.alternateOf(name);
-    if (alternate) this.#namespace.checkName(alternate);
+    const fallback = alternate && this.#namespace.target("exchange", alternate);
     this.#declarations.set(name, declaration);
     this.topics.push({
       path,
       name: this.#namespace.toNative(name),
       options: {
-        ...(alternate && { fallback: this.#namespace.target("exchange", alternate) }),
+        ...(fallback && { fallback }),
         autoDelete: declaration.auto_delete,
       },
       amqpDeclaration: storedDeclaration("topic", tagsOf(declaration)),
@@ -193,9 +200,11 @@ export class Topology {
 
   #add(kind: ResourceKind, entry: { name: string; path: Path }, convert: () => void): void {
     const problem = this.#namespace.nameProblem(kind, entry.name);
-    const namespace = this.#namespace;
-    const owner = namespace.innerOwner(namespace.toNative(entry.name));
-    if (owner !== undefined) this.shadowed.set(namespace.target(kind, entry.name), owner.name);
+    const native = this.#namespace.prefix + entry.name;
+    const owner = this.#namespace.innerOwner(native);
+    if (owner !== undefined) {
+      this.shadowed.set(kind === "queue" ? native : topicTarget(native), owner.name);
+    }
     const reason = problem === undefined ? rejectionOf(convert) : `${problem}. Rename it`;
     if (reason === undefined) this.#namespace.imported[kind].add(entry.name);
     else this.#skip(kind, entry, reason);

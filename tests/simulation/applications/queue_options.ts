@@ -23,6 +23,7 @@ const ROUTES: readonly Partial<QueuePlan>[] = [
   { deadLetterTopic: DEAD_LETTER_TOPIC, deadLetterRoutingKey: "by-key" },
   { deadLetterForward: "rerouted" },
   { deadLetterForward: "rerouted-{routingKey}", deadLetterRoutingKey: "by-key" },
+  { deadLetterForward: "rerouted-{localRoutingKey}", deadLetterRoutingKey: "by-key" },
   { deadLetterForward: "extra-1" },
   { discardDeadLetters: true },
 ];
