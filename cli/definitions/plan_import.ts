@@ -31,12 +31,17 @@ export function withoutStaleImports(
   { definitions, notes }: Planner,
   undeclared: readonly Policy[],
 ): Policy[] {
-  const isStale = ({ name }: Policy): boolean =>
-    definitions.imported !== undefined && name.startsWith(IMPORTED_POLICY_PREFIX);
+  const prefixes = new Set(
+    definitions.imported?.virtualHosts.values().map((name) => new VirtualHost(name).prefix),
+  );
+  // An imported pattern has no slash after the prefix of its virtual host.
+  const isStale = ({ name, pattern }: Policy): boolean =>
+    name.startsWith(IMPORTED_POLICY_PREFIX) &&
+    prefixes.has(pattern.slice(0, pattern.lastIndexOf("/") + 1));
   for (const { name, pattern } of undeclared.filter(isStale)) {
     const message =
       `An earlier import's policy still applies to new queues that match "${pattern}", ` +
-      `and may drop their messages. Unless it is from another file, run: flowmq policy rm ${name}`;
+      `and may drop their messages. To remove it, run: flowmq policy rm ${name}`;
     notes.push({ message });
   }
   return undeclared.filter((policy) => !isStale(policy));

@@ -6,6 +6,8 @@
  * it, and resets those of the wider patterns. Where that could give a queue a TTL or limit that
  * RabbitMQ would not, the queue gets none.
  *
+ * Names with a slash get none either: they can belong to a virtual host that another file imports.
+ *
  * Values become defaults, never limits, because a limit would make unchanged declarations fail.
  *
  * @module
@@ -43,8 +45,10 @@ interface Region {
   readonly winners: readonly [RabbitPolicy | undefined, RabbitPolicy | undefined];
 }
 
+/** @param queueNames The queues of the virtual host in the file. */
 export function policiesForLaterQueues(
   set: PolicySet,
+  queueNames: readonly string[],
   namespace: Namespace,
   findings: Findings,
 ): PolicyDefinition[] {
@@ -60,13 +64,18 @@ export function policiesForLaterQueues(
         `later: ${reason}. Declare such queues with arguments, or import them too`,
     );
   };
+  const withSlash = queueNames.filter((name) => name.includes("/"));
   const translated = set.policies
     .filter((policy) => QUEUE_TYPES.some((type) => appliesTo(policy, type)))
     .map((policy): Translated => {
       const all = globsOf(policy.pattern);
-      const globs = all.globs.filter((glob) => namespace.confines("queue", glob));
-      const isExact = all.isExact && globs.length === all.globs.length;
+      const local = all.globs.filter((glob) => !glob.includes("/"));
+      const globs = local.filter((glob) => namespace.confines("queue", glob));
+      const isExact = all.isExact && globs.length === local.length;
       if (!isExact) note(policy, `${quoted(policy.pattern.source)} cannot be written with *`);
+      const coversSlash = local.length < all.globs.length ||
+        withSlash.some((name) => policy.pattern.test(name));
+      if (coversSlash) note(policy, 'a name with "/" may belong to another virtual host');
       return { policy, globs, isExact };
     });
   const origins = new Map(
@@ -99,8 +108,13 @@ export function policiesForLaterQueues(
       for (const policy of hasOthers ? region.covering : region.winners) note(policy, obstacle);
     }
     if (defaults.overflow === "reject") {
-      const reason = "one with its own length limit and no x-overflow drops its oldest message";
-      note(region.winners.findLast((one) => one && "overflow" in one.definition), reason);
+      const policy = region.winners.findLast((one) => one && "overflow" in one.definition);
+      const isDeadLettered = policy?.definition.overflow === "reject-publish-dlx";
+      note(
+        policy,
+        "one with its own length limit and no x-overflow drops its oldest message" +
+          (isDeadLettered ? ", and the others do not dead-letter what they reject" : ""),
+      );
     }
     return defaults;
   });
@@ -119,7 +133,7 @@ export function policiesForLaterQueues(
       path,
       name: policyName(name, pattern),
       pattern,
-      ...(namespace.isLocal && { local: true as const }),
+      local: true,
       defaults: { ...resets, ...values[at] },
       limits: {},
       maxQueues: 0,
@@ -142,8 +156,12 @@ function obstacleOf(
   translated: readonly Translated[],
 ): string | undefined {
   // The other values alone would drop the messages that RabbitMQ dead-letters.
-  if ("x-dead-letter-exchange" in argumentsOf(...winners)) {
+  const supplied = argumentsOf(...winners);
+  if ("x-dead-letter-exchange" in supplied) {
     return "a FlowMQ policy cannot set a dead-letter exchange";
+  }
+  if ("x-dead-letter-routing-key" in supplied) {
+    return "a FlowMQ policy cannot set a dead-letter routing key";
   }
   for (const [at, winner] of winners.entries()) {
     if (winner !== undefined && dependsOnType(winner)) {
@@ -166,8 +184,7 @@ function obstacleOf(
 
 /** The settings that the arguments of a region's policies choose. */
 function defaultsOf({ winners }: Region, namespace: Namespace): Defaults {
-  const { "x-dead-letter-routing-key": _, ...supplied } = argumentsOf(...winners);
-  const tags = queueTagsOf(true, supplied);
+  const tags = queueTagsOf(true, argumentsOf(...winners));
   const settings = settingsOf(tags, namespace);
   const stillImplied = impliedSettings(tags);
   const chosen = impliedSettings(queueTagsOf(true, {}))

@@ -107,3 +107,20 @@ Deno.test("a policy that cannot be translated also holds back those that it affe
   assertEquals(settingsOf("a/jobs").ttlMs, 0);
   assertMatch(notes.join(), /^Policy "p 0" .* "p 1" depends on the queue type/);
 });
+
+Deno.test("a policy reaches no nested virtual host, even one that is not in the file", () => {
+  const { settingsOf, notes } = imported("a", [
+    { pattern: ".*", definition: { "message-ttl": 5 } },
+    { pattern: "^eu/", definition: { "message-ttl": 7 } },
+  ]);
+  assertEquals(["a/jobs", "a/eu/jobs"].map((name) => settingsOf(name).ttlMs), [5, 0]);
+  assertEquals(notes.length, 1);
+  assertMatch(notes[0]!, /"p 1" .* may belong to another virtual host/);
+});
+
+Deno.test("a policy with a dead-letter routing key is listed, and lets no later queue expire", () => {
+  const definition = { "message-ttl": 5, "dead-letter-routing-key": "jobs" };
+  const { settingsOf, notes } = imported("a", [{ pattern: "^wait", definition }]);
+  assertEquals(settingsOf("a/wait").ttlMs, 0);
+  assertMatch(notes.join(), /cannot set a dead-letter routing key/);
+});

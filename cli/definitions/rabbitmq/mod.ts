@@ -32,17 +32,23 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
       entries.filter(({ vhost }) => vhost === name);
     const namespace = new Namespace(name, all);
     const set = new PolicySet(own(file.policies), namespace, file.majorVersion, findings);
-    const translated = policiesForLaterQueues(set, namespace, findings);
+    const queues = own(file.queues);
+    const translated = policiesForLaterQueues(
+      set,
+      queues.map(({ name }) => name),
+      namespace,
+      findings,
+    );
     const supplied = new Set(translated.flatMap(({ defaults }) => Object.keys(defaults)));
     const topology = new Topology(namespace, set, findings);
-    for (const queue of own(file.queues)) topology.addQueue(queue, supplied);
+    for (const queue of queues) topology.addQueue(queue, supplied);
     topology.noteUnreachableQueues();
     for (const exchange of own(file.exchanges)) topology.addExchange(exchange);
     for (const binding of own(file.bindings)) topology.addBinding(binding);
     topology.addBuiltInsWithAlternates(path);
     policies.push(...translated);
     vhosts.set(name, { namespace, topology });
-    if (namespace.isLocal && (translated.length > 0 || own(file.permissions).length > 0)) {
+    if (namespace.isLocal && own(file.permissions).length > 0) {
       findings.note(
         path,
         `In virtual host ${

@@ -114,7 +114,10 @@ export function translatePermission(
     // Together, the two would let the user bind any queue. Keep what the file suggests it needs.
     if (known.exchange.some(consumeTopics.has) && known.queue.some(write.has)) {
       publishQueues = write;
-      losses.push('publish through the default exchange to queues that "write" does not match');
+      losses.push(
+        'publish through the default exchange to queues that "write" does not match, or declare ' +
+          "it as a dead-letter exchange without a routing key",
+      );
     } else {
       consumeTopics = NONE;
       losses.push("bind, because it could then bind every queue");

@@ -91,7 +91,7 @@ export function convertUsers(
       ...monitors ? ["monitor"] : [],
     ];
     const specific = own.flatMap((entry) => grantsOf(entry, seesAll))
-      .sort((a, b) => Number(b.isUsed) - Number(a.isUsed)).map(({ permission }) => permission);
+      .sort((a, b) => importanceOf(b) - importanceOf(a)).map(({ permission }) => permission);
     const grants = [...new Set([...general, ...specific])];
     const { permissionsMax } = COMMAND_BOUNDS;
     if (grants.length > permissionsMax) {
@@ -103,6 +103,11 @@ export function convertUsers(
     const allow = grants.slice(0, permissionsMax).sort();
     return [{ path, name, allow, ...passwordOf(user, note) }];
   });
+}
+
+/** Decides which grants fit within the limit: those in use, and among them patterns before names. */
+function importanceOf({ permission, isUsed }: Grant): number {
+  return (isUsed ? 2 : 0) + (permission.includes("*") ? 1 : 0);
 }
 
 /** `undefined` if no permission names exactly this virtual host. */
