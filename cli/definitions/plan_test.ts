@@ -201,6 +201,11 @@ function delivers({ entries, subscriptions }: ClusterState, source: string): boo
   return false;
 }
 
+function hasCycle(routes: ReturnType<typeof routesOf>): boolean {
+  const continued = routes.filter(({ to }) => routes.some(({ from }) => from === to));
+  return continued.length < routes.length ? hasCycle(continued) : routes.length > 0;
+}
+
 /** Has no cycle of topics, and no route to a topic that drops its messages. */
 const anySoundCase = anyCase.map(({ queues, topics, subscriptions, omitted }) => {
   const delivering = new Set(QUEUES);
@@ -235,6 +240,9 @@ Deno.test("if the old and the new state drop no messages, no step between them d
       fc.pre(creation.problems.length + plan.problems.length === 0);
       const after = stateAfter(plan);
       fc.pre(routesOf(after).every(({ to }) => !topicNameOf(to) || delivers(after, to)));
+      // The documented exception: a cycle has no upstream end from which to delete it.
+      const deletes = before.entries.keys().some((name) => !after.entries.has(name));
+      fc.pre(!deletes || !hasCycle(routesOf(before)));
       // A deleted topic rejects its messages, so it must drop none before.
       const sources = [...before.entries.keys()].filter((name) =>
         delivers(before, name) &&
