@@ -17,7 +17,13 @@ import { program } from "../process/program.ts";
 import { longSeconds, Shell, type ShellCommand } from "../process/shell.ts";
 import { until } from "../waiting.ts";
 import { commandsUnder } from "./manual.ts";
-import { MAIL_LENGTH_MAX, OLD_INSTALLATION, urlOf, type User } from "./old_installation.ts";
+import {
+  CELERY_EXPIRES_MS,
+  MAIL_LENGTH_MAX,
+  OLD_INSTALLATION,
+  urlOf,
+  type User,
+} from "./old_installation.ts";
 
 const usage = `Usage: deno task test:migration [options]
 
@@ -152,6 +158,11 @@ async function depths(vhost: string): Promise<Record<string, number>> {
   return Object.fromEntries(queues.map(({ name, messages }) => [name, messages]));
 }
 
+async function celeryExpiry(): Promise<number> {
+  const info = await operator.output("flowmq queue info billing/celery --json");
+  return JSON.parse(info).settings.removeUnusedMs;
+}
+
 function idsIn(log: string): string[] {
   return Deno.readTextFileSync(`${directory}/${log}.log`).split("\n").slice(0, -1);
 }
@@ -189,7 +200,8 @@ const oldConsumers = await startConsumers(oldAddress, oldAddress);
 report("RabbitMQ is filled, and its programs run");
 
 const cutoverStart = performance.now();
-await follow("1. Import");
+for (let run = 0; run < 2; run++) await follow("1. Import");
+assertEquals(await celeryExpiry(), 0);
 assertEquals(await follow("1. Import", 1), "Keeps its limits in RabbitMQ: limited\n");
 await operator.output("flowmq queue rm deleted");
 report("1. Import");
@@ -247,6 +259,7 @@ assertEquals(
   await withFunctions("(list list_parameters; list list_policies) | sed -n /flowmq/p"),
   "",
 );
+assertEquals(await celeryExpiry(), CELERY_EXPIRES_MS);
 await edgeCases(newAddresses[0]!, "connect");
 await finish(publishers, "SIGTERM");
 const { stdout: mail } = await operator.run("flowmq queue info mail --json");
@@ -264,6 +277,8 @@ await finish([...consumers, mailer], "SIGTERM");
 await finish(startPublishers(newAddresses[0]!, newAddresses[1]!, "1000", "100"));
 const returned = await startConsumers(oldAddress, oldAddress);
 await operator.output("flowmq queue rm deleted");
+// As in a rollback before step 3.
+await operator.output("rabbitmq-plugins disable rabbitmq_shovel");
 for (let run = 0; run < 2; run++) await follow("Rollback");
 const all = await account();
 await until("FlowMQ is empty", async () => await follow("Rollback", 1) === "", longSeconds);

@@ -275,3 +275,12 @@ Deno.test("routing keys of dead letters cannot reach another virtual host", () =
   );
   assertFindings(unmapped, [/^queues.2: .* drops dead letters .* such as "x\/y"/]);
 });
+
+Deno.test("queues that expire before their consumers move are listed", () => {
+  const { unmapped } = convertRabbitMq({
+    vhosts: [{ name: "a" }],
+    queues: [{}, { "x-expires": 5_000 }, { "x-expires": 9_000 }]
+      .map((one, at) => ({ vhost: "a", name: `q${at}`, arguments: one })),
+  });
+  assertFindings(unmapped, [/^queues.1: Queue "q1" .* expires with its bindings .* like 1 more/]);
+});

@@ -81,8 +81,25 @@ export class Topology {
     });
   }
 
-  /** Lists the queues that cannot dead-letter to all of the imported queues. Call it after those. */
-  noteUnreachableQueues(): void {
+  /** Lists the risks that concern several queues. Call it after all are added. */
+  noteQueueRisks(): void {
+    this.#noteExpiry();
+    this.#noteUnreachableQueues();
+  }
+
+  #noteExpiry(): void {
+    const [first, ...others] = this.queues.filter(({ settings }) => settings.removeUnusedMs);
+    if (first === undefined) return;
+    const subject = this.#namespace.subject("Queue", this.#namespace.fromNative(first.name));
+    this.#findings.note(
+      first.path ?? [],
+      `${subject} expires with its bindings unless a consumer arrives in time` +
+        (others.length > 0 ? `, like ${others.length} more` : "") +
+        ". Until then, lift that with flowmq queue edit --remove-unused 0, as the cutover does",
+    );
+  }
+
+  #noteUnreachableQueues(): void {
     const example = this.#namespace.imported.queue.values().find((name) => name.includes("/"));
     if (example === undefined) return;
     for (const { name, path = [], settings } of this.queues) {
