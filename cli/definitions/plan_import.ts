@@ -18,6 +18,7 @@ import {
 } from "../../queue/routing/dead_letter_route.ts";
 import { matches, matchesLocally, overlaps } from "../../queue/routing/glob.ts";
 import { AMQP_LOGIN_PREFIX, parsePermission } from "../../queue/tables/access.ts";
+import { shellWord } from "../../text/shell.ts";
 import {
   type Definitions,
   IMPORTED_POLICY_PREFIX,
@@ -67,6 +68,12 @@ export function separateVirtualHosts(planner: Planner): Definitions {
   const known = virtualHostsOf(state.users);
   const inFile = new Set(users?.map(({ name }) => name));
   const others = state.users.filter(({ name }) => !inFile.has(name));
+  for (const user of users === undefined ? [] : others) {
+    if (virtualHostsOf([user]).isDisjointFrom(virtualHosts)) continue;
+    const message = `User ${user.name} is not in this file, and keeps its access. If RabbitMQ no ` +
+      `longer has it, run: flowmq user rm ${shellWord(user.name)}`;
+    planner.notes.push({ message });
+  }
   // Without users, a virtual host stays new in every import, and its own later names do no harm.
   const exposed = virtualHostsOf(users ?? []).union(new Set(shadowed.values()));
   for (const name of virtualHosts.difference(known)) {

@@ -17,13 +17,7 @@ import { program } from "../process/program.ts";
 import { longSeconds, Shell, type ShellCommand } from "../process/shell.ts";
 import { until } from "../waiting.ts";
 import { commandsUnder } from "./manual.ts";
-import {
-  CELERY_EXPIRES_MS,
-  MAIL_LENGTH_MAX,
-  OLD_INSTALLATION,
-  urlOf,
-  type User,
-} from "./old_installation.ts";
+import { MAIL_LENGTH_MAX, OLD_INSTALLATION, urlOf, type User } from "./old_installation.ts";
 
 const usage = `Usage: deno task test:migration [options]
 
@@ -158,11 +152,6 @@ async function depths(vhost: string): Promise<Record<string, number>> {
   return Object.fromEntries(queues.map(({ name, messages }) => [name, messages]));
 }
 
-async function celeryExpiry(): Promise<number> {
-  const info = await operator.output("flowmq queue info billing/celery --json");
-  return JSON.parse(info).settings.removeUnusedMs;
-}
-
 function idsIn(log: string): string[] {
   return Deno.readTextFileSync(`${directory}/${log}.log`).split("\n").slice(0, -1);
 }
@@ -201,7 +190,6 @@ report("RabbitMQ is filled, and its programs run");
 
 const cutoverStart = performance.now();
 for (let run = 0; run < 2; run++) await follow("1. Import");
-assertEquals(await celeryExpiry(), 0);
 assertEquals(await follow("1. Import", 1), "Keeps its limits in RabbitMQ: limited\n");
 await operator.output("flowmq queue rm deleted");
 report("1. Import");
@@ -259,7 +247,6 @@ assertEquals(
   await withFunctions("(list list_parameters; list list_policies) | sed -n /flowmq/p"),
   "",
 );
-assertEquals(await celeryExpiry(), CELERY_EXPIRES_MS);
 await edgeCases(newAddresses[0]!, "connect");
 await finish(publishers, "SIGTERM");
 const { stdout: mail } = await operator.run("flowmq queue info mail --json");
@@ -275,14 +262,22 @@ assertEquals(moved.lost, 0);
 
 await finish([...consumers, mailer], "SIGTERM");
 await finish(startPublishers(newAddresses[0]!, newAddresses[1]!, "1000", "100"));
+// As if it had expired.
+await operator.output("rabbitmqctl -q delete_queue -p billing celery");
+await follow("Rollback");
+assertMatch(
+  await operator.output("rabbitmqctl -q list_bindings -p billing source_name destination_name"),
+  /^celery\s+celery$/m,
+);
 const returned = await startConsumers(oldAddress, oldAddress);
+await follow("Rollback");
 await operator.output("flowmq queue rm deleted");
 // As in a rollback before step 3.
 await operator.output("rabbitmq-plugins disable rabbitmq_shovel");
-for (let run = 0; run < 2; run++) await follow("Rollback");
+for (let run = 0; run < 2; run++) await follow("Rollback", 1);
 const all = await account();
-await until("FlowMQ is empty", async () => await follow("Rollback", 1) === "", longSeconds);
-await follow("Rollback", 2);
+await until("FlowMQ is empty", async () => await follow("Rollback", 2) === "", longSeconds);
+await follow("Rollback", 3);
 await finish(returned, "SIGTERM");
 console.log(
   `Rollback: ${all.confirmed - moved.confirmed} confirmed, ${all.lost} lost, ` +

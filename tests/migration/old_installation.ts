@@ -17,8 +17,6 @@ const NAMES: Partial<Record<User, string>> = {
 /** The length at which the queue `mail` rejects publishes. */
 export const MAIL_LENGTH_MAX = 50;
 
-export const CELERY_EXPIRES_MS = 3_600_000;
-
 export function urlOf(user: User, address: string): string {
   return `amqp://${user}:${user}-secret@${address}/${encodeURIComponent(VHOSTS[user])}`;
 }
@@ -41,7 +39,7 @@ export const OLD_INSTALLATION = {
       "dead-letter-exchange": "orders",
       "message-ttl": 2_000,
     }),
-    policy("billing", "cap", "^celery$", { "max-length": 1_000_000, expires: CELERY_EXPIRES_MS }),
+    policy("billing", "cap", "^celery$", { "max-length": 1_000_000, expires: 3_600_000 }),
     policy("/", "cap", "^mail", { "max-length": MAIL_LENGTH_MAX, overflow: "reject-publish" }),
   ],
 };

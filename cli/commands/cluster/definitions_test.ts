@@ -527,6 +527,9 @@ Deno.test("a repeated import lifts a removed policy, and keeps changed virtual h
     };
     assertMatch(await refusal(sameName), /virtual host "b" would get "b\/jobs"/);
     await client.users.add("deleted", ["login=amqp:c", "consume=c/*"]);
+    await client.users.add("former", ["login=amqp:a"]);
+    const { stderr: notes } = await apply(call, JSON.stringify(file), ` --token ${token}`);
+    assertEquals(notes.join().match(/flowmq user rm \w+/g), ["flowmq user rm former"]);
     const nested = {
       vhosts: [{ name: "c/eu" }],
       queues: [],

@@ -42,7 +42,7 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
     const supplied = new Set(translated.flatMap(({ defaults }) => Object.keys(defaults)));
     const topology = new Topology(namespace, set, findings);
     for (const queue of queues) topology.addQueue(queue, supplied);
-    topology.noteQueueRisks();
+    topology.noteUnreachableQueues();
     for (const exchange of own(file.exchanges)) topology.addExchange(exchange);
     for (const binding of own(file.bindings)) topology.addBinding(binding);
     topology.addBuiltInsWithAlternates(path);

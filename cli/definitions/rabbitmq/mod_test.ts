@@ -276,11 +276,18 @@ Deno.test("routing keys of dead letters cannot reach another virtual host", () =
   assertFindings(unmapped, [/^queues.2: .* drops dead letters .* such as "x\/y"/]);
 });
 
-Deno.test("queues that expire before their consumers move are listed", () => {
-  const { unmapped } = convertRabbitMq({
+Deno.test("an imported queue cannot expire before its consumers move", () => {
+  const { definitions, unmapped } = convertRabbitMq({
     vhosts: [{ name: "a" }],
-    queues: [{}, { "x-expires": 5_000 }, { "x-expires": 9_000 }]
-      .map((one, at) => ({ vhost: "a", name: `q${at}`, arguments: one })),
+    policies: [{ vhost: "a", name: "p", pattern: "^q0", definition: { expires: 9_000 } }],
+    queues: [{}, { "x-expires": 5_000 }, {}]
+      .map((one, at) => ({ vhost: "a", name: `q${at} $x`, arguments: one })),
   });
-  assertFindings(unmapped, [/^queues.1: Queue "q1" .* expires with its bindings .* like 1 more/]);
+  for (const { settings, implied } of definitions.queues!) {
+    assertEquals([settings.removeUnusedMs, implied!.includes("removeUnusedMs")], [0, false]);
+  }
+  assertFindings(unmapped, [
+    /^queues.0: .* does not expire.* --remove-unused 9000ms -- 'a\/q0 \$x'$/,
+    /^queues.1: .* --remove-unused 5000ms/,
+  ]);
 });

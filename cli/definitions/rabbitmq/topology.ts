@@ -19,6 +19,7 @@ import type { Tags } from "../../../queue/format/tags.ts";
 import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../queue/format/topic.ts";
 import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
 import { isLocalForward } from "../../../queue/routing/dead_letter_route.ts";
+import { shellWord } from "../../../text/shell.ts";
 import type { Path, QueueDefinition, SubscriptionDefinition, TopicDefinition } from "../model.ts";
 import { queueTagsOf, rejectionOf, tableOf } from "./declarations.ts";
 import type { RabbitBinding, RabbitExchange, RabbitQueue } from "./export_file.ts";
@@ -69,37 +70,32 @@ export class Topology {
       const resolved = this.#policies.effectiveArguments(queue, type);
       const effective = queueTagsOf(durable, { ...resolved, "x-queue-type": type });
       const { tags: _, ...settings } = settingsOf(effective, this.#namespace);
+      const native = this.#namespace.toNative(name);
       this.queues.push({
         path,
-        name: this.#namespace.toNative(name),
+        name: native,
         // Redeclarations are compared with the arguments alone, without the policies.
-        settings: { ...settings, amqpDeclaration: storedDeclaration("queue", declared) },
+        settings: {
+          ...settings,
+          removeUnusedMs: 0,
+          amqpDeclaration: storedDeclaration("queue", declared),
+        },
         // RabbitMQ's policies are already resolved, so their translations must not apply again.
         implied: impliedSettings(effective).filter((setting) => !supplied.has(setting)),
       });
       this.#noteArguments("Queue", queue, isKnownArgument);
+      if (!settings.removeUnusedMs) return;
+      this.#findings.note(
+        path,
+        `${this.#namespace.subject("Queue", name)} does not expire, because that could delete it ` +
+          "before its consumers arrive. After the move, run: flowmq queue edit " +
+          `--remove-unused ${settings.removeUnusedMs}ms -- ${shellWord(native)}`,
+      );
     });
   }
 
-  /** Lists the risks that concern several queues. Call it after all are added. */
-  noteQueueRisks(): void {
-    this.#noteExpiry();
-    this.#noteUnreachableQueues();
-  }
-
-  #noteExpiry(): void {
-    const [first, ...others] = this.queues.filter(({ settings }) => settings.removeUnusedMs);
-    if (first === undefined) return;
-    const subject = this.#namespace.subject("Queue", this.#namespace.fromNative(first.name));
-    this.#findings.note(
-      first.path ?? [],
-      `${subject} expires with its bindings unless a consumer arrives in time` +
-        (others.length > 0 ? `, like ${others.length} more` : "") +
-        ". Until then, lift that with flowmq queue edit --remove-unused 0, as the cutover does",
-    );
-  }
-
-  #noteUnreachableQueues(): void {
+  /** Lists the queues that cannot dead-letter to all of the imported queues. Call it after those. */
+  noteUnreachableQueues(): void {
     const example = this.#namespace.imported.queue.values().find((name) => name.includes("/"));
     if (example === undefined) return;
     for (const { name, path = [], settings } of this.queues) {
