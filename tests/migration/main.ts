@@ -230,7 +230,14 @@ await finish(oldPublishers, "SIGTERM");
 report("4. Switch the publishers");
 
 const mailer = start("mailer", newAddresses[1]!, "node orders.mjs consume mail");
-await edgeCases(newAddresses[0]!, "check");
+await edgeCases(newAddresses[0]!, "check").catch(async (error) => {
+  const listings = [
+    "list_queues name messages_ready messages_unacknowledged consumers",
+    "shovel_status",
+  ];
+  for (const one of listings) console.error(await operator.output(`rabbitmqctl -q ${one}`));
+  throw error;
+});
 await edgeCases(oldAddress, "drop");
 const remains = async (): Promise<string> =>
   (await follow("5. Verify and clean up")).trim().split("\n").sort().join("; ");
