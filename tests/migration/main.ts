@@ -211,6 +211,8 @@ await follow("3. Move the backlog");
 // The messages of a deleted queue wait in RabbitMQ, until it exists and the step is repeated.
 await operator.output("flowmq queue add deleted");
 await follow("3. Move the backlog");
+// Before the crash below, which would restart some shovels too.
+await until("deleted has moved", async () => (await depths("/")).deleted === 0, longSeconds);
 assertMatch(
   await operator.output("rabbitmqctl -q list_queues -p shop name effective_policy_definition"),
   /^orders\s(?=.*dead-letter-exchange).*delivery-limit\D*-1/m,
@@ -230,14 +232,7 @@ await finish(oldPublishers, "SIGTERM");
 report("4. Switch the publishers");
 
 const mailer = start("mailer", newAddresses[1]!, "node orders.mjs consume mail");
-await edgeCases(newAddresses[0]!, "check").catch(async (error) => {
-  const listings = [
-    "list_queues name messages_ready messages_unacknowledged consumers",
-    "shovel_status",
-  ];
-  for (const one of listings) console.error(await operator.output(`rabbitmqctl -q ${one}`));
-  throw error;
-});
+await edgeCases(newAddresses[0]!, "check");
 await edgeCases(oldAddress, "drop");
 const remains = async (): Promise<string> =>
   (await follow("5. Verify and clean up")).trim().split("\n").sort().join("; ");
