@@ -223,6 +223,8 @@ await cluster.node(3).start();
 // FlowMQ's queue `mail` is now full and has no consumer, so the next messages must wait.
 await until("mail has moved", async () => (await depths("/")).mail === 0, longSeconds);
 await fillMail();
+// A shovel that waits must not block its own removal.
+await follow("3. Move the backlog");
 await account(2 * MAIL_LENGTH_MAX);
 report(`3. Move the backlog of ${backlog} messages`);
 
