@@ -159,8 +159,9 @@ export class JobBatchChecker {
   #checkKey(key: string, batches: readonly ModelBatch[]): void {
     const ran = batches.filter(({ completion }) => completion.deliveryCount > 0);
     const sealed = batches.filter(({ id }) => this.#sealed.has(id));
+    // An overflowing queue can drop or dead-letter a completion job before its first delivery.
     const isRemoved = ({ isReplaced, completion: { state } }: ModelBatch) =>
-      !isReplaced && (state === "purged" || state === "dropped");
+      !isReplaced && (state === "purged" || state === "dropped" || state === "dead");
     if (ran.length > 1 || sealed.some((batch) => batch !== ran[0] && !isRemoved(batch))) {
       const what = `${key}: [${ran.map(({ id }) => id)}] ran, ` +
         `[${sealed.map(({ id }) => id)}] were sealed`;
