@@ -176,7 +176,7 @@ spec:
             matchLabels: { app: flowmq }
       containers:
         - name: flowmq
-          image: ghcr.io/OWNER/NAME:0.5.0
+          image: ghcr.io/OWNER/NAME:0.6.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -32,6 +32,7 @@ export const releases: readonly Release[] = await Promise.all([
   release("0.2.0", "1a30228"),
   release("0.3.0", "6a51e9bc"),
   release("0.4.0", "7233b5e9"),
+  release("0.5.0", "3622f141"),
 ]);
 
 /** The version that differs most from the current one. */
