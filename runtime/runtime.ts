@@ -20,7 +20,7 @@ export interface Clock {
   monotonic(): number;
   /** Calls `callback` once, after `ms` milliseconds. */
   setTimeout(callback: () => void, ms: number): TimerId;
-  /** Cancels a timer. Does nothing if it has already fired. */
+  /** Cancels a timer: its callback never runs, even if it is due. Does nothing after it has run. */
   clearTimeout(id: TimerId): void;
 }
 

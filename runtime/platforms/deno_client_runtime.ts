@@ -10,19 +10,49 @@ import { isDenoBefore } from "./deno_version.ts";
 import { dialFirst, interleaveFamilies, isIpAddress } from "./happy_eyeballs.ts";
 import { nodeDialers } from "./node_dialers.ts";
 import { permittedDialer } from "./deno_permissions.ts";
-import type { Address, ClientRuntime, Clock, Dialer } from "../runtime.ts";
+import type { Address, ClientRuntime, Clock, Dialer, TimerId } from "../runtime.ts";
 
 /** The longest delay that Deno's timers support. A longer one would fire immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
+type SystemTimer = ReturnType<typeof setTimeout>;
+
+let lastTimerId: TimerId = 0;
+
+/**
+ * Creates a real clock. Clients with the same clock share one timer for their periodic work.
+ *
+ * @param unref Stops a timer from keeping the process alive.
+ */
+export function systemClock(unref?: (timer: SystemTimer) => void): Clock {
+  const pending = new Map<TimerId, SystemTimer>();
+  function start(id: TimerId, callback: () => void, ms: number): TimerId {
+    const timer = setTimeout(() => {
+      // Deno 2.6 still fires a timer that was already due when an I/O callback cleared it.
+      if (!pending.delete(id)) return;
+      if (ms > timerMsMax) start(id, callback, ms - timerMsMax);
+      else callback();
+    }, ms > 0 ? Math.min(ms, timerMsMax) : 0);
+    unref?.(timer);
+    pending.set(id, timer);
+    return id;
+  }
+  return {
+    now: () => Date.now(),
+    monotonic: () => performance.now(),
+    setTimeout: (callback, ms) => start(++lastTimerId, callback, ms),
+    clearTimeout(id) {
+      clearTimeout(pending.get(id));
+      pending.delete(id);
+    },
+  };
+}
+
 /** The system's clock. */
-export const denoClock: Clock = {
-  now: () => Date.now(),
-  monotonic: () => performance.now(),
-  // Some versions of Deno return a number, others an object that can be converted to one.
-  setTimeout: (callback, ms) => Number(setTimeout(callback, Math.min(ms, timerMsMax))),
-  clearTimeout: (id) => clearTimeout(id),
-};
+export const denoClock: Clock = systemClock();
+
+/** A clock whose timers do not keep the process alive. */
+export const denoUnrefClock: Clock = systemClock((timer) => Deno.unrefTimer(timer));
 
 /**
  * Connects to a host name or IP address. Some Deno versions try only a name's first address, so if
@@ -122,25 +152,6 @@ export function denoDialers(
 export function denoClientRuntime(): ClientRuntime {
   return { clock: denoClock, ...denoDialers(denoTcp), random: () => Math.random() };
 }
-
-/**
- * Creates a clock whose timers do not keep the process alive. Clients with the same clock share one
- * timer for their periodic work.
- *
- * @param unref Stops a timer from keeping the process alive.
- */
-export function unrefClock(unref: (timer: ReturnType<typeof setTimeout>) => void): Clock {
-  return {
-    ...denoClock,
-    setTimeout(callback, ms) {
-      const timer = setTimeout(callback, Math.min(ms, timerMsMax));
-      unref(timer);
-      return Number(timer);
-    },
-  };
-}
-
-const denoUnrefClock = unrefClock((timer) => Deno.unrefTimer(timer));
 
 /**
  * The default runtime of clients on Deno. It keeps the process alive only while operations are

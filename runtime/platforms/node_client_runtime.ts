@@ -4,12 +4,12 @@
  * @module
  */
 
-import { unrefClock, unrefRuntime } from "./deno_client_runtime.ts";
+import { systemClock, unrefRuntime } from "./deno_client_runtime.ts";
 import { nodeDialers } from "./node_dialers.ts";
 import type { ClientRuntime } from "../runtime.ts";
 
 // In Electron windows and jsdom, a timer is a number and does not keep the process alive.
-const clock = unrefClock((timer) => (timer as { unref?(): void }).unref?.());
+const clock = systemClock((timer) => (timer as { unref?(): void }).unref?.());
 
 /**
  * The default runtime of clients on Node. It keeps the process alive only while operations are

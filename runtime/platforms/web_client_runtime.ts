@@ -7,13 +7,13 @@
 import { webSocketStream } from "../message_stream.ts";
 import type { Address, ByteStream, ClientRuntime } from "../runtime.ts";
 import { untilAborted } from "../waiting.ts";
-import { unrefClock, unrefRuntime } from "./deno_client_runtime.ts";
+import { systemClock, unrefRuntime } from "./deno_client_runtime.ts";
 
 /** @param urlAt Returns the WebSocket URL for an address. */
 export function webClientRuntime(urlAt: (address: Address) => URL): ClientRuntime {
   const connect = (address: Address, signal?: AbortSignal) => dial(urlAt(address), signal);
   // Each client has its own clock, because in Cloudflare Workers a timer ends with its request.
-  return unrefRuntime({ dialer: { isHttp: true, connect } }, unrefClock(() => {}));
+  return unrefRuntime({ dialer: { isHttp: true, connect } }, systemClock());
 }
 
 async function dial(url: URL, signal?: AbortSignal): Promise<ByteStream> {
