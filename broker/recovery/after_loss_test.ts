@@ -149,7 +149,7 @@ for (const level of [3, FEATURE_LEVEL]) {
     assertEquals(publish(1), offsetFloor ?? 1);
     const { published, ready } = rig.machine.stats(1)!;
     assertEquals([published, ready], [2, 2]);
-    assertEquals((offsetFloor ?? 0) > 1e9, level === 4);
+    assertEquals((offsetFloor ?? 0) > 1e9, level >= 4);
   });
 }
 

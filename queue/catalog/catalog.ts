@@ -306,8 +306,13 @@ export class Catalog {
   }
 
   /** Skips the ids that the cluster of a backup may have assigned. The bounds leave enough for later. */
-  #skipIds({ firstOffset = 0, firstPartitionId = 0 }: CommandOf<"stageQueue">): void {
-    this.floors.raiseAll(Math.min(firstOffset, FLOOR_MAX));
+  #skipIds({ name, firstOffset = 0, firstPartitionId = 0 }: CommandOf<"stageQueue">): void {
+    const { level } = this.#shard;
+    const floor = Math.min(firstOffset, FLOOR_MAX);
+    // An empty cluster may replace a lost one, which also had queues that the backup lacks.
+    const isInUse = this.#queues.values().some(({ info }) => info.state !== "deleting");
+    if (isInUse && hasFeature(level, "restoredNameFloors")) this.floors.raise(name, floor, level);
+    else this.floors.raiseAll(floor);
     this.#nextPartitionId = Math.max(this.#nextPartitionId, Math.min(firstPartitionId, 2 ** 31));
   }
 
@@ -600,7 +605,7 @@ export class Catalog {
     const task = queue?.tasks.get(partitionId);
     if (queue === undefined || task?.action !== action) return;
     const { partition } = task;
-    this.floors.raise(queue.info.name, endOffset);
+    this.floors.raise(queue.info.name, endOffset, this.#shard.level);
     if (shard !== undefined && shard !== partition.shard) return;
     if (action === "delete" && partition.movingTo !== undefined) {
       // The partition was moving and may also exist in the target shard, so repeat the task there.

@@ -3,11 +3,13 @@
  *
  * A message id is a queue name, a partition number and an offset. A queue with the name of a deleted
  * one therefore starts above that queue's offsets. After a restore or a recovery, the ids that the
- * cluster has forgotten are unknown, so all queues start above any offset that it can have reached.
+ * cluster has forgotten are unknown, so queues start above any offset that it can have reached: all
+ * queues of a recovered or empty cluster, and otherwise only the restored ones.
  *
  * @module
  */
 
+import { hasFeature } from "../format/feature_level.ts";
 import type { CatalogCounters } from "../format/machine_snapshot.ts";
 import { hashKey } from "../structures/key_hash.ts";
 
@@ -53,13 +55,16 @@ export class OffsetFloors {
     return this.#byName.values().reduce((a, b) => Math.max(a, b), this.#common);
   }
 
-  raise(name: string, offset: number): void {
+  raise(name: string, offset: number, level: number): void {
     if (offset <= this.of(name)) return;
     const hash = hashKey(name);
     this.#byName.delete(hash);
     this.#byName.set(hash, offset);
     if (this.#byName.size <= FLOORS_MAX) return;
-    const [oldest, floor] = this.#byName.entries().next().value!;
+    // Evicting the floor of a restored name would make every new queue skip as far.
+    const limit = hasFeature(level, "restoredNameFloors") ? this.#common + SKIP_MIN : Infinity;
+    const [oldest, floor] = this.#byName.entries().find(([, floor]) => floor < limit) ??
+      this.#byName.entries().next().value!;
     this.#byName.delete(oldest);
     this.raiseAll(floor);
   }

@@ -136,3 +136,16 @@ Deno.test("the times of the last full and partial backups survive a restart", ()
   assertEquals(catalog.machine.lastBackups.fullAtMs, catalog.machine.timestampMs);
   assertEquals(new Catalog(2).outcome({ kind: "recordBackup", isPartial: false }), "overloaded");
 });
+
+Deno.test("a restore raises the floor of other names only in an empty cluster, or at level 4", () => {
+  for (const [level, isEmpty, other] of [[4, false, 3e9], [5, true, 3e9], [5, false, 0]] as const) {
+    const catalog = new Catalog(level);
+    const common = { settings: queueSettings(), shardCount: 2 };
+    if (!isEmpty) catalog.apply({ kind: "createQueue", name: "existing", ...common });
+    const stage = { paused: false, restoration: "r1", replace: false, firstOffset: 3e9 };
+    for (const name of ["a", "b"]) catalog.apply({ kind: "stageQueue", name, ...stage, ...common });
+    catalog.restart();
+    const { floors } = catalog.machine.catalog!;
+    assertEquals(["a", "b", "other"].map((name) => floors.of(name)), [3e9, 3e9, other]);
+  }
+});

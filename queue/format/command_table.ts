@@ -699,7 +699,7 @@ export const COMMANDS = {
       topic: "topicOptions?",
       /** Subscriptions from or to it, which the commit adds. A repeated command may bring more. */
       subscriptions: "subscriptions?",
-      /** From now on, all new partitions start at this offset or later. Needs the feature `uniqueIds`. */
+      /** The lowest offset of new partitions (`offset_floors.ts`). Needs the feature `uniqueIds`. */
       firstOffset: "uint?",
       /** The same for partition ids, which are part of lease ids. */
       firstPartitionId: "uint?",

@@ -214,6 +214,9 @@ export const FEATURES = {
   backupPermission: 4,
   /** A queue can be protected from deletion (`deletion_protection.ts`). */
   deletionProtection: 4,
+
+  /** A restore into a cluster with queues skips offsets only for the restored names (`offset_floors.ts`). */
+  restoredNameFloors: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

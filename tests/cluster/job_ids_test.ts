@@ -48,6 +48,22 @@ Deno.test("after a restore, saved jobs keep their ids and discarded ids name not
     })
   ));
 
+Deno.test("restoring one queue does not change the offsets of unrelated queues", () =>
+  withNode((call, server) =>
+    withDirectory(async (directory) => {
+      await using client = await connect(server);
+      const publish = async (name: string) => (await client.queue(name).publish("x")).offset;
+      await publish("reports");
+      await call(`backup ${directory}/all`);
+      await publish("recreated");
+      await client.deleteQueue("recreated");
+      assertEquals((await call(`restore ${directory}/all --queue reports --replace`)).code, 0);
+      await client.createQueue("recreated");
+      assertEquals([await publish("new"), await publish("recreated")], [0, 1]);
+      assert(await publish("reports") > 1e9);
+    })
+  ));
+
 Deno.test("another cluster reuses no job id or lease id of the one that a backup is from", () =>
   withDirectory(async (directory) => {
     const ids: string[] = [];
