@@ -54,6 +54,7 @@ const constants = new Set([
   "CANCELLATION_BOUNDS",
   "COMMAND_BOUNDS",
   "COMMANDS",
+  "DIGEST_PREFIX_END",
   "FEATURE_LEVEL",
   "FEATURES",
   "hasFeature",

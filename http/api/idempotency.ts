@@ -1,14 +1,17 @@
 /**
  * Publishes with an `Idempotency-Key`. The key becomes the deduplication key. A digest of the
- * request is stored with it, to detect a key that is reused for a different message.
+ * content is stored with it, to detect a key that is reused for a different message. The content is
+ * the body, the routing key and the job id. Other options, such as a delay, may be recomputed for a
+ * retry, so a difference is only a warning.
  *
  * A key may have been stored in any of these forms, and a retry must match each of them:
  *
- * | stored by                      | quotes  | digest                          |
- * | ------------------------------ | ------- | ------------------------------- |
- * | feature level 3 and later      | removed | body and options                |
- * | below level 3, except by 0.4.0 | kept    | body, with Base64 padding (`=`) |
- * | below level 3, by 0.4.0        | kept    | body, without padding           |
+ * | stored by                      | quotes  | digest                                     |
+ * | ------------------------------ | ------- | ------------------------------------------ |
+ * | feature level 5 and later      | removed | content, U+001F, options                   |
+ * | levels 3 and 4                 | removed | body and options; or body, without padding |
+ * | below level 3, except by 0.4.0 | kept    | body, with Base64 padding (`=`)            |
+ * | below level 3, by 0.4.0        | kept    | body, without padding                      |
  *
  * @module
  */
@@ -21,12 +24,14 @@ import {
   type PublishMessageOptions,
   type Receipt,
 } from "../../client/mod.ts";
-import { topicNameOf } from "../../queue/format/topic.ts";
+import { DIGEST_PREFIX_END } from "../../queue/format/commands.ts";
+import { ROUTING_KEY_HEADER, topicNameOf } from "../../queue/format/topic.ts";
 import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { allChecksPass, readiness } from "../health/readiness.ts";
 import { sleep } from "../../runtime/waiting.ts";
+import type { Warn } from "./warnings.ts";
 
 const READY_WAIT_MS = 5_000;
 const READY_POLL_MS = 50;
@@ -45,6 +50,7 @@ export interface IdempotentRequest {
    * with each retry.
    */
   readonly options: PublishMessageOptions;
+  readonly warn: Warn;
 }
 
 /** Publishes a message at most once per key within the deduplication window. */
@@ -52,7 +58,7 @@ export async function publishOnce(
   request: IdempotentRequest,
   publish: (options: PublishMessageOptions) => Promise<Receipt>,
 ): Promise<Receipt> {
-  const { host, header, body, options } = request;
+  const { host, target, header, body, options, warn } = request;
   if (options.unique !== undefined) {
     throw new RequestError("Cannot use Idempotency-Key and unique together: remove one of them");
   }
@@ -65,17 +71,31 @@ export async function publishOnce(
   const fields = [bodyDigest, key, delayMs, at, ttlMs, priority, sorted];
   // Without a job id, the digest stays that of 0.4.0.
   const digest = digestOf(JSON.stringify(jobId === undefined ? fields : [...fields, jobId]));
-  // Until all nodes are upgraded, a retry may reach a 0.3.0 node, so store what that would store.
+  const routingKey = topicNameOf(target) && (headers[ROUTING_KEY_HEADER] ?? "");
+  const content = digestOf(JSON.stringify([bodyDigest, routingKey, jobId])).slice(0, 32) +
+    DIGEST_PREFIX_END;
+  const exact = content + digest.slice(0, 10);
   const isUpgraded = hasClusterFeature(host, "idempotencyDigests") ||
     await isUpgradedWhenReady(host);
   const unique = isUpgraded ? await storedKeyOf(request) : header;
-  const digests = isUpgraded
-    ? [digest, `${bodyDigest}=`, bodyDigest]
-    : [`${bodyDigest}=`, bodyDigest, digest];
+  // Until all nodes are upgraded, a retry may reach an older one, so store a form that it matches.
+  let stored = `${bodyDigest}=`;
+  if (hasClusterFeature(host, "digestPrefixes")) stored = exact;
+  else if (isUpgraded) stored = (routingKey ?? jobId) === undefined ? bodyDigest : digest;
+  const digests = [...new Set([stored, exact, content, digest, `${bodyDigest}=`, bodyDigest])];
   const once = { uniqueForMs: httpLimits.keyMsDefault, ...options, unique };
   for (;;) {
     try {
-      return await publish({ ...once, uniqueDigest: digests.shift() });
+      const uniqueDigest = digests.shift();
+      const receipt = await publish({ ...once, uniqueDigest });
+      if (uniqueDigest === content && receipt.duplicate) {
+        warn(
+          "parameter-ignored",
+          `Message ${receipt.id} keeps the options of the first request with this Idempotency-Key: ` +
+            "use a new key to publish with other options",
+        );
+      }
+      return receipt;
     } catch (error) {
       if (!hasCode(error, ErrorCode.uniqueConflict) || digests.length === 0) throw error;
     }

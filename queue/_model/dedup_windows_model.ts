@@ -65,7 +65,9 @@ export class DedupWindowsModel {
       this.#add({ text, scope, digest, endsMs: nowMs + uniqueForMs, partition, ...place });
       return undefined;
     }
-    if (digest !== undefined && first.digest !== undefined && digest !== first.digest) {
+    const isPrefix = this.#shard.level >= 5 && digest?.at(-1) === "\x1f";
+    const compared = isPrefix ? first.digest?.slice(0, digest.length) : first.digest;
+    if (digest !== undefined && compared !== undefined && digest !== compared) {
       return { position, offset: 0, index: 0, term: 0, refusal: "uniqueConflict" };
     }
     const { offset, index, term, partition } = first;

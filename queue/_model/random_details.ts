@@ -30,7 +30,7 @@ const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
   fc.record({
     unique: fc.constantFrom("u", "v", "w"),
     uniqueForMs: fc.constantFrom(200, 1_000, 9_000),
-    uniqueDigest: fc.constantFrom("1", "2"),
+    uniqueDigest: fc.constantFrom("1", "1\x1f", "1\x1f2"),
     key: fc.constantFrom("a", "b"),
   }, { requiredKeys: ["unique", "uniqueForMs"] }),
   fc.record({

@@ -370,3 +370,6 @@ export type CommandFrom<S extends Sender> = {
 }[PlainKind];
 
 type PlainKind = Exclude<CommandKind, PackedCommand["kind"]>;
+
+/** A `uniqueDigest` that ends with this matches every stored digest that starts with it. */
+export const DIGEST_PREFIX_END = "\x1f";

@@ -217,6 +217,8 @@ export const FEATURES = {
 
   /** A restore into a cluster with queues skips offsets only for the restored names (`offset_floors.ts`). */
   restoredNameFloors: 5,
+  /** A `uniqueDigest` can match by prefix, so a retry may change its options (`http/api/idempotency.ts`). */
+  digestPrefixes: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

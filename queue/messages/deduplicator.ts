@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { MessageDetails } from "../format/commands.ts";
+import { DIGEST_PREFIX_END, type MessageDetails } from "../format/commands.ts";
 import type { MessageRanges } from "./message_ranges.ts";
 import type { Messages } from "./messages.ts";
 import type { Duplicate } from "../format/replies.ts";
@@ -342,7 +342,10 @@ export class Deduplicator {
       this.#addWindow(one, fingerprint);
       return undefined;
     }
-    if (digest !== "" && first.digest !== "" && digest !== first.digest) {
+    const isPrefix = digest.endsWith(DIGEST_PREFIX_END) &&
+      hasFeature(this.#shard.level, "digestPrefixes");
+    const matches = isPrefix ? first.digest.startsWith(digest) : digest === first.digest;
+    if (digest !== "" && first.digest !== "" && !matches) {
       return rejectedAt(position, "uniqueConflict");
     }
     const where = first.partition === partition ? {} : { partition: first.partition };
