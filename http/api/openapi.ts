@@ -39,12 +39,22 @@ export function describeApi(
     },
     servers: [{ url }],
     security: [{}, { token: [] }],
-    paths,
+    paths: withIntegerFormats(paths),
     components: {
-      schemas,
+      schemas: withIntegerFormats(schemas),
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
     },
   };
+}
+
+/** Code generators map an integer without a format to 32 bits, which offsets and sizes exceed. */
+function withIntegerFormats(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withIntegerFormats);
+  if (typeof value !== "object" || value === null) return value;
+  const schema = mapValues(value as JsonSchema, withIntegerFormats);
+  const isWide = [schema["type"]].flat().includes("integer") &&
+    Number(schema["maximum"] ?? Infinity) >= 2 ** 31;
+  return isWide ? { ...schema, format: "int64" } : schema;
 }
 
 function describe(operation: Operation, components: Components): JsonSchema {

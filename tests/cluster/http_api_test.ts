@@ -213,3 +213,15 @@ Deno.test("granting the permission that a denial names allows each operation", a
   }
   assertEquals(node.errors, []);
 });
+
+Deno.test("/openapi.json declares int64 for every integer that can exceed 32 bits", async () => {
+  await using node = await HttpNode.start();
+  const offsetFormats = new Set<string>();
+  JSON.parse(await (await node.ask("GET /openapi.json")).text(), (name, value) => {
+    if (!JSON.stringify(value?.type)?.match(/^[^{]*"integer"/)) return value;
+    assertEquals(value.format, value.maximum <= 0x7fff_ffff ? undefined : "int64", name);
+    if (name === "offset") offsetFormats.add(value.format);
+    return value;
+  });
+  assertEquals([...offsetFormats], ["int64"]);
+});
