@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { type PartitionInfo, SettleOperation } from "../../queue/mod.ts";
 import {
   decodeMessage,
@@ -101,7 +102,16 @@ Deno.test("a backup from a later version names the version that is required", as
   const head = { ...headOf(bytes), program: "7.1.0" };
   const wanted = "it was created by flowmq 7.1.0. Use that version or later";
   assertStringIncludes(await readError(encodeBackupHeader(head, 2).bytes), wanted);
-  assertStringIncludes(await readError(encodeBackupHeader({ ...head, level: 99 }).bytes), wanted);
+});
+
+Deno.test("a backup of a later cluster names the version of its level, not of the command", async () => {
+  const head = { ...headOf(await sampleBackup()), program: "0.6.0", level: 98 };
+  assertStringIncludes(
+    await readError(encodeBackupHeader(head).bytes),
+    "feature level 98. Use flowmq 0.99.0 or later",
+  );
+  // Released readers derive the version of an unknown level by this rule.
+  assertEquals(LEVEL_VERSIONS, LEVEL_VERSIONS.map((_, level) => `0.${level + 1}.0`));
 });
 
 Deno.test("a file that is not a backup is reported as such", async () => {

@@ -252,10 +252,18 @@ class BlockReader {
       throw this.corruptError("header checksum mismatch");
     }
     const head: BackupHeader = JSON.parse(decodeUtf8(second));
-    if (Number(match[1]) > backupVersion || head.level > FEATURE_LEVEL) {
+    if (Number(match[1]) > backupVersion) {
       throw new BackupFileError(
         `Cannot read ${this.#name}: it was created by flowmq ${head.program}. ` +
           "Use that version or later",
+      );
+    }
+    // An older command can back up a newer cluster, so `program` may be unable to read the file.
+    // Each minor version adds a level.
+    if (head.level > FEATURE_LEVEL) {
+      throw new BackupFileError(
+        `Cannot read ${this.#name}: it is from a cluster at feature level ${head.level}. ` +
+          `Use flowmq 0.${head.level + 1}.0 or later`,
       );
     }
     return head;
