@@ -106,6 +106,18 @@ function escapeOf(unit: string): string {
   return `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
+/** Deno's flags in the executable. Tests pass the same ones to `deno run`. */
+export const RUNTIME_FLAGS: readonly string[] = [
+  "--quiet",
+  "--no-config",
+  "--no-check",
+  "--allow-all",
+  v8Flags,
+  // The code cache would be in the temp directory, which other users can write to: see
+  // `docs/design/process.md`.
+  "--no-code-cache",
+];
+
 /**
  * Compiles a bundle to an executable.
  *
@@ -118,14 +130,7 @@ export async function compile(
   target?: string,
 ): Promise<void> {
   const warnings = await runCompileCommand(command, [
-    "--quiet",
-    "--no-config",
-    "--no-check",
-    "--allow-all",
-    v8Flags,
-    // The code cache would be in the temp directory, which other users can write to: see
-    // `docs/design/process.md`.
-    "--no-code-cache",
+    ...RUNTIME_FLAGS,
     ...(target === undefined ? [] : [`--target=${target}`]),
     ...Object.keys(workers).map((name) => `--include=${folder}/${name}`),
     `--output=${output}`,

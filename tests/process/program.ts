@@ -2,14 +2,20 @@
  * Selects the program that the process tests run: the standalone executable if it exists or can be
  * built, otherwise `deno run main.ts`. The choice is made and printed once per test run.
  *
- * `FLOWMQ_PROGRAM` names an executable and overrides the search; `FLOWMQ_PROGRAM=main.ts` selects
- * `deno run main.ts`.
+ * `FLOWMQ_PROGRAM` overrides the search, and never falls back:
+ *
+ * - `executable`: `dist/flowmq`, rebuilt if necessary;
+ * - `bundle`: the code that a release embeds, run by this Deno with the executable's flags;
+ * - `main.ts`: the sources;
+ * - the path of any executable.
  *
  * @module
  */
 
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
+import { bundle, RUNTIME_FLAGS } from "../../packaging/compile.ts";
 import { COMPILE_COMMAND_VARIABLE, compileCommand } from "../../packaging/compile_command.ts";
+import { runProgram } from "../../packaging/run_program.ts";
 import { isUpToDate } from "../../packaging/up_to_date.ts";
 import { repositoryRoot } from "../paths.ts";
 import { lock } from "./file_lock.ts";
@@ -62,12 +68,28 @@ async function build(): Promise<string | undefined> {
   return `the build failed: ${words.find((line) => /error/i.test(line)) ?? "without a word"}`;
 }
 
+async function bundledProgram(): Promise<SelfCommand> {
+  const folder = `${repositoryRoot}dist/bundle`;
+  if (!isUpToDate(`${folder}/main.js`)) {
+    // The rename is atomic, so an interrupted build never looks current.
+    const replace = 'rm -rf "$1" "$1.new" && mv "$0" "$1.new" && mv "$1.new" "$1"';
+    await runProgram("sh", ["-c", replace, await bundle(), folder]);
+  }
+  return { path: Deno.execPath(), args: ["run", ...RUNTIME_FLAGS, `${folder}/main.js`] };
+}
+
+async function programNamed(name: string): Promise<SelfCommand> {
+  if (name === "main.ts") return selfCommand(false);
+  if (name === "bundle") return await bundledProgram();
+  if (name !== "executable") return { path: name, args: [] };
+  const failure = isUpToDate(executable) ? undefined : await build();
+  if (failure === undefined) return { path: executable, args: [] };
+  throw new Error(`Cannot test the executable, because ${failure}. See: deno task compile`);
+}
+
 async function choose(): Promise<Choice> {
   const named = Deno.env.get("FLOWMQ_PROGRAM");
-  if (named !== undefined && named !== "") {
-    const chosen = named === "main.ts" ? selfCommand(false) : { path: named, args: [] };
-    return { program: chosen, reason: "FLOWMQ_PROGRAM names it" };
-  }
+  if (named) return { program: await programNamed(named), reason: "FLOWMQ_PROGRAM names it" };
   const standalone: SelfCommand = { path: executable, args: [] };
   if (isUpToDate(executable)) return { program: standalone, reason: "newer than its sources" };
   if (!await canBuild()) {
