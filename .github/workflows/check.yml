@@ -1,5 +1,4 @@
-# Checks every push to a branch and every pull request. `.ci/run` also has the suites that need a
-# browser, a database, or SQS or AMQP clients: see docs/TESTING.md.
+# Checks every push to a branch and every pull request with the suites of `.ci/run`.
 name: check
 on:
   push:
@@ -14,25 +13,7 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  check:
-    strategy:
-      fail-fast: false
-      matrix:
-        task: [
-          ok,
-          "test:slow",
-          "test:process",
-          "test:install",
-          "test:sim --seeds 2000 --duration 5m",
-        ]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          # The compatibility tests take released versions from the history.
-          fetch-depth: 0
-      - uses: denoland/setup-deno@v2
-        with:
-          deno-version: 2.9.6
-      - run: deno task ${{ matrix.task }}
+  gate:
+    uses: ./.github/workflows/gate.yml
+    with:
+      flags: --ci

@@ -10,6 +10,11 @@ permissions:
   contents: read
 
 jobs:
+  gate:
+    uses: ./.github/workflows/gate.yml
+    with:
+      flags: --scale 10
+
   build:
     runs-on: ubuntu-24.04
     steps:
@@ -21,8 +26,6 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(jq -r .version deno.json)"
       - name: Its client module is in the repository
         run: test -f "http/module/released/${GITHUB_REF_NAME#v}.js"
-      - run: deno task ok
-      - run: deno task test:slow
       - run: >
           deno task release
           --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
@@ -80,7 +83,7 @@ jobs:
             /packaging/try.sh flowmq
 
   publish:
-    needs: try
+    needs: [gate, try]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

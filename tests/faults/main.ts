@@ -4,6 +4,7 @@
  * ```sh
  * deno task test:faults                        # everything: 30 to 60 minutes
  * deno task test:faults --stride 20            # every 20th call only
+ * deno task test:faults --part 2/4             # every fourth study, from the second on
  * deno task test:faults kill power --first 100 # two of the studies, from the 100th call on
  * deno task test:faults power --shards 4       # shards of a node share syncs
  * ```
@@ -18,6 +19,7 @@ import { LoopDisk } from "./disks.ts";
 import { fillDisks } from "./full_disk.ts";
 import { cutPower, type PowerCutOptions } from "./power_cuts.ts";
 import { program } from "../process/program.ts";
+import { selectPart } from "../tool_flags.ts";
 import { runSweep, sweeps } from "./sweep.ts";
 import { compareWithStrace } from "./traced.ts";
 import { runTrial } from "./trial.ts";
@@ -169,7 +171,7 @@ const studies: readonly Study[] = [
 
 if (import.meta.main) {
   const given = parseArgs(Deno.args, {
-    string: ["stride", "first", "cuts", "shards", "root", "_"],
+    string: ["stride", "first", "cuts", "shards", "root", "part", "_"],
   }) as unknown as Record<string, string | undefined> & { _: string[] };
   const settings: Settings = {
     stride: Number(given.stride ?? 1),
@@ -186,7 +188,7 @@ if (import.meta.main) {
     Deno.exit(2);
   }
   let violationCount = 0;
-  for (const { name, title, run } of studies) {
+  for (const { name, title, run } of selectPart(studies, given.part)) {
     if (given._.length > 0 && !given._.includes(name)) continue;
     const startedAt = performance.now();
     const { summary, violations } = await run(settings);

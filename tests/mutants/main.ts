@@ -4,6 +4,7 @@
  *
  * ```text
  * --only NAME  this mutant; can be repeated
+ * --part I/N   every Nth mutant, starting with the Ith
  * --by NAME    with this simulator or test file, instead of the mutant's own
  * --seed N     search from this seed, instead of the recorded seed and then from 1
  * --seeds N    the most seeds to run per mutant
@@ -19,7 +20,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
-import { toolFlags } from "../tool_flags.ts";
+import { positiveInteger, selectPart, toolFlags } from "../tool_flags.ts";
 import { checkTypes, runSimulator, runTest, type Verdict } from "./detectors.ts";
 import { seedsWith } from "./features.ts";
 import { readKillingSeeds, recordKillingSeed } from "./killing_seeds.ts";
@@ -55,7 +56,7 @@ interface Row {
 function readFlags(args: readonly string[]): Flags {
   const flags = parseArgs(args, {
     boolean: ["record", "types", "json"],
-    string: ["only", "by", "seed", "seeds"],
+    string: ["only", "by", "seed", "seeds", "part"],
     collect: ["only"],
     unknown(name: string) {
       throw new TypeError(`Unknown flag ${name}`);
@@ -66,7 +67,7 @@ function readFlags(args: readonly string[]): Flags {
     throw new RangeError("--record saves the seeds of each mutant's own simulator: remove --by");
   }
   return {
-    mutants: only.length > 0 ? only : MUTANTS,
+    mutants: selectPart(only.length > 0 ? only : MUTANTS, flags.part),
     by: flags.by === undefined ? undefined : detectorNamed(flags.by),
     seed: positiveInteger("--seed", flags.seed),
     seeds: positiveInteger("--seeds", flags.seeds),
@@ -88,13 +89,6 @@ function detectorNamed(name: string): Detector {
   throw new RangeError(
     `--by must be ${Object.keys(SEEDS_MAX).join(", ")} or a test file: current value is "${name}"`,
   );
-}
-
-function positiveInteger(flag: string, text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value > 0) return value;
-  throw new RangeError(`${flag} must be a positive integer: current value is "${text}"`);
 }
 
 /** The seeds to run for a mutant, in order. */

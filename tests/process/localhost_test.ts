@@ -34,28 +34,25 @@ processTest(
 const inside = ["-Urm", "sh", "-c"];
 const canMount = Deno.build.os === "linux" &&
   (await new Deno.Command("unshare", { args: [...inside, "true"] }).output()).success;
-if (!canMount) console.log("skipped: tests with a file /etc/hosts of their own: unshare fails");
 
-if (canMount) {
-  processTest(
-    "a client finds the node behind localhost, also with a certificate of its own",
-    { nodes: 0 },
-    async ({ shell }) => {
-      await shell.output("flowmq secure init --nodes localhost --out keys");
-      const own = "--tls-cert keys/localhost/node.pem --tls-key keys/localhost/node.key";
-      const port = freePort();
-      await using node = shell.start(
-        `exec flowmq serve --data data --listen 127.0.0.1:${port} --peer 127.0.0.1:0 ${own}`,
-      );
-      await node.printed(/ready/);
-      await shell.output(`printf '::1 localhost\\n127.0.0.1 localhost\\n' > hosts`);
-      using _mounts = await lockMounts();
-      for (const flags of ["", own]) {
-        const pub = `flowmq pub jobs x -s localhost:${port} --tls-ca keys/ca.pem ${flags}`;
-        await shell.output(`unshare ${inside.join(" ")} "mount --bind hosts /etc/hosts && ${pub}"`);
-      }
-      node.signal("SIGTERM");
-      assertEquals((await node.result()).code, 0);
-    },
-  );
-}
+processTest(
+  "a client finds the node behind localhost, also with a certificate of its own",
+  { nodes: 0, ignore: !canMount },
+  async ({ shell }) => {
+    await shell.output("flowmq secure init --nodes localhost --out keys");
+    const own = "--tls-cert keys/localhost/node.pem --tls-key keys/localhost/node.key";
+    const port = freePort();
+    await using node = shell.start(
+      `exec flowmq serve --data data --listen 127.0.0.1:${port} --peer 127.0.0.1:0 ${own}`,
+    );
+    await node.printed(/ready/);
+    await shell.output(`printf '::1 localhost\\n127.0.0.1 localhost\\n' > hosts`);
+    using _mounts = await lockMounts();
+    for (const flags of ["", own]) {
+      const pub = `flowmq pub jobs x -s localhost:${port} --tls-ca keys/ca.pem ${flags}`;
+      await shell.output(`unshare ${inside.join(" ")} "mount --bind hosts /etc/hosts && ${pub}"`);
+    }
+    node.signal("SIGTERM");
+    assertEquals((await node.result()).code, 0);
+  },
+);

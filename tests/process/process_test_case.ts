@@ -14,6 +14,8 @@ import { longSeconds, Shell } from "./shell.ts";
 import { waitSeconds, within } from "../waiting.ts";
 
 export interface ProcessTestOptions {
+  /** Reports the test as skipped. */
+  readonly ignore?: boolean;
   /** The number of nodes to start; 0 for a test that starts its own. @default {3} */
   readonly nodes?: number;
   /** More arguments for `flowmq serve`. */
@@ -72,10 +74,10 @@ export function processTest(
   options: ProcessTestOptions,
   body: (test: ProcessTest, context: Deno.TestContext) => Promise<void>,
 ): void {
-  const { nodes = 3, extraSeconds = 0, serveArguments = [], adapt } = options;
+  const { nodes = 3, extraSeconds = 0, serveArguments = [], adapt, ignore = false } = options;
   // Each wait has its own timeout. This one detects a hang elsewhere, and leaves time to clean up.
   const seconds = longSeconds + extraSeconds;
-  Deno.test(name, { timeout: (seconds + 2 * waitSeconds) * 1_000 }, async (context) => {
+  Deno.test(name, { ignore, timeout: (seconds + 2 * waitSeconds) * 1_000 }, async (context) => {
     const directory = await Deno.makeTempDir({ prefix: "flowmq-process-test-" });
     let failed = true;
     try {

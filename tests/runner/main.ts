@@ -9,10 +9,12 @@ import { relative, resolve } from "node:path";
 import { exists } from "../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../paths.ts";
 import { SAMPLE_VARIABLE } from "../search_size.ts";
+import { stopSignal } from "../stop_signal.ts";
 import { toolFlags } from "../tool_flags.ts";
 import { runExamples, runFiles, summarize } from "./group.ts";
 import {
   hasExamples,
+  hasPropertyTests,
   isInQuickRun,
   isInSlowRun,
   isTestFile,
@@ -21,9 +23,10 @@ import {
   SEPARATE_SUITES,
 } from "./test_files.ts";
 
-const USAGE = `deno task test           all but the slow files, and samples of long searches
-deno task test --slow    the slow files, the examples, and those searches in full
-deno task test PATH...   everything in these folders and files
+const USAGE = `deno task test                all but the slow files, and samples of long searches
+deno task test --slow         the slow files, the examples, and those searches in full
+deno task test --properties   the files with property tests, in full
+deno task test PATH...        everything in these folders and files
 
 Flags, as in deno test: --filter=TEXT --fail-fast --repeats=N --shuffle[=SEED] --trace-leaks
 For other flags, run: deno test -A PATH`;
@@ -34,6 +37,11 @@ const PASSED_FLAG = /^--(filter=.+|fail-fast|repeats=\d+|shuffle(=\d+)?|trace-le
 /** Many tests wait for timers, so more processes run at once than there are cores. */
 const JOBS = Number(Deno.env.get("DENO_JOBS")) || Math.min(3 * navigator.hardwareConcurrency, 12);
 
+const SUBSETS: Readonly<Record<string, (path: string) => boolean>> = {
+  "--slow": isInSlowRun,
+  "--properties": hasPropertyTests,
+};
+
 interface Selection {
   readonly files: readonly string[];
   readonly flags: readonly string[];
@@ -41,15 +49,16 @@ interface Selection {
 }
 
 function select(args: readonly string[]): Selection {
-  const flags = args.filter((arg) => arg.startsWith("-") && arg !== "--slow" && arg !== "--");
+  const flags = args.filter((arg) => arg.startsWith("-") && !(arg in SUBSETS) && arg !== "--");
   const unknown = flags.find((flag) => !PASSED_FLAG.test(flag));
   if (unknown !== undefined) throw new RangeError(`Unsupported flag "${unknown}".\n\n${USAGE}`);
   const paths = args.filter((arg) => !arg.startsWith("-"));
   const all = listFiles().filter((file) => isTestFile(file) || hasExamples(file));
-  const isQuickRun = paths.length === 0 && !args.includes("--slow");
+  const subsets = args.flatMap((arg) => SUBSETS[arg] ?? []);
+  const isQuickRun = paths.length === 0 && subsets.length === 0;
   const files = paths.length > 0
     ? [...new Set(paths.flatMap((path) => filesIn(path, all)))]
-    : all.filter(isQuickRun ? isInQuickRun : isInSlowRun);
+    : all.filter((file) => isQuickRun ? isInQuickRun(file) : subsets.some((has) => has(file)));
   return { files, flags, isQuickRun };
 }
 
@@ -67,14 +76,6 @@ function filesIn(path: string, all: readonly string[]): string[] {
   }
   const problem = exists(absolute) ? "has no tests" : "does not exist";
   throw new RangeError(`"${path}" ${problem}. Name a folder or a test file`);
-}
-
-/** Aborts when this process is told to stop, so that it leaves no test process behind. */
-function stopSignal(): AbortSignal {
-  const controller = new AbortController();
-  const names = Deno.build.os === "windows" ? ["SIGINT"] : ["SIGINT", "SIGTERM", "SIGHUP"];
-  for (const name of names) Deno.addSignalListener(name as Deno.Signal, () => controller.abort());
-  return controller.signal;
 }
 
 async function main(): Promise<number> {

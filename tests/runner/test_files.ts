@@ -87,3 +87,9 @@ export function isInSlowRun(path: string): boolean {
   return !isInQuickRun(path) ||
     /^import .*\/search_size\.ts";$/m.test(Deno.readTextFileSync(repositoryRoot + path));
 }
+
+/** Whether `FLOWMQ_TEST_SEED` changes the inputs of a file's tests. */
+export function hasPropertyTests(path: string): boolean {
+  return isTestFile(path) &&
+    / from "fast-check";$/m.test(Deno.readTextFileSync(repositoryRoot + path));
+}

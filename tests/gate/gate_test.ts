@@ -1,0 +1,92 @@
+import { assert, assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import { exists } from "../../cli/terminal/paths.ts";
+import { succeeds } from "../process/client_programs.ts";
+import { selectPart } from "../tool_flags.ts";
+import { until } from "../waiting.ts";
+import { countTests, Results } from "./results.ts";
+import { runSuite, schedule } from "./run_suites.ts";
+import { ciSuites, releaseSuites, type Suite } from "./suites.ts";
+
+function temporaryDirectory() {
+  const path = Deno.makeTempDirSync();
+  return { path, [Symbol.dispose]: () => Deno.removeSync(path, { recursive: true }) };
+}
+
+for (const flag of ["", "--parallel"]) {
+  Deno.test(`the gate counts skipped tests and steps of deno test ${flag}`, async () => {
+    using directory = temporaryDirectory();
+    Deno.writeTextFileSync(
+      `${directory.path}/a_test.js`,
+      `Deno.test("clients", (t) => t.step({ name: "Celery", ignore: true, fn() {} }));
+       Deno.test.ignore("mounts", () => {});`,
+    );
+    const command = `cd ${directory.path} && '${Deno.execPath()}' test ${flag}`;
+    const log = `${directory.path}/log`;
+    const result = await runSuite({ name: "a", command }, log, new AbortController().signal);
+    assertEquals([result!.passed, result!.failed], [1, 0]);
+    assertMatch(result!.skipped.join(), /^(clients \.\.\. )?Celery,mounts$/);
+  });
+}
+
+Deno.test("a suite fails if its exit code or its summary says so, or if no test ran", () => {
+  assertEquals(countTests("clean", true), { passed: 1, failed: 0, skipped: [] });
+  assertEquals(countTests("", false).failed, 1);
+  assertEquals(countTests("ok | 7 passed | 0 failed (1s)", false).failed, 1);
+  assertEquals(countTests("FAILED | 7 passed | 2 failed (1s)", true).failed, 2);
+  assertEquals(countTests("ok | 0 passed | 0 failed (1s)", true).failed, 1);
+  assertEquals(countTests("ok | 1 passed | 0 failed | 2 ignored (1s)", true).skipped.length, 2);
+});
+
+Deno.test("a resumed run keeps its seed and results, and shows earlier failures", () => {
+  using directory = temporaryDirectory();
+  const suite = { name: "search", command: "search 1" };
+  const passed = { passed: 3, failed: 0, skipped: [], seconds: 1, missing: [] };
+  const first = new Results(directory.path);
+  first.add(suite, { ...passed, failed: 1 });
+  const resumed = new Results(directory.path);
+  assertEquals([resumed.seed, resumed.status(suite)], [first.seed, "FAILED"]);
+  resumed.add(suite, passed);
+  assertMatch(resumed.report([suite])[1]!, /passed \(failed 1 before\)/);
+  assertEquals(resumed.totals([suite]), "3 passed, 0 failed");
+  assertEquals(resumed.status({ ...suite, command: "search 2" }), "not run");
+  resumed.add(suite, { ...passed, skipped: ["Celery"], missing: ["micromamba"] });
+  assertEquals(resumed.status(suite), "skipped");
+  assertMatch(resumed.report([suite]).join("\n"), /search: Celery\nMissing: micromamba/);
+  assertNotEquals(new Results(`${directory.path}/another-commit`).seed, first.seed);
+});
+
+Deno.test("an interrupted suite has no result, and leaves no process in another group", async () => {
+  using directory = temporaryDirectory();
+  const log = `${directory.path}/log`;
+  const controller = new AbortController();
+  const suite = { name: "a", command: "set -m; sleep 200 & echo $!; wait" };
+  const result = runSuite(suite, log, controller.signal);
+  await until("it has started", () => exists(log) && Deno.readTextFileSync(log) !== "");
+  const isRunning = `ps -o state= -p ${Number(Deno.readTextFileSync(log))} | grep -v Z`;
+  assert(succeeds(isRunning));
+  controller.abort();
+  assertEquals(await result, undefined);
+  assert(!succeeds(isRunning));
+});
+
+Deno.test("every suite runs once, and never beside one that it would disturb", async () => {
+  const suites = [...ciSuites("abcdef0"), ...releaseSuites(1, 2)];
+  const running = new Set<Suite>();
+  const started: Suite[] = [];
+  let most = 0;
+  await schedule(suites, 3, async (suite) => {
+    started.push(suite);
+    const foreground = [...running.add(suite)].filter(({ runs }) => runs !== "background");
+    most = Math.max(most, foreground.length);
+    if (foreground.some(({ runs }) => runs === "alone")) assertEquals(foreground.length, 1);
+    assert(new Set(foreground.flatMap(({ mounts }) => mounts ?? [])).size <= 1);
+    await new Promise((resolve) => setTimeout(resolve, suite.command.length % 7));
+    running.delete(suite);
+  });
+  assertEquals([started.length, new Set(started).size, most], [suites.length, suites.length, 3]);
+});
+
+Deno.test("the parts of a suite cover it exactly", () => {
+  const items = [0, 1, 2, 3, 4, 5, 6];
+  assertEquals(["1/3", "2/3", "3/3"].flatMap((part) => selectPart(items, part)).sort(), items);
+});

@@ -1,0 +1,185 @@
+/**
+ * `deno task gate`: runs every suite on one commit. A release needs it to pass.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { dirname } from "node:path";
+import { parseArgs } from "@std/cli/parse-args";
+import { runProgram } from "../../packaging/run_program.ts";
+import { repositoryRoot } from "../paths.ts";
+import { stopSignal } from "../stop_signal.ts";
+import { positiveInteger, toolFlags } from "../tool_flags.ts";
+import { CONDA_PREFIX, installCommands } from "./requirements.ts";
+import { Results } from "./results.ts";
+import { runSuite, schedule } from "./run_suites.ts";
+import { ciSuites, releaseSuites, type Suite } from "./suites.ts";
+
+const USAGE = `Usage: deno task gate [SUITE...] [flags]
+
+Runs every suite, or the named ones: "faults" selects faults:1, faults:2 and so on. Run it again to
+resume: suites that have passed on this commit are not repeated.
+
+  --ci                 Only the suites of .ci/run
+  --allow-skips NAMES  Pass although these suites skip tests: names with commas, or "all"
+  --install            First install missing programs, with apt-get and micromamba
+  --seed N             The first seed (default: random, and the same when resuming)
+  --scale N            Multiply the length of random searches (default: 1)
+  --jobs N             The number of suites that run at once (default: 2)
+  --rerun              Also repeat the suites that have passed
+  --status             Print the table, and run nothing
+  --list               Print the names of the suites, and run nothing`;
+
+/** The variables that describe the machine. Any other could shorten a suite unnoticed. */
+const KEPT_VARIABLES = ["FLOWMQ_COMPILE_COMMAND", "FLOWMQ_FLOWER_SOURCE", "FLOWMQ_TEST_DATA"];
+
+const STORE = `${repositoryRoot}dist/gate`;
+
+/** The commit, followed by `+` and a hash if there are uncommitted changes. */
+async function sourceVersion(): Promise<string> {
+  const commit = (await runProgram("git", ["rev-parse", "HEAD"])).slice(0, 12);
+  const changes = await runProgram("sh", [
+    "-ec",
+    "git diff --binary HEAD; git ls-files -o --exclude-standard | git hash-object --stdin-paths",
+  ]);
+  if (changes === "") return commit;
+  return `${commit}+${createHash("sha256").update(changes).digest("hex").slice(0, 8)}`;
+}
+
+function named(suites: readonly Suite[], names: readonly string[]): Suite[] {
+  const matches = (suite: Suite, name: string): boolean =>
+    name === "all" || `${suite.name}:`.startsWith(`${name}:`);
+  const unknown = names.find((name) => !suites.some((suite) => matches(suite, name)));
+  if (unknown !== undefined) {
+    const known = suites.map(({ name }) => name).join(" ");
+    throw new RangeError(`Unknown suite "${unknown}". Name some of: ${known}`);
+  }
+  return suites.filter((suite) => names.some((name) => matches(suite, name)));
+}
+
+interface Plan {
+  readonly version: string;
+  readonly results: Results;
+  readonly suites: readonly Suite[];
+  readonly isComplete: boolean;
+  readonly maySkip: readonly Suite[];
+  readonly jobs: number;
+  readonly flags: Readonly<Record<"install" | "rerun" | "status" | "list", boolean>>;
+}
+
+function readPlan(args: readonly string[], version: string): Plan {
+  const flags = parseArgs(args, {
+    string: ["allow-skips", "seed", "scale", "jobs", "_"],
+    boolean: ["ci", "install", "rerun", "status", "list"],
+    unknown(word: string): void {
+      if (word.startsWith("-")) throw new TypeError(`Unknown flag ${word}\n\n${USAGE}`);
+    },
+  });
+  const results = new Results(`${STORE}/${version}`, positiveInteger("--seed", flags.seed));
+  const ci = ciSuites(version);
+  const all = [...ci, ...releaseSuites(results.seed, positiveInteger("--scale", flags.scale) ?? 1)];
+  const suites = named(flags.ci ? ci : all, flags._.length > 0 ? flags._ : ["all"]);
+  const isComplete = suites.length === all.length;
+  if (isComplete && version.includes("+") && !flags.list) {
+    throw new Error("The checkout has uncommitted changes. Commit them, or name some suites.");
+  }
+  const maySkip = named(all, flags["allow-skips"]?.split(",") ?? []);
+  const jobs = positiveInteger("--jobs", flags.jobs) ?? 2;
+  return { version, results, suites, isComplete, maySkip, jobs, flags };
+}
+
+function prepareEnvironment(): void {
+  for (const name of Object.keys(Deno.env.toObject())) {
+    if (name.startsWith("FLOWMQ_") && !KEPT_VARIABLES.includes(name)) Deno.env.delete(name);
+  }
+  Deno.env.set("PATH", `${dirname(Deno.execPath())}:${Deno.env.get("PATH")}:${CONDA_PREFIX}/bin`);
+}
+
+/** @returns Whether every installation succeeded. */
+async function install(suites: readonly Suite[]): Promise<boolean> {
+  const names = suites.flatMap(({ needs = [], uses = [] }) => [...needs, ...uses]);
+  for (const line of installCommands(names)) {
+    const options = { args: ["-c", line], env: { DEBIAN_FRONTEND: "noninteractive" } };
+    if ((await new Deno.Command("sh", options).spawn().status).success) continue;
+    console.log(`The installation failed: ${line}`);
+    return false;
+  }
+  return true;
+}
+
+/** The part of a log that shows the failure. */
+function excerpt(log: string): string {
+  const lines = Deno.readTextFileSync(log).split("\n").filter((line) => line !== "");
+  const errors = lines.findIndex((line) => line.trim() === "ERRORS");
+  const shown = errors < 0 ? lines.slice(-60) : lines.slice(errors + 1, errors + 61);
+  return shown.map((line) => `  ${line.slice(0, 300)}`).join("\n");
+}
+
+function isAccepted({ results, maySkip }: Plan, suite: Suite): boolean {
+  const status = results.status(suite);
+  return status === "passed" || status === "skipped" && maySkip.includes(suite);
+}
+
+/** Runs the suites that remain. @returns Whether all of them finished. */
+async function runRemaining(plan: Plan): Promise<boolean> {
+  const { version, results, suites, flags } = plan;
+  const remaining = suites.filter((suite) => flags.rerun || !isAccepted(plan, suite));
+  if (flags.install && !await install(remaining)) return false;
+  results.save();
+  console.log(`Running ${remaining.length} of ${suites.length} suites. Logs: ${STORE}/${version}`);
+  const changed = new AbortController();
+  const signal = AbortSignal.any([stopSignal(), changed.signal]);
+  await schedule(remaining, plan.jobs, async (suite) => {
+    if (signal.aborted) return;
+    console.log(`started ${suite.name}: ${suite.command}`);
+    const log = results.nextLog(suite);
+    const result = await runSuite(suite, log, signal);
+    if (result === undefined) return;
+    if (await sourceVersion() !== version) return changed.abort();
+    results.add(suite, result);
+    console.log(`${results.status(suite)} ${suite.name} (${result.seconds} s)`);
+    if (result.failed > 0) console.log(`${excerpt(log)}\n  The whole log: ${log}`);
+  });
+  if (changed.signal.aborted) console.log("The sources changed. Restore them, and run it again.");
+  else if (signal.aborted) console.log("Interrupted. Run it again to resume.");
+  return !signal.aborted;
+}
+
+async function main(): Promise<number> {
+  if (Deno.args.includes("--help") || Deno.args.includes("-h")) {
+    console.log(USAGE);
+    return 0;
+  }
+  // Two runs would overwrite each other's results, so the lock precedes reading them.
+  Deno.mkdirSync(STORE, { recursive: true });
+  using lock = Deno.openSync(`${STORE}/lock`, { create: true, write: true });
+  const isOnlyRun = lock.tryLockSync(true);
+  const version = await sourceVersion();
+  const plan = toolFlags((args) => readPlan(args, version));
+  const { results, suites, flags } = plan;
+  if (flags.list) {
+    for (const { name } of suites) console.log(name);
+    return 0;
+  }
+  if (!flags.status && !isOnlyRun) {
+    console.error("Another gate is running in this checkout. Stop it, or watch it with --status.");
+    return 1;
+  }
+  prepareEnvironment();
+  const hasFinished = flags.status || await runRemaining(plan);
+  const rejected = suites.filter((suite) => !isAccepted(plan, suite));
+  const hasPassed = hasFinished && rejected.length === 0;
+  console.log(["", ...results.report(suites)].join("\n"));
+  const skips = suites.filter((suite) => results.status(suite) === "skipped");
+  if (skips.some((suite) => rejected.includes(suite))) {
+    console.log(`To accept the skips: --allow-skips ${skips.map(({ name }) => name).join(",")}`);
+  }
+  const subject = plan.isComplete ? "The release gate" : "The selected suites";
+  const time = flags.status ? "" : ` This run took ${Math.round(performance.now() / 1_000)} s.`;
+  console.log(`${subject} ${hasPassed ? "passed" : "did NOT pass"} on ${version}.${time}`);
+  console.log(results.totals(suites));
+  return hasPassed ? 0 : 1;
+}
+
+Deno.exit(await main());

@@ -1,0 +1,206 @@
+/**
+ * Every suite of the project. `.ci/run` and the workflows select from this table, and
+ * `suites_test.ts` fails if a test task is missing from it.
+ *
+ * @module
+ */
+
+import type { RequirementName } from "./requirements.ts";
+
+export interface Suite {
+  readonly name: string;
+  /** A Bash command line. A saved result counts only for the same line. */
+  readonly command: string;
+  readonly seeds?: string;
+  /**
+   * Most suites wait for timers much of the time, so two run at once. One that measures latency or
+   * memory runs `alone`. One without timeouts fills the gaps in the `background`, at the lowest
+   * priority.
+   */
+  readonly runs?: "alone" | "background";
+  /** A new mount namespace keeps another suite's disk in use, so only equal values overlap. */
+  readonly mounts?: "disks" | "namespaces" | "under a lock";
+  /** Without these, the suite is skipped. */
+  readonly needs?: readonly RequirementName[];
+  /** Without these, it skips some of its tests. */
+  readonly uses?: readonly RequirementName[];
+}
+
+function seedRange(first: number, count: number): string {
+  return `${first}-${first + count - 1}`;
+}
+
+function simulator(name: string, first: number, count: number): Suite {
+  return {
+    name,
+    command: `deno task test:sim --seed ${first} --seeds ${count} --keep-going`,
+    seeds: seedRange(first, count),
+    runs: "background",
+  };
+}
+
+/** Divides a long suite, so that an interruption loses only a part. */
+function inParts(count: number, suite: Suite): Suite[] {
+  return Array.from({ length: count }, (_, index) => ({
+    ...suite,
+    name: `${suite.name}:${index + 1}`,
+    command: `${suite.command} --part ${index + 1}/${count}`,
+  }));
+}
+
+const BUILDS = ["executable", "bundle"] as const;
+type Build = typeof BUILDS[number];
+
+/** Selects the program that a suite's nodes and commands run: see `tests/process/program.ts`. */
+function on(build: Build, suite: Suite): Suite {
+  const { command, needs = [] } = suite;
+  return {
+    ...suite,
+    command: `FLOWMQ_PROGRAM=${build} ${command}`,
+    needs: build === "executable" ? [...needs, "a runtime for deno compile"] : needs,
+  };
+}
+
+/** The suites that run on both builds of the program, with the build that CI selects. */
+const PROCESS_SUITES: readonly (Omit<Suite, "command"> & { readonly inCi?: Build })[] = [
+  {
+    name: "process",
+    inCi: "executable",
+    mounts: "under a lock",
+    uses: ["root", "gcc", "ip", "mkfs.ext4"],
+  },
+  { name: "browser", inCi: "bundle", needs: ["chromium"] },
+  { name: "sqs", inCi: "bundle", uses: ["micromamba", "Debian's SQS clients"] },
+  { name: "amqp", inCi: "bundle", uses: ["micromamba", "Debian's AMQP clients"] },
+  { name: "large" },
+];
+
+function processSuites(isInCi: boolean): Suite[] {
+  return PROCESS_SUITES.flatMap(({ inCi, ...suite }) =>
+    BUILDS.filter((build) => (build === inCi) === isInCi).map((build) =>
+      on(build, {
+        ...suite,
+        name: `${suite.name}:${build}`,
+        command: `DENO_JOBS=3 deno task test:${suite.name}`,
+      })
+    )
+  );
+}
+
+/** The suites that check every commit. The commit selects the seeds, so a failure is repeatable. */
+export function ciSuites(commit: string): Suite[] {
+  return [
+    {
+      name: "test",
+      command: "tests/gate/beside_broker.sh npx -y deno@2.9.6 task test",
+      runs: "alone",
+      uses: ["FLOWMQ_TEST_DATA", "fish", "zsh", "systemd-analyze"],
+    },
+    { name: "format", command: "deno task fmt:check", runs: "background" },
+    { name: "lint", command: "deno task lint", runs: "background" },
+    { name: "types", command: "deno task check", runs: "background" },
+    simulator("simulator:commit", Number.parseInt(commit.slice(0, 7), 16), 50),
+    ...processSuites(true),
+    { name: "slow", command: "DENO_JOBS=3 deno task test:slow", uses: ["prometheus"] },
+    { name: "install", command: "deno task test:install" },
+    { name: "previous", command: "deno task test:previous" },
+    { name: "outbox", command: "deno task test:outbox", needs: ["postgresql"] },
+    on("bundle", {
+      name: "tenants:short",
+      command: "deno task test:tenants --seconds 5",
+      runs: "alone",
+    }),
+  ];
+}
+
+/**
+ * The suites that a release needs in addition.
+ *
+ * @param seed The first seed of every search.
+ * @param scale Multiplies the length of every search.
+ */
+export function releaseSuites(seed: number, scale: number): Suite[] {
+  const search = (name: string, count: number, line: (count: number) => string): Suite => ({
+    name,
+    command: line(count * scale),
+    seeds: seedRange(seed, count * scale),
+  });
+  // From scale 10 on, every storage call gets every fault.
+  const stride = Math.ceil(10 / scale);
+  const firstCall = 1 + seed % stride;
+  const properties = `FLOWMQ_TEST_SEED=${seed} FLOWMQ_MODEL_RUNS=${1_000 * scale}`;
+  return [
+    ...Array.from(
+      { length: scale },
+      (_, index) => simulator(`simulator:${index + 1}`, seed + 100 * index, 100),
+    ),
+    {
+      ...search(
+        "random",
+        500,
+        (n) => `deno task test:random --seed ${seed} --seeds ${n} --keep-going`,
+      ),
+      runs: "background",
+    },
+    {
+      ...search("raft", 500, (n) => `deno task test:raft --seed ${seed} --count ${n}`),
+      runs: "background",
+    },
+    ...processSuites(false),
+    {
+      name: "properties",
+      command: `${properties} DENO_JOBS=3 deno task test --properties`,
+      seeds: String(seed),
+      uses: ["FLOWMQ_TEST_DATA"],
+    },
+    search(
+      "amqp-simulator",
+      10,
+      (n) =>
+        `FLOWMQ_TEST_SEED=${seed} FLOWMQ_AMQP_SEEDS=${n} ` +
+        "deno task test tests/simulation/scenarios/amqp_faults_test.ts",
+    ),
+    {
+      name: "runtimes",
+      command: "deno task test:runtimes",
+      uses: ["micromamba", "chromium", "nginx", "haproxy"],
+    },
+    on("bundle", {
+      name: "recipes",
+      command: "deno task test:recipes",
+      uses: ["micromamba", "prometheus", "FLOWMQ_FLOWER_SOURCE"],
+    }),
+    on("bundle", {
+      name: "migration",
+      command: "deno task test:migration",
+      needs: ["micromamba", "jq"],
+    }),
+    on("executable", {
+      name: "kubernetes",
+      command: "deno task test:kubernetes",
+      mounts: "namespaces",
+      needs: ["root", "cgroup v1", "ip", "containerd", "kubernetes"],
+    }),
+    ...inParts(4, { name: "mutants", command: "deno task test:mutants" }),
+    ...inParts(
+      4,
+      on("executable", {
+        name: "faults",
+        command: `deno task test:faults --stride ${stride} --first ${firstCall}`,
+        seeds: `calls ${firstCall}+${stride}n`,
+        mounts: "disks",
+        needs: ["root", "gcc", "strace", "mkfs.ext4"],
+      }),
+    ),
+    on("executable", {
+      name: "tenants:full",
+      command: "deno task test:tenants",
+      runs: "alone",
+    }),
+    on("bundle", {
+      name: "soak",
+      command: `deno task test:soak --minutes ${Math.min(12 * scale, 60)}`,
+      runs: "alone",
+    }),
+  ];
+}

@@ -1,0 +1,13 @@
+/**
+ * Interruption of the tools that start test processes.
+ *
+ * @module
+ */
+
+/** Aborts when this process is told to stop, so that it leaves no test process behind. */
+export function stopSignal(): AbortSignal {
+  const controller = new AbortController();
+  const names = Deno.build.os === "windows" ? ["SIGINT"] : ["SIGINT", "SIGTERM", "SIGHUP"];
+  for (const name of names) Deno.addSignalListener(name as Deno.Signal, () => controller.abort());
+  return controller.signal;
+}
