@@ -50,6 +50,7 @@ export interface FileHandle {
    * file is locked exclusively.
    */
   share(): boolean;
+  /** Idempotent. A pending sync still completes. */
   close(): void;
 }
 

@@ -31,10 +31,10 @@ class Direction {
   read(buffer: Uint8Array): Promise<number | null> {
     const bytes = this.#bytes;
     if (bytes !== undefined) {
-      const written = this.#written!;
-      this.#bytes = this.#written = undefined;
       const count = copy(bytes, buffer);
-      written(count);
+      this.#written?.(count);
+      this.#written = undefined;
+      this.#bytes = this.#isClosed && count < bytes.length ? bytes.subarray(count) : undefined;
       return Promise.resolve(count);
     }
     if (this.#isClosed) return Promise.resolve(null);
@@ -42,11 +42,13 @@ class Direction {
     return new Promise((resolve) => this.#read = resolve);
   }
 
-  /** Ends the stream. The bytes of a write that is already pending can still be read. */
+  /** Ends the stream. A pending write completes, and its bytes can still be read. */
   close(): void {
     this.#isClosed = true;
+    this.#bytes &&= new Uint8Array(this.#bytes);
+    this.#written?.(this.#bytes!.length);
     this.#read?.(null);
-    this.#buffer = this.#read = undefined;
+    this.#buffer = this.#read = this.#written = undefined;
   }
 }
 

@@ -18,7 +18,7 @@ export interface Clock {
   now(): number;
   /** Fractional milliseconds since an arbitrary origin. Never decreases. */
   monotonic(): number;
-  /** Calls `callback` once, after `ms` milliseconds. */
+  /** Calls `callback` once, after `ms` milliseconds. Rounding can make it up to 2 ms early. */
   setTimeout(callback: () => void, ms: number): TimerId;
   /** Cancels a timer: its callback never runs, even if it is due. Does nothing after it has run. */
   clearTimeout(id: TimerId): void;
@@ -77,7 +77,7 @@ export interface ClientRuntime {
   tlsDialer?(settings: TlsSettings): Dialer;
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
-  /** Returns cryptographically secure random bytes. @default {those of the process} */
+  /** Returns up to 64 KiB of cryptographically secure bytes. @default {those of the process} */
   secureRandom?(length: number): Uint8Array;
   /**
    * Called with `true` when pending work must keep the process alive, and with `false` when none

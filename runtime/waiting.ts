@@ -33,6 +33,15 @@ export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
   });
 }
 
+/** Calls `callback` every `ms` milliseconds. Returns a function that stops the calls. */
+export function repeat(clock: Clock, ms: number, callback: () => void): () => void {
+  let timer = clock.setTimeout(function run(): void {
+    timer = clock.setTimeout(run, ms);
+    callback();
+  }, ms);
+  return () => clock.clearTimeout(timer);
+}
+
 /**
  * Waits for a promise, or until a signal is aborted.
  *

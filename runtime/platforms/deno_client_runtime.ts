@@ -4,7 +4,7 @@
  * @module
  */
 
-import { abortableDial, denoByteStream } from "./deno_stream.ts";
+import { abortableDial, denoByteStream, withCancelableWrite } from "./deno_stream.ts";
 import { awaitHandshake, startTls } from "./deno_tls.ts";
 import { isDenoBefore } from "./deno_version.ts";
 import { dialFirst, interleaveFamilies, isIpAddress } from "./happy_eyeballs.ts";
@@ -25,16 +25,18 @@ let lastTimerId: TimerId = 0;
  * @param unref Stops a timer from keeping the process alive.
  */
 export function systemClock(unref?: (timer: SystemTimer) => void): Clock {
-  const pending = new Map<TimerId, SystemTimer>();
+  // A busy `Map` would retain deleted timers, and their callbacks, until a major collection.
+  const pending: Record<TimerId, SystemTimer> = {};
   function start(id: TimerId, callback: () => void, ms: number): TimerId {
     const timer = setTimeout(() => {
       // Deno 2.6 still fires a timer that was already due when an I/O callback cleared it.
-      if (!pending.delete(id)) return;
+      if (pending[id] === undefined) return;
+      delete pending[id];
       if (ms > timerMsMax) start(id, callback, ms - timerMsMax);
       else callback();
     }, ms > 0 ? Math.min(ms, timerMsMax) : 0);
     unref?.(timer);
-    pending.set(id, timer);
+    pending[id] = timer;
     return id;
   }
   return {
@@ -42,8 +44,8 @@ export function systemClock(unref?: (timer: SystemTimer) => void): Clock {
     monotonic: () => performance.now(),
     setTimeout: (callback, ms) => start(++lastTimerId, callback, ms),
     clearTimeout(id) {
-      clearTimeout(pending.get(id));
-      pending.delete(id);
+      clearTimeout(pending[id]);
+      delete pending[id];
     },
   };
 }
@@ -126,7 +128,7 @@ export function denoDialers(
       async connect(address, signal) {
         const conn = await tcp.connect(address, signal);
         prepare(conn);
-        return denoByteStream(conn);
+        return withCancelableWrite(denoByteStream(conn));
       },
     },
     tlsDialer: (settings) => ({
@@ -139,7 +141,7 @@ export function denoDialers(
         }
         const conn = await startTls(tcp, address, settings, signal);
         prepare(conn);
-        return await awaitHandshake(conn, address.hostname, signal);
+        return withCancelableWrite(await awaitHandshake(conn, address.hostname, signal));
       },
     }),
   };

@@ -9,9 +9,10 @@
  * @module
  */
 
+import { denoUnrefClock } from "./deno_client_runtime.ts";
 import { canCallLibc, shutDown, socketsOf } from "./deno_libc.ts";
 import { formatAddress } from "../address.ts";
-import type { Address } from "../runtime.ts";
+import type { Address, TimerId } from "../runtime.ts";
 import { isDenoBefore } from "./deno_version.ts";
 
 const SWEEP_MS = 250;
@@ -26,7 +27,7 @@ export class ClosedSockets {
   readonly #countMax: number;
   /** The shutdown deadline of each connection by remote address, oldest first. */
   readonly #deadlines = new Map<string, number>();
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timer: TimerId | undefined;
   #isStopped = false;
 
   private constructor(port: number, graceMs: number, countMax: number) {
@@ -66,17 +67,16 @@ export class ClosedSockets {
   /** Ends the periodic sweeps. A closed listener accepts no sockets that could accumulate. */
   stop(): void {
     this.#isStopped = true;
-    clearTimeout(this.#timer);
+    if (this.#timer !== undefined) denoUnrefClock.clearTimeout(this.#timer);
   }
 
   #sweepLater(): void {
     if (this.#isStopped || this.#timer !== undefined || this.#deadlines.size === 0) return;
-    this.#timer = setTimeout(() => {
+    this.#timer = denoUnrefClock.setTimeout(() => {
       this.#timer = undefined;
       if (this.#deadlines.size > 0) this.#sweep();
       this.#sweepLater();
     }, SWEEP_MS);
-    Deno.unrefTimer(this.#timer);
   }
 
   #sweep(): void {

@@ -167,7 +167,8 @@ class DenoFileHandle implements FileHandle {
 
   close(): void {
     this.#unlock?.();
-    this.#file.close();
+    this.#unlock = undefined;
+    this.#file[Symbol.dispose]();
   }
 
   #seek(position: number): void {

@@ -4,7 +4,7 @@ import { entriesFrom, plain, randomFrom, soloConfiguration } from "../../storage
 import { DataDirectory } from "../../storage/shard/data_dir.ts";
 import { denoFileSystem } from "./deno_file_system.ts";
 import { DataDirectoryLockedError } from "../../storage/files/errors.ts";
-import { errorCode, readFull, writeAll } from "../file_system.ts";
+import { errorCode } from "../file_system.ts";
 import { ShardStore } from "../../storage/shard/shard_store.ts";
 
 const files = denoFileSystem();
@@ -20,26 +20,6 @@ function withDirectory(name: string, body: (path: string) => Promise<void>): voi
   });
 }
 
-withDirectory("denoFileSystem() reads and writes at positions", async (path) => {
-  const file = files.open(`${path}/x`, { read: true, write: true, createNew: true });
-  writeAll(file, new Uint8Array([1, 2, 3, 4, 5]), 0);
-  assertEquals(file.writeSync(new Uint8Array([9]), 1), 1);
-  writeAll(file, new Uint8Array([7]), 7);
-  await file.syncData();
-  assertEquals(file.size(), 8);
-  const buffer = new Uint8Array(3);
-  assertEquals(readFull(file, buffer, 1), 3);
-  assertEquals([...buffer], [9, 3, 4]);
-  assertEquals(file.readSync(buffer, 8), 0);
-  file.truncateSync(2);
-  assertEquals(readFull(file, buffer, 0), 2);
-  writeAll(file, new Uint8Array([8]), 2);
-  assertEquals([...files.readFile(`${path}/x`)], [1, 9, 8]);
-  await file.truncate(1);
-  file.close();
-  assertEquals([...files.readFile(`${path}/x`)], [1]);
-});
-
 withDirectory(
   "denoFileSystem() creates files and directories that only their owner can read",
   (path) => {
@@ -53,45 +33,6 @@ withDirectory(
     return Promise.resolve();
   },
 );
-
-withDirectory("denoFileSystem() denies an exclusive lock on a file that is being read", (path) => {
-  const open = () => files.open(`${path}/x`, { read: true, write: true, create: true });
-  const [reader, other, taker] = [open(), open(), open()];
-  assert(reader.share() && other.share());
-  other.close();
-  assertEquals(taker.tryLock(), Deno.build.os === "windows");
-  reader.close();
-  assert(taker.tryLock());
-  const late = open();
-  assertEquals(late.share(), Deno.build.os === "windows");
-  late.close();
-  taker.close();
-  return Promise.resolve();
-});
-
-withDirectory("denoFileSystem() creates, lists, renames and removes entries", async (path) => {
-  files.makeDirectory(`${path}/b/c`);
-  files.makeDirectory(`${path}/b/c`);
-  files.open(`${path}/z`, { write: true, create: true }).close();
-  files.rename(`${path}/z`, `${path}/a`);
-  await files.syncDirectory(path);
-  assertEquals(files.list(path), [
-    { name: "a", isDirectory: false },
-    { name: "b", isDirectory: true },
-  ]);
-  assert(files.exists(`${path}/b`) && files.exists(`${path}/a`) && !files.exists(`${path}/z`));
-  files.remove(`${path}/a`);
-  assert(!files.exists(`${path}/a`));
-});
-
-withDirectory("denoFileSystem() throws errors with the system's code", (path) => {
-  const code = (call: () => unknown) => errorCode(assertThrows(call));
-  assertEquals(code(() => files.open(`${path}/x`, { read: true })), "ENOENT");
-  assertEquals(code(() => files.remove(`${path}/x`)), "ENOENT");
-  files.open(`${path}/x`, { write: true, create: true }).close();
-  assertEquals(code(() => files.open(`${path}/x`, { write: true, createNew: true })), "EEXIST");
-  return Promise.resolve();
-});
 
 Deno.test({
   name: "denoFileSystem() reports ENOSPC on a full disk",

@@ -31,6 +31,7 @@ export async function startTls(
   { caCerts = [], cert, key }: TlsSettings,
   signal: AbortSignal | undefined,
 ): Promise<Deno.TlsConn> {
+  signal?.throwIfAborted();
   const options = { hostname, caCerts: [...caCerts] };
   if (cert === undefined || key === undefined) {
     const conn = await tcp.connect({ hostname, port }, signal);

@@ -6,5 +6,7 @@
 
 /** Whether the running Deno is older than `version`, such as `2.9`. */
 export function isDenoBefore(version: string): boolean {
-  return Deno.version.deno.localeCompare(version, undefined, { numeric: true }) < 0;
+  // Every dial calls this, and `localeCompare()` would load ICU's collation data.
+  const padded = (text: string): string => text.replace(/\d+/g, (part) => part.padStart(4, "0"));
+  return padded(Deno.version.deno) < padded(version);
 }
