@@ -367,6 +367,15 @@ Deno.test("only the runtimes and the command line use Deno, clocks and randomnes
   assertEquals(offences, []);
 });
 
+Deno.test("timers are canceled only through a Clock, because Deno 2.6 can run a cleared one", () => {
+  // A method's declaration has a typed parameter.
+  const globalClear = /(?<![.\w])((globalThis|self|timers)\.)?clear(Timeout|Interval)\b(?!\(id: )/;
+  const paths = Object.keys(allowed).filter((folder) => folder !== "dashboard").flatMap(sources)
+    .filter((path) => globalClear.test(withoutComments(Deno.readTextFileSync(root + path))));
+  // The clocks in `tests/runtime_contract/` are built on these.
+  assertEquals(paths, ["runtime/platforms/deno_client_runtime.ts", "testing/real_time.ts"]);
+});
+
 Deno.test("the client reports invalid arguments with wire/format/argument_errors.ts", () => {
   const paths = ["client", "wire"].flatMap(sources)
     .filter((path) => /new (Type|Range)Error\(/.test(Deno.readTextFileSync(root + path)));

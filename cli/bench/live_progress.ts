@@ -4,6 +4,8 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../runtime/waiting.ts";
 import { formatCount } from "../terminal/format.ts";
 import { ProgressLine } from "../terminal/progress.ts";
 import type { Output } from "../terminal/terminal.ts";
@@ -14,15 +16,14 @@ const intervalMs = 500;
 /** Shows the current stage and its progress. */
 export class LiveProgress implements Disposable {
   readonly #line: ProgressLine;
-  readonly #timer: number | undefined;
+  readonly #stop: (() => void) | undefined;
   #what = "";
   #done: () => number = () => 0;
   #before = 0;
 
   constructor(output: Output) {
     this.#line = new ProgressLine(output);
-    // `setInterval()` returns a number in some versions of Deno and an object in others.
-    if (output.isTerminal) this.#timer = Number(setInterval(() => this.#show(), intervalMs));
+    if (output.isTerminal) this.#stop = repeat(denoClock, intervalMs, () => this.#show());
   }
 
   /** Starts a new stage. */
@@ -34,7 +35,7 @@ export class LiveProgress implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    this.#stop?.();
     this.#line.clear();
   }
 

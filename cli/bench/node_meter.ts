@@ -8,6 +8,8 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../runtime/waiting.ts";
 import { type ProcessUsage, processUsage } from "../local_cluster/local_processes.ts";
 
 /** Combined resource usage of the nodes. */
@@ -32,7 +34,7 @@ export class NodeMeter implements Disposable {
   readonly #pids: () => readonly (number | undefined)[];
   readonly #readUsage: (pid: number) => ProcessUsage | undefined;
   readonly #observed = new Map<number, Observed>();
-  readonly #timer: number;
+  readonly #stop: () => void;
 
   /** Starts sampling. `pids` returns the current process of each node, if any. */
   constructor(
@@ -42,8 +44,7 @@ export class NodeMeter implements Disposable {
     this.#pids = pids;
     this.#readUsage = readUsage;
     this.sample();
-    // `setInterval()` returns a number in some versions of Deno and an object in others.
-    this.#timer = Number(setInterval(() => this.sample(), intervalMs));
+    this.#stop = repeat(denoClock, intervalMs, () => this.sample());
   }
 
   sample(): void {
@@ -81,6 +82,6 @@ export class NodeMeter implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    this.#stop();
   }
 }

@@ -5,6 +5,8 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../runtime/waiting.ts";
 import { type Client, connect, type Delivery } from "../../mod.ts";
 import { statusOf, waitForApplied, waitForLeader } from "../messages/cluster_view.ts";
 import { DeliveryLedger, type Verdict } from "../bench/delivery_ledger.ts";
@@ -109,7 +111,7 @@ class Demo {
     // These may reject long before they are awaited, which must not be an unhandled rejection. A
     // failure still shows in the ledger as missing messages.
     for (const work of [publisher, ...consumers]) work.catch(() => {});
-    const progress = setInterval(() => this.#listener.progress?.(ledger), 100);
+    const stopProgress = repeat(denoClock, 100, () => this.#listener.progress?.(ledger));
     try {
       await this.#until("publish the first half", bodies.length / 2, () => ledger.confirmed);
       const failover = await this.#killLeader(admin);
@@ -126,7 +128,7 @@ class Demo {
         failure: this.#failure,
       };
     } finally {
-      clearInterval(progress);
+      stopProgress();
       this.#over = true;
       // After Ctrl-C the nodes may already have stopped, so do not wait for them.
       const timeoutMs = signal.aborted ? 1 : 2_000;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { TextLineStream } from "../terminal/std.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -109,11 +110,11 @@ export class LocalNode {
 
   /** Sends SIGTERM, then SIGKILL after five seconds. */
   async stop(): Promise<void> {
-    const timer = setTimeout(() => this.#signal("SIGKILL"), 5_000);
+    const timer = denoClock.setTimeout(() => this.#signal("SIGKILL"), 5_000);
     try {
       await this.#end("SIGTERM");
     } finally {
-      clearTimeout(timer);
+      denoClock.clearTimeout(timer);
     }
   }
 

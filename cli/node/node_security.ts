@@ -5,6 +5,8 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../runtime/waiting.ts";
 import { advertisedAddress } from "../../broker/connections/advertise.ts";
 import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
 import type { Logger } from "../../broker/common/logger.ts";
@@ -114,7 +116,7 @@ export async function nodeSecurity(
   const adminToken = secretIn(adminTokenFile ?? inFolder(SecureFile.adminToken));
 
   const watched = [...new Set([tls, peerTls])].filter((one) => one !== undefined);
-  const timer = setInterval(() => watched.forEach((one) => void one.reload()), RELOAD_CHECK_MS);
+  const stop = repeat(denoClock, RELOAD_CHECK_MS, () => watched.forEach((one) => one.reload()));
   const unsubscribe = terminal.onReload(() => watched.forEach((one) => void one.reload(true)));
   return {
     ...omitUndefined({
@@ -124,7 +126,7 @@ export async function nodeSecurity(
       adminTokenHash: adminToken && tokenHashIn(adminToken),
     }),
     [Symbol.dispose]() {
-      clearInterval(timer);
+      stop();
       unsubscribe();
     },
   };

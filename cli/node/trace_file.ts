@@ -5,6 +5,9 @@
  * @module
  */
 
+import { denoUnrefClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { repeat } from "../../runtime/waiting.ts";
+
 /** The buffer is flushed when it reaches this size. */
 const bufferBytesMax = 64 * 1024;
 
@@ -12,7 +15,7 @@ const flushIntervalMs = 200;
 
 export class TraceFile implements Disposable {
   readonly #file: Deno.FsFile;
-  readonly #timer: ReturnType<typeof setInterval>;
+  readonly #stop: () => void;
   readonly #encoder = new TextEncoder();
   readonly #onFailed: (error: unknown) => void;
   #hasFailed = false;
@@ -26,8 +29,7 @@ export class TraceFile implements Disposable {
   constructor(path: string, onFailed: (error: unknown) => void) {
     this.#onFailed = onFailed;
     this.#file = Deno.openSync(path, { append: true, create: true });
-    this.#timer = setInterval(() => this.flush(), flushIntervalMs);
-    Deno.unrefTimer(Number(this.#timer));
+    this.#stop = repeat(denoUnrefClock, flushIntervalMs, () => this.flush());
   }
 
   /** Appends a line. `line` must not include a line ending. */
@@ -52,7 +54,7 @@ export class TraceFile implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    this.#stop();
     this.flush();
     this.#file.close();
   }

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 
 const Pace = {
@@ -23,7 +24,7 @@ export class SteppedClock implements Clock {
   #nowMs = 0;
   #lastId = 0;
   /** Set only while timers are pending, so that the sanitizer reports a leaked one. */
-  #tick: ReturnType<typeof setTimeout> | undefined;
+  #tick: TimerId | undefined;
   pace: keyof typeof Pace;
 
   constructor(pace: keyof typeof Pace = "normal") {
@@ -47,8 +48,8 @@ export class SteppedClock implements Clock {
 
   clearTimeout(id: TimerId): void {
     this.#timers.delete(id);
-    if (this.#timers.size > 0) return;
-    clearTimeout(this.#tick);
+    if (this.#timers.size > 0 || this.#tick === undefined) return;
+    denoClock.clearTimeout(this.#tick);
     this.#tick = undefined;
   }
 
@@ -74,7 +75,7 @@ export class SteppedClock implements Clock {
 
   #scheduleTick(): void {
     if (this.#timers.size === 0) return;
-    this.#tick ??= setTimeout(() => {
+    this.#tick ??= denoClock.setTimeout(() => {
       this.#tick = undefined;
       this.jump(Pace[this.pace].stepMs);
       this.#scheduleTick();

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import type { Client } from "../../client/mod.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { type Overview, Overviews } from "../common/overview.ts";
@@ -15,9 +16,6 @@ import { duration } from "./parameters.ts";
 
 /** The default and minimum interval between events, in milliseconds. */
 const EVERY_MS = 1_000;
-
-/** A longer timer overflows, and fires at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Watchers with the same token share a client, and so poll the cluster only once. */
 const overviewsOf = new WeakMap<Client, Overviews>();
@@ -122,12 +120,12 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
   }
 
   async #pause(): Promise<void> {
-    for (let leftMs = this.#pauseMs; leftMs > 0 && !this.#isClosed; leftMs -= TIMER_MS_MAX) {
+    if (this.#pauseMs > 0 && !this.#isClosed) {
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#endPause = resolve;
-      const timer = setTimeout(resolve, Math.min(leftMs, TIMER_MS_MAX));
+      const timer = denoClock.setTimeout(resolve, this.#pauseMs);
       await promise;
-      clearTimeout(timer);
+      denoClock.clearTimeout(timer);
     }
     this.#pauseMs = this.#everyMs;
   }

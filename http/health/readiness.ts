@@ -4,6 +4,8 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { withTimeout } from "../../runtime/waiting.ts";
 import type { RunningNode } from "../../broker/mod.ts";
 import type { NodeStatus } from "../../wire/mod.ts";
 
@@ -62,12 +64,8 @@ export function readiness(status: NodeStatus): Check[] {
 
 /** Checks that all threads respond and that disk writes complete. */
 export async function liveness(node: RunningNode): Promise<Check[]> {
-  const silent = Symbol();
-  const { promise: late, resolve } = Promise.withResolvers<typeof silent>();
-  const timer = setTimeout(() => resolve(silent), THREAD_TIMEOUT_MS);
-  const threads = await Promise.race([node.measure({}), late]);
-  clearTimeout(timer);
-  if (threads === silent) return [{ isWell: false, text: "a thread of the node is unresponsive" }];
+  const threads = await withTimeout(node.measure({}), denoClock, THREAD_TIMEOUT_MS, null);
+  if (threads === null) return [{ isWell: false, text: "a thread of the node is unresponsive" }];
   const shards = threads.flatMap(({ shards }) => shards);
   const stalledMs = Math.max(0, ...shards.map(({ writes }) => writes.stalledMs));
   // A stall on a full disk passes the check: the writes are waiting for free space, and a restart
