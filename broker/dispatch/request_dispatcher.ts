@@ -15,6 +15,7 @@ import {
   rejectOverloaded,
   rejectRequest,
 } from "../clients/responses.ts";
+import { withPortTags } from "../clients/tag_edits.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import {
   featureLevelMessage,
@@ -68,7 +69,7 @@ export class RequestDispatcher {
 
   #serveCall(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
     const call = this.#admit(link, frame, shard, request);
-    if (call !== undefined) REQUESTS[request.kind].serve!(call, request);
+    if (call !== undefined) REQUESTS[request.kind].serve!(call, withPortTags(call, request));
   }
 
   /** Runs a request's precheck and feature check. Returns `undefined` if either rejected it. */
@@ -104,11 +105,11 @@ export class RequestDispatcher {
     if (request.kind === "publish") counters.publishRejected(denial.name);
     if (request.kind === "createTopic" && authorizer.canSee(link, topicTarget(request.topic))) {
       const call = this.#admit(link, frame, shard, { kind: "findTopic", topic: request.topic });
-      return call && serveUnchangedTopic(call, request, denial);
+      return call && serveUnchangedTopic(call, withPortTags(call, request), denial);
     }
     if (isForQueue(request) && authorizer.canSee(link, request.name)) {
       const call = this.#admit(link, frame, shard, { kind: "findQueue", name: request.name });
-      return call && serveUnchangedQueue(call, request, denial);
+      return call && serveUnchangedQueue(call, withPortTags(call, request), denial);
     }
     // Confirm leadership first, because a new leader may have newer permissions.
     shard.read((current) => {

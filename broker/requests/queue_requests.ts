@@ -17,8 +17,8 @@ import { VERBS } from "../../queue/tables/access.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import type { queueRequests } from "../../wire/messages/queue_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
-import { protectReservedTags, warnOfReservedTags } from "../clients/tag_edits.ts";
-import { queuePage } from "../inspection/queue_page.ts";
+import { protectReservedTags } from "../clients/tag_edits.ts";
+import { queuePage, reportedQueue } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import type { PartitionKind } from "./partition_requests.ts";
 import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
@@ -49,7 +49,6 @@ function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {
     !call.canManage(name);
   if (isFirstUse && !autoCreate) return readQueue(call, name);
   if (rejectInvalidSettings(call, request.settings)) return;
-  warnOfReservedTags(call, { kind: "queue", name, portTags: request.portTags }, request.settings);
   const { implied: _, ...command } = request;
   proposeCreation(call, { ...command, settings: queueSettings(request.settings) }, request);
 }
@@ -60,7 +59,6 @@ function createTemporaryQueue(
 ): void {
   const { name, settings: given, sessionId: owner, portTags } = request;
   if (rejectInvalidSettings(call, given)) return;
-  warnOfReservedTags(call, { kind: "queue", name, portTags }, given);
   proposeCreation(call, {
     kind: "createQueue",
     name,
@@ -93,10 +91,10 @@ function proposeCreation(
 /** Responds when all partitions have the new settings. */
 function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
   if (rejectInvalidSettings(call, request.settings)) return;
-  const { name, portTags } = request;
+  const { name } = request;
   const current = call.shard.machine.catalog?.find(name)?.settings;
   if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
-  protectReservedTags(call, { kind: "queue", name, portTags }, request.settings, (settings) => {
+  protectReservedTags(call, { kind: "queue", name }, request.settings, (settings) => {
     call.propose({ ...request, settings, shardCount: call.host.shardCount() }, () => {
       call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
         if (isUpToDate) respondWithQueue(call, name, false);
@@ -185,7 +183,7 @@ function respondWithQueue(call: ShardCall, name: string, created: boolean): void
     call.shard.clients.bindings.link(queue.owner) === undefined;
   call.respond({
     kind: "queueReply",
-    queue,
+    queue: reportedQueue(queue),
     created,
     ...(isOwnerDisconnected && { isOwnerDisconnected }),
   });

@@ -4,8 +4,15 @@
  * @module
  */
 
+import type { GivenSettings } from "../../queue/format/settings.ts";
 import { TOPIC_PREFIX, topicOptionsProblem, topicTarget } from "../../queue/format/topic.ts";
-import { indexByName, type QueueInfo, type TopicInfo } from "../../queue/mod.ts";
+import {
+  indexByName,
+  type QueueInfo,
+  queueSettingsProblem,
+  type TopicInfo,
+} from "../../queue/mod.ts";
+import { withoutReservedTags, withTagView } from "../../queue/ports/reserved_tags.ts";
 import { VERBS } from "../../queue/tables/access.ts";
 import {
   isDeletedExchange,
@@ -18,7 +25,7 @@ import type { RequestOf } from "../../wire/mod.ts";
 import type { topicRequests } from "../../wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
-import { protectReservedTags, warnOfReservedTags } from "../clients/tag_edits.ts";
+import { protectReservedTags } from "../clients/tag_edits.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
@@ -92,18 +99,19 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
 
 function createTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
   const { topic, options, portTags } = request;
-  const target = { kind: "topic", name: topicTarget(topic), portTags } as const;
-  if (request.ifExists === "update") {
-    protectReservedTags(
-      call,
-      target,
-      options,
-      (options) => putTopic(call, { ...request, options }),
-    );
-  } else {
-    warnOfReservedTags(call, target, options);
-    putTopic(call, request);
-  }
+  const current = call.shard.machine.catalog!.topics.find(topic)?.settings;
+  // The state machine does not limit the size of a declaration here, but a restore does.
+  const { amqpDeclaration = {} } = withoutReservedTags<GivenSettings>(
+    "topic",
+    options,
+    portTags,
+    current,
+  );
+  const problem = queueSettingsProblem({ amqpDeclaration });
+  if (problem !== undefined) return call.reject("settingsInvalid", problem);
+  if (request.ifExists !== "update") return putTopic(call, request);
+  const target = { kind: "topic", name: topicTarget(topic) } as const;
+  protectReservedTags(call, target, options, (options) => putTopic(call, { ...request, options }));
 }
 
 function putTopic(call: ShardCall, request: RequestOf<"createTopic">): void {
@@ -150,7 +158,7 @@ export function serveUnchangedTopic(
 
 function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
   readTopic(call, topic, (entry) => {
-    const info = call.shard.machine.topicInfo(entry);
+    const info = reportedTopic(call, entry);
     const blocked = blockedQueues(call, info);
     const backpressure = call.shard.reconcilers.copyLimits.rejection(entry.partitions[0]!.id);
     const report = {
@@ -214,7 +222,7 @@ function listTopics(call: ShardCall, { after = "" }: RequestOf<"listTopics">): v
       if (characters >= PAGE_CHARACTERS || topics.length >= PAGE_ITEMS) {
         return call.respond({ kind: "topicList", topics, next: topics.at(-1)!.name });
       }
-      topics.push(machine.topicInfo(info));
+      topics.push(reportedTopic(call, info));
       characters += JSON.stringify(topics.at(-1)).length;
     }
     call.respond({ kind: "topicList", topics });
@@ -274,13 +282,17 @@ function readTopic(call: ShardCall, topic: string, serve: (info: QueueInfo) => v
   });
 }
 
+function reportedTopic(call: ShardCall, entry: QueueInfo): TopicInfo {
+  return withTagView("topic", call.shard.machine.topicInfo(entry));
+}
+
 function respondWithTopic(
   call: ShardCall,
   info: QueueInfo,
   created: boolean,
   changed = false,
 ): void {
-  const topic = call.shard.machine.topicInfo(info);
+  const topic = reportedTopic(call, info);
   call.respond({ kind: "topicReply", topic, created, ...(changed && { changed }) });
 }
 

@@ -6,6 +6,7 @@
 
 import { routingKeyProblem } from "../../queue/format/topic.ts";
 import type { QueueInfo } from "../../queue/mod.ts";
+import { withTagView } from "../../queue/ports/reserved_tags.ts";
 import { routeThrough, type TopicGraph } from "../../queue/routing/topic_graph.ts";
 import type { ReplyOf, RequestOf } from "../../wire/mod.ts";
 import { isDelayedExchange, undelayedQueues } from "../common/delayed_routes.ts";
@@ -80,6 +81,6 @@ export function routeMessages(
     if (steps >= STEPS_MAX || clock.monotonic() >= endMs) break;
   }
   const declared = Object.keys(amqpDeclaration).length > 0 && { amqpDeclaration };
-  const topic = { id, revision, tags, ...declared };
+  const topic = withTagView("topic", { id, revision, tags, ...declared });
   call.respond({ kind: "routeReply", topic, usesHeaders, queues, routes });
 }

@@ -18,6 +18,7 @@ import {
 import type { ClientRequest, RequestOf } from "../../wire/mod.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import type { Denial } from "../clients/permissions.ts";
+import { reportedQueue } from "../inspection/queue_page.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** A request that declares a queue's settings. */
@@ -86,8 +87,9 @@ export function serveUnchangedQueue(call: ShardCall, request: QueueRequest, deni
       const difference = isCreation && request.acceptExisting
         ? undefined
         : settingsConflict(queue, wanted);
-      if (difference === undefined) call.respond({ kind: "queueReply", queue, created: false });
-      else if (isCreation) call.reject("queueExists", difference);
+      if (difference === undefined) {
+        call.respond({ kind: "queueReply", queue: reportedQueue(queue), created: false });
+      } else if (isCreation) call.reject("queueExists", difference);
       else deny();
     });
   });

@@ -15,6 +15,7 @@ import {
   QUEUE_SETTINGS,
   queueSettings,
 } from "../../queue/format/settings.ts";
+import { withoutReservedTags } from "../../queue/ports/reserved_tags.ts";
 import type { QueueSettings } from "../../mod.ts";
 import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
 import { writeRate } from "../../text/rates.ts";
@@ -206,7 +207,11 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   tags: {
     flag: "tag",
     syntax: "queue ls --tag filters by them.",
-    show: (tags) => `tags ${oneLine(writeTags(tags), 80)}`,
+    // Reserved tags come last, because they alone can fill the line.
+    show(tags) {
+      const labels = withoutReservedTags("queue", { tags }).tags;
+      return `tags ${oneLine(writeTags({ ...labels, ...tags }), 80)}`;
+    },
   },
 };
 

@@ -5,14 +5,15 @@
  */
 
 import type { Subscription, TopicInfo } from "../../mod.ts";
+import { withoutReservedTags } from "../../queue/ports/reserved_tags.ts";
 import { describeFilter } from "../../text/subscriptions.ts";
 import { writeTags } from "../../text/tags.ts";
 import { formatBytes, formatCount, formatTable, oneLine } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
-export function describeOptions(
-  { fallback, autoDelete, maxPendingBytes, tags, amqpDeclaration }: TopicInfo,
-): string {
+export function describeOptions(topic: TopicInfo): string {
+  const { fallback, autoDelete, maxPendingBytes, amqpDeclaration } = topic;
+  const { tags } = amqpDeclaration === undefined ? topic : withoutReservedTags("topic", topic);
   return [
     ...amqpDeclaration === undefined ? [] : [`AMQP ${oneLine(writeTags(amqpDeclaration), 80)}`],
     fallback === undefined ? "drops unmatched messages" : `fallback ${fallback}`,

@@ -1,5 +1,5 @@
 /**
- * The warning for tags that the cluster does not store, because their names are reserved.
+ * The warning for reserved tags that a request did not change.
  *
  * @module
  */
@@ -11,18 +11,18 @@ import { warnOnce } from "./warnings.ts";
 
 type Tagging = Pick<GivenSettings, "tags" | "changeTags">;
 
-/** @param stored The tags after the request. Below feature level 4, they include reserved ones. */
+/** @param stored The tags after the request. */
 export function ignoredTags(kind: EntryKind, given: Tagging, stored: Tags): string[] {
-  return reservedNamesIn(kind, given)
-    .filter((name) => !Object.hasOwn(stored, name) && given.changeTags?.[name] !== null);
+  const wanted = { ...given.tags, ...given.changeTags };
+  return reservedNamesIn(kind, given).filter((name) => wanted[name] !== (stored[name] ?? null));
 }
 
 export function warnOfReservedTags(kind: EntryKind, given: Tagging, stored: Tags): void {
   for (const name of ignoredTags(kind, given, stored)) {
     warnOnce(
       `reserved tag ${name}`,
-      `ignores the tag ${name}, because tags do not change the behavior of a ${kind}. ` +
-        "Set the value through the SQS or AMQP port",
+      `ignores the tag ${name}, because it mirrors sqsAttributes or amqpDeclaration. ` +
+        "Change or remove the value in that setting, or through the SQS or AMQP port",
     );
   }
 }

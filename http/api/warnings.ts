@@ -123,7 +123,6 @@ export async function warnIfUnmatched(
   warn("unmatched", `No subscription of topic ${topic} matches ${message}, so it was dropped`);
 }
 
-/** Settings that were saved before 0.5.0 have the values of the SQS and AMQP ports as tags. */
 export function warnOfIgnoredTags(
   warn: Warn,
   given: Pick<GivenSettings, "tags" | "changeTags">,
@@ -135,6 +134,6 @@ export function warnOfIgnoredTags(
     "field-ignored",
     `The reserved tags ${
       names.join(", ")
-    } are ignored. Set the values through the SQS or AMQP port`,
+    } are ignored. Change or remove the values in sqsAttributes or amqpDeclaration`,
   );
 }

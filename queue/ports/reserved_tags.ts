@@ -3,19 +3,26 @@
  * knows their names.
  *
  * From level 4 on, the values are in the settings `sqsAttributes` and `amqpDeclaration`, and no
- * queue or topic has a reserved tag. A reserved tag therefore always predates the upgrade, so readers
+ * queue or topic stores a reserved tag. A stored one therefore always predates the upgrade, so readers
  * and restores need not know the level.
  *
  * Neither do writers. A port cannot know the level at which its request will be applied, so it
  * always sends tags, with `portTags`. Older nodes ignore that flag and store the tags, and level 4
  * turns them into settings.
  *
+ * For clients, the tags remain as a view of those settings: see `withTagView` and `throughTagView`.
+ *
  * @module
  */
 
 import { hasFeature } from "../format/feature_level.ts";
-import type { GivenSettings, PortSettingName, QueueSettings } from "../format/settings.ts";
-import { changedTags, type TagChanges, type Tags } from "../format/tags.ts";
+import {
+  type GivenSettings,
+  isSameSetting,
+  type PortSettingName,
+  type QueueSettings,
+} from "../format/settings.ts";
+import { changedTags, type TagChanges, tagChangesProblem, type Tags } from "../format/tags.ts";
 
 const SQS_ATTRIBUTES = [
   "ContentBasedDeduplication",
@@ -85,6 +92,58 @@ const RESERVED = {
   ]),
   topic: new Map(tagsFor("amqpDeclaration", EXCHANGE_FIELDS)),
 };
+
+/** State of the AMQP port that a copy of a topic must not inherit. */
+const OUTSIDE_VIEW: ReadonlySet<string> = new Set<ExchangeField>(["binding_type", "deleted"]);
+
+/** Adds the port settings to the tags, for a response. */
+export function withTagView<Entry extends Declared & { readonly sqsAttributes?: Tags }>(
+  kind: EntryKind,
+  entry: Entry,
+): Entry {
+  let tags: Record<string, string> | undefined;
+  for (const [name, { setting, field }] of RESERVED[kind]) {
+    const value = entry[setting]?.[field];
+    if (value !== undefined && !OUTSIDE_VIEW.has(field)) (tags ??= { ...entry.tags })[name] = value;
+  }
+  return tags === undefined ? entry : { ...entry, tags };
+}
+
+/**
+ * Translates a client's reserved tags. Returns the settings and the flag to send them with, or
+ * `undefined` if it has no such tags, or invalid ones.
+ *
+ * Copied settings have each value twice, and the setting overrides `tags`. Choosing the one that
+ * differs from the stored value would make a retried edit undo itself.
+ *
+ * Removals are ignored: a program may remove every tag that it does not recognize, and a FIFO queue
+ * without its attributes drops messages as duplicates.
+ */
+export function throughTagView<Given extends GivenSettings>(
+  kind: EntryKind,
+  given: Given,
+  { level, isCreation }: { readonly level: number; readonly isCreation: boolean },
+): { readonly given: Given; readonly portTags: boolean } | undefined {
+  const { tags = {}, changeTags = {} } = given;
+  if (tagChangesProblem(tags) ?? tagChangesProblem(changeTags)) return undefined;
+  const reserved = reservedNamesIn(kind, given);
+  if (reserved.length === 0 || reserved.some((name) => tags[name] === null)) return undefined;
+  if (!hasFeature(level, "portSettings")) return { given, portTags: true };
+  const labeled = withoutReservedTags(kind, given);
+  // As changes, the values do not count toward the size limit of tags.
+  const changes = { ...labeled.changeTags };
+  for (const name of reserved) {
+    const { setting, field } = RESERVED[kind].get(name)!;
+    // Settings that were read below level 4 have empty port settings beside their tags.
+    const isOverridden = given[setting] !== undefined &&
+      !(isCreation && isSameSetting(given[setting], {}));
+    const value = name in changeTags ? changeTags[name] : isOverridden ? undefined : tags[name];
+    if (value === undefined || value === null || OUTSIDE_VIEW.has(field)) continue;
+    changes[name] = value;
+  }
+  const portTags = reserved.some((name) => name in changes);
+  return { given: { ...labeled, changeTags: changes }, portTags };
+}
 
 /** Reads an SQS attribute, at any feature level. */
 export function sqsAttribute(

@@ -7,7 +7,13 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import * as amqplib from "npm:amqplib@2.4.4";
+import { type NodeConfig, silentLogger } from "../../broker/mod.ts";
+import { coreOf } from "../../client/internal.ts";
+import { serveHttp } from "../../http/mod.ts";
 import type { Client } from "../../mod.ts";
+import { formatAddress } from "../../runtime/address.ts";
+import { until } from "../waiting.ts";
+import { AmqpCluster } from "./amqp_cluster.ts";
 import { sqs } from "./sqs_client.ts";
 
 /** The URLs of a node's ports. */
@@ -15,6 +21,30 @@ export interface Ports {
   readonly http: string;
   /** Omit it for a release without AMQP, or for its data. */
   readonly amqp?: string | undefined;
+}
+
+/** Runs a test on a node with both ports. */
+export async function withPorts(
+  settings: Partial<NodeConfig>,
+  test: (client: Client, ports: Ports, amqp: AmqpCluster) => Promise<void>,
+): Promise<void> {
+  await using amqp = await AmqpCluster.start(1, settings);
+  const { cluster } = amqp;
+  await using client = await cluster.connect();
+  const level = settings.heldLevel ?? 4;
+  await until(
+    `the catalog is at level ${level}`,
+    () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= level,
+  );
+  const http = serveHttp(cluster.nodes.get(1)!, cluster.portRuntime, {
+    listen: { hostname: "127.0.0.1", port: 0 },
+    log: silentLogger,
+  });
+  try {
+    await test(client, { http: `http://${formatAddress(http.address)}`, amqp: amqp.url() }, amqp);
+  } finally {
+    await http.close();
+  }
 }
 
 const ATTRIBUTES = {
@@ -84,13 +114,10 @@ export async function replaceTags(client: Client, { amqp }: Ports): Promise<void
   await client.topics.edit("hidden", { tags });
 }
 
-/** The names of all tags of all queues and topics. */
+/** The names of all tags that the catalog stores, for queues and topics. */
 export async function tagNames(client: Client): Promise<string[]> {
-  const all = [
-    ...(await client.queues()).map(({ settings }) => settings),
-    ...await client.topics.list(),
-  ];
-  return [...new Set(all.flatMap(({ tags }) => Object.keys(tags)))].sort();
+  const all = await coreOf(client).queues.list({}, { withTopics: true });
+  return [...new Set(all.flatMap(({ settings }) => Object.keys(settings.tags)))].sort();
 }
 
 /** Checks that everything behaves as `declareAll` has declared it. It can be repeated. */

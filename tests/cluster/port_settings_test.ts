@@ -1,44 +1,11 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { type NodeConfig, silentLogger } from "../../broker/mod.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
-import { serveHttp } from "../../http/mod.ts";
 import type { Client } from "../../mod.ts";
-import { formatAddress } from "../../runtime/address.ts";
 import { until } from "../waiting.ts";
-import { type AmqpChannel, AmqpCluster } from "./amqp_cluster.ts";
-import {
-  assertAsDeclared,
-  declareAll,
-  type Ports,
-  replaceTags,
-  tagNames,
-} from "./port_settings.ts";
-
-/** Runs a test on a node with both ports. */
-async function withPorts(
-  settings: Partial<NodeConfig>,
-  test: (client: Client, ports: Ports, amqp: AmqpCluster) => Promise<void>,
-): Promise<void> {
-  await using amqp = await AmqpCluster.start(1, settings);
-  const { cluster } = amqp;
-  await using client = await cluster.connect();
-  const level = settings.heldLevel ?? 4;
-  await until(
-    `the catalog is at level ${level}`,
-    () => cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= level,
-  );
-  const http = serveHttp(cluster.nodes.get(1)!, cluster.portRuntime, {
-    listen: { hostname: "127.0.0.1", port: 0 },
-    log: silentLogger,
-  });
-  try {
-    await test(client, { http: `http://${formatAddress(http.address)}`, amqp: amqp.url() }, amqp);
-  } finally {
-    await http.close();
-  }
-}
+import type { AmqpChannel, AmqpCluster } from "./amqp_cluster.ts";
+import { assertAsDeclared, declareAll, replaceTags, tagNames, withPorts } from "./port_settings.ts";
 
 Deno.test("replacing tags keeps SQS attributes and AMQP declarations", () =>
   withPorts({}, async (client, ports) => {
@@ -92,16 +59,20 @@ Deno.test("below level 4, replacing tags keeps the reserved ones, and the upgrad
     await assertAsDeclared(ports);
   }));
 
-Deno.test("a tag with a reserved name changes nothing, and the client warns of it", () =>
+Deno.test("the client warns of reserved tags that are removed, overridden or internal", () =>
   withPorts({}, async (client, ports) => {
     await declareAll(ports);
     const warnings: string[] = [];
     const { warn } = console;
     console.warn = (text) => void warnings.push(text);
     try {
-      const changeTags = { "sqs:DeduplicationScope": "queue", "sqs:Policy": null, "sqs:note": "a" };
-      await client.editQueue("orders.fifo", { changeTags });
-      await client.topics.edit("events", { tags: { "amqp.type": "direct", "amqp.note": "b" } });
+      const { settings } = await client.queue("orders.fifo").info();
+      await client.editQueue("orders.fifo", {
+        ...settings,
+        tags: { ...settings.tags, "sqs:DeduplicationScope": "queue" },
+        changeTags: { "sqs:Policy": null, "sqs:note": "a" },
+      });
+      await client.topics.edit("events", { tags: { "amqp.deleted": "true", "amqp.note": "b" } });
       // A program for 0.4.0 may repeat this at each start.
       const tags = { "amqp.durable": "true" };
       for (let i = 0; i < 2; i++) await client.createQueue("native", { tags });
@@ -109,10 +80,25 @@ Deno.test("a tag with a reserved name changes nothing, and the client warns of i
       console.warn = warn;
     }
     const names = warnings.map((text) => /ignores the tag (\S+),/.exec(text)?.[1]);
-    assertEquals(names, ["sqs:DeduplicationScope", "amqp.type", "amqp.durable"]);
+    assertEquals(names, ["sqs:DeduplicationScope", "sqs:Policy", "amqp.deleted"]);
     assertEquals(await tagNames(client), ["amqp.note", "owner", "sqs:note"]);
-    assertEquals((await client.queue("native").info()).settings.amqpDeclaration, {});
+    assertEquals((await client.queue("native").info()).settings.amqpDeclaration, {
+      durable: "true",
+    });
     await assertAsDeclared(ports);
+  }));
+
+Deno.test("reserved tags count toward the size limit of their setting, not that of tags", () =>
+  withPorts({}, async (client) => {
+    const long = "語".repeat(32_000);
+    await client.createQueue("full", { tags: { note: long }, sqsAttributes: { Policy: long } });
+    const { tags } = (await client.queues())[0]!.settings;
+    assertEquals(Object.keys(tags), ["note", "sqs:Policy"]);
+    await client.editQueue("full", { tags });
+    assertEquals((await client.createQueue("copy", { tags })).settings.tags, tags);
+    const changeTags = { "amqp.durable": long + long };
+    await assertRejects(() => client.editQueue("full", { changeTags }), Error, "at most 32768");
+    await assertRejects(() => client.topics.ensure("t", { changeTags }), Error, "at most 32768");
   }));
 
 /** Publishes a message. Returns how many messages a queue has then. */

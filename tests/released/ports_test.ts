@@ -7,6 +7,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
+import { LEVEL_VERSIONS } from "../../queue/mod.ts";
 import { amqpUrlOf, withAmqp } from "../amqp/programs.ts";
 import { assertAsDeclared, declareAll, replaceTags, tagNames } from "../cluster/port_settings.ts";
 import { repositoryRoot } from "../paths.ts";
@@ -45,6 +46,7 @@ async function publishAll(http: string, body = "one tea"): Promise<string[]> {
 
 for (const release of releases.filter((release) => isAtLeast(release, "0.3.0"))) {
   const hasAmqp = isAtLeast(release, "0.4.0");
+  const level = LEVEL_VERSIONS.indexOf(release.version);
   let isReleased = true;
   const adapt = (settings: LocalNodeSettings): LocalNodeSettings => ({
     ...settings,
@@ -79,9 +81,9 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
         await node.kill();
         isReleased = version === "released";
         await node.start();
-        await untilLevel(isReleased ? 2 : 3);
+        await untilLevel(level);
       };
-      await untilLevel(hasAmqp ? 3 : 2);
+      await untilLevel(level);
       await declareAll(ports);
       await client.createQueue("once", { partitions: 4 });
       const places = await publishAll(ports.http);
