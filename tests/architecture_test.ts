@@ -368,8 +368,9 @@ Deno.test("only the runtimes and the command line use Deno, clocks and randomnes
 });
 
 Deno.test("timers are canceled only through a Clock, because Deno 2.6 can run a cleared one", () => {
-  // A method's declaration has a typed parameter.
-  const globalClear = /(?<![.\w])((globalThis|self|timers)\.)?clear(Timeout|Interval)\b(?!\(id: )/;
+  // The lookahead skips the declarations of a clock's method.
+  const globalClear =
+    /(?<![.\w])((globalThis|self|timers)\.)?clear(Timeout|Interval)\b(?!:|\(id: )/;
   const paths = Object.keys(allowed).filter((folder) => folder !== "dashboard").flatMap(sources)
     .filter((path) => globalClear.test(withoutComments(Deno.readTextFileSync(root + path))));
   // The clocks in `tests/runtime_contract/` are built on these.
