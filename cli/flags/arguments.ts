@@ -37,6 +37,11 @@ export interface ArgumentSpec<F extends Flags> {
   readonly flags: F;
   /** The flags that the `--config` file can also set. None by default. */
   readonly settings?: Flags;
+  /**
+   * The keys of flags, its own or a related command's, whose variable the command does not read and
+   * cannot ignore without losing or duplicating data. It fails while such a variable is set.
+   */
+  readonly safeguards?: readonly string[];
 }
 
 /** An explicitly set flag value and its source. */

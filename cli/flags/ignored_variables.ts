@@ -1,8 +1,9 @@
 /**
  * Decides what happens when a `FLOWMQ_…` variable is set that a command does not read.
  *
- * The user may rely on the variable to limit the command, so the default is a usage error. The
- * tables here list only the exceptions. A new command or flag is therefore safe without an entry.
+ * Scripts export variables for other commands and for themselves, so the default is a warning. A
+ * command fails only for one of its `safeguards`. A destructive command also fails for
+ * `FLOWMQ_DRY_RUN`, and for a misspelling of a variable that would have changed what it does.
  *
  * @module
  */
@@ -12,7 +13,7 @@ import { type Arguments, type ArgumentSpec, flagName, isFalseWord } from "./argu
 import type { Flags } from "./flags.ts";
 import { keysByCommand, keysOf, variableName, variableOf } from "./variables.ts";
 
-/** Flags whose variable is meant for other commands, and whose absence does no harm. */
+/** Flags whose variable is meant for other commands, so that a warning would be noise. */
 const unrelated = keysByCommand({
   "pub": "join",
   "sub": "noCreate",
@@ -22,30 +23,13 @@ const unrelated = keysByCommand({
   "topic route": "header",
   "job wait": "raw",
   "batch create": "header priority",
-  "batch members": "queue after limit",
+  "batch members": "queue limit",
   "batch wait": "maxWait",
   "policy ls": "queue",
-  "connection ls": "user node protocol",
+  "connection ls": "node",
   "cluster upgrade finish": "lost",
   "log skip": "force",
 });
-
-/**
- * Flags whose variable may be meant for this command, but must not stop it. Scripts export
- * `FLOWMQ_DELAY` for `pub`, and a complete backup is better than none.
- */
-const warned = keysByCommand({
-  "sub": "jobTimeout",
-  "request": "priority raw",
-  "queue add": "delay",
-  "queue edit": "delay",
-  "queue schedule add": "delay",
-  "topic subscribe": "header",
-  "backup": "queue",
-});
-
-/** Flags that a command lacks, but that a user may expect to limit it as they do a related one. */
-const lacking = keysByCommand({ "queue dlq purge": "reason limit" });
 
 /** Commands that delete, replace, consume and revoke nothing. All others count as destructive. */
 export const nonDestructiveCommands: ReadonlySet<string> = new Set(
@@ -63,10 +47,9 @@ export const nonDestructiveCommands: ReadonlySet<string> = new Set(
 /** Flags that affect only output and speed, so that a misspelled variable for one loses no data. */
 const tuningKeys = keysOf("json raw timeout prefetch concurrency grace");
 
-/** What a command does if the variable of one of its flags is set, but it does not read it. */
-export function reactionTo(command: string, key: string): "none" | "warning" | "error" {
-  if (unrelated.get(command)?.has(key)) return "none";
-  return warned.get(command)?.has(key) ? "warning" : "error";
+/** Whether a name is a variable with a suffix, as an application's `FLOWMQ_QUEUES` or `FLOWMQ_TOKEN2`. */
+function isVariantOf(name: string, variable: string): boolean {
+  return name.startsWith(variable) && /^(S|\d+|_\w+)$/.test(name.slice(variable.length));
 }
 
 /**
@@ -75,17 +58,18 @@ export function reactionTo(command: string, key: string): "none" | "warning" | "
  *
  * @param misspelled The unknown variables, each with the known one that it resembles.
  * @returns Warnings.
- * @throws {UsageError} If running without a variable could destroy data or drop a guarantee.
+ * @throws {UsageError} If running without a variable could lose or duplicate data.
  */
 export function checkIgnoredVariables(
-  { name: command, flags }: ArgumentSpec<Flags>,
+  { name: command, flags, safeguards = [] }: ArgumentSpec<Flags>,
   given: Arguments<Flags>["given"],
   environment: (name: string) => string | undefined,
   misspelled: readonly (readonly [name: string, meant: string])[],
 ): string[] {
   const isDestructive = !nonDestructiveCommands.has(command);
+  const isDryRun = given.get("dryRun")?.value === true;
   const warnings: string[] = [];
-  for (const key of new Set([...Object.keys(flags), "dryRun", ...lacking.get(command) ?? []])) {
+  for (const key of new Set([...Object.keys(flags), "dryRun", ...safeguards])) {
     const flag = flags[key];
     if (given.has(key) || given.get(flag?.insteadOf ?? "")?.from === "flag") continue;
     const isSwitch = flag === undefined || flag.kind === "switch";
@@ -95,35 +79,32 @@ export function checkIgnoredVariables(
     };
     const variable = variableName(key);
     const isRead = flag !== undefined && variableOf(command, key) !== undefined;
-    const reaction = flag === undefined
-      ? (isDestructive ? "error" : "warning")
-      : isRead
-      ? "error"
-      : reactionTo(command, key);
+    const isSafeguard = key === "dryRun" ? isDestructive : safeguards.includes(key);
+    const label = key === "dryRun" ? "dry run" : flagName(key);
     const fix = (name: string): string =>
       flag === undefined
-        ? `it has no ${key === "dryRun" ? "dry run" : flagName(key)}. Unset ${name} to run it`
+        ? `it has no ${label}. Unset ${name} to run it`
         : `pass ${flagName(key)}, or unset ${name}`;
+    const ignored = (name: string): string =>
+      `${name} is ignored: it does not apply to flowmq ${command}` +
+      (flag === undefined ? `, which has no ${label}` : `. Pass ${flagName(key)} to set it`);
 
-    if (!isRead && isSet(variable) && reaction !== "none") {
-      if (reaction === "error") {
+    if (!isRead && isSet(variable)) {
+      if (isSafeguard && !isDryRun) {
         throw new UsageError(
           `${variable} is set, but does not apply to flowmq ${command}: ${fix(variable)}`,
         );
       }
-      warnings.push(
-        `${variable} is ignored: it does not apply to flowmq ${command}` +
-          (flag === undefined ? ", which has no dry run" : `. Pass ${flagName(key)} to set it`),
-      );
+      if (!unrelated.get(command)?.has(key)) warnings.push(ignored(variable));
     }
 
-    if (!isDestructive || reaction !== "error" || tuningKeys.has(key)) continue;
-    const typos = misspelled.filter(([, meant]) => meant === variable).map(([name]) => name);
-    // The plural of a list flag can be the valid variable of another command.
-    if (flag?.kind === "list" && !(`${key}s` in flags)) typos.push(`${variable}S`);
-    const typo = typos.find(isSet);
-    if (typo === undefined) continue;
-    throw new UsageError(`flowmq ${command} does not run while ${typo} is set: ${fix(typo)}`);
+    if (!isDestructive || !(isRead || isSafeguard) || tuningKeys.has(key)) continue;
+    // The plural can be the variable of another command, and is then not reported as unknown.
+    if (isSafeguard && isSet(`${variable}S`)) warnings.push(ignored(`${variable}S`));
+    for (const [name, meant] of misspelled) {
+      if (isDryRun || meant !== variable || !isSet(name) || isVariantOf(name, variable)) continue;
+      throw new UsageError(`flowmq ${command} does not run while ${name} is set: ${fix(name)}`);
+    }
   }
   return warnings;
 }

@@ -6,7 +6,7 @@ import { UsageError } from "../terminal/failures.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { type ArgumentSpec, flagName } from "./arguments.ts";
 import { type Flags, textFlag } from "./flags.ts";
-import { checkIgnoredVariables, nonDestructiveCommands, reactionTo } from "./ignored_variables.ts";
+import { checkIgnoredVariables, nonDestructiveCommands } from "./ignored_variables.ts";
 import { variableName, variableOf } from "./variables.ts";
 
 /** Checks a command without flags, with one variable set. */
@@ -19,47 +19,63 @@ function withVariables(variables: Record<string, string>, stdin = ""): MemoryTer
   return new MemoryTerminal({ variables, stdin });
 }
 
-Deno.test("every variable that a command does not read stops it, unless it is listed as harmless", () => {
+Deno.test("no variable of another command or an application stops a command, except its safeguards", () => {
+  const known = [...new Set(commands.flatMap(({ flags }) => Object.keys(flags)))].map(variableName);
+  const own = known.flatMap((name) => ["S", "2", "_EU"].map((end) => [name + end, name] as const));
   const stopping: string[] = [];
   for (const command of commands) {
-    for (const key of Object.keys(command.flags)) {
-      const variable = variableName(key);
-      const reaction = variableOf(command.name, key) ? "none" : reactionTo(command.name, key);
-      if (reaction !== "error") {
-        assertEquals(check(command, variable).length, reaction === "warning" ? 1 : 0);
-        continue;
+    // Sets them all, and unsets each one that an error names until the command runs.
+    const set = new Set([...known, ...own.map(([name]) => name)]);
+    set.delete("FLOWMQ_DRY_RUN");
+    while (true) {
+      try {
+        checkIgnoredVariables(command, new Map(), (name) => set.has(name) ? "1" : undefined, own);
+        break;
+      } catch (error) {
+        if (!(error instanceof UsageError)) throw error;
+        const [variable] = error.message.match(/FLOWMQ_\w+/)!;
+        assert(set.delete(variable));
+        stopping.push(`${command.name}: ${variable}`);
       }
-      assertThrows(() => check(command, variable), UsageError, `pass ${flagName(key)},`);
-      if (key !== "dryRun") stopping.push(`${command.name} ${flagName(key)}`);
     }
   }
-  assertEquals(
-    stopping.sort(),
-    [
-      "batch create --unique",
-      "batch seal --count",
-      "cluster recover --discard-corrupt",
-      "cluster recover --undo",
-      "definitions apply --delete-messages",
-      "definitions apply --prune",
-      "definitions diff --delete-messages",
-      "definitions diff --prune",
-      "import --producer",
-      "log skip --drop-partition",
-      "policy set --limit",
-      "policy set --pattern",
-      "queue add --rate",
-      "queue dlq redrive --rate",
-      "queue edit --rate",
-      "queue schedule add --unique",
-      "restore --queue",
-      "secure join-token --ends",
-      "sub --post",
-      "topic unsubscribe --header",
-    ],
-    "A new flag stops scripts that export its variable for another command. " +
-      "Add it here, or to ignored_variables.ts if ignoring it is harmless",
+  const declared = commands.flatMap(({ name, safeguards = [] }) =>
+    safeguards.map((key) => `${name}: ${variableName(key)}`)
   );
+  assertEquals(stopping.sort(), declared.sort());
+  assertEquals(stopping, [
+    "cluster recover: FLOWMQ_UNDO",
+    "import: FLOWMQ_PRODUCER",
+    "log skip: FLOWMQ_DROP_PARTITION",
+    "queue dlq purge: FLOWMQ_LIMIT",
+    "queue dlq purge: FLOWMQ_REASON",
+    "restore: FLOWMQ_QUEUE",
+    "sub: FLOWMQ_POST",
+  ]);
+});
+
+Deno.test("destructive commands ignore only variables that protect no data", () => {
+  const ignored = commands.filter(({ name }) => !nonDestructiveCommands.has(name))
+    .flatMap((command) =>
+      Object.keys(command.flags)
+        .filter((key) => key !== "dryRun" && !command.safeguards?.includes(key))
+        .filter((key) => !variableOf(command.name, key) && check(command, variableName(key))[0])
+        .map((key) => `${command.name} ${flagName(key)}`)
+    );
+  assertEquals(ignored.sort(), [
+    "cluster recover --discard-corrupt",
+    "definitions apply --delete-messages",
+    "definitions apply --prune",
+    "policy set --limit",
+    "policy set --pattern",
+    "queue dlq redrive --rate",
+    "queue edit --delay",
+    "queue edit --rate",
+    "queue schedule add --delay",
+    "queue schedule add --unique",
+    "sub --job-timeout",
+    "topic unsubscribe --header",
+  ], "Add a new flag to its command's safeguards, or here if ignoring its variable loses no data");
 });
 
 Deno.test("FLOWMQ_DRY_RUN stops every destructive command, and the others warn", () => {
@@ -75,9 +91,11 @@ Deno.test("FLOWMQ_DRY_RUN stops every destructive command, and the others warn",
   }
 });
 
-Deno.test("a new command stops for a variable that it does not read", () => {
+Deno.test("a new command warns of a variable that it does not read, and stops for a safeguard", () => {
   const command = { name: "queue trim", positionals: [], flags: { key: textFlag({ help: "" }) } };
-  assertThrows(() => check(command, "FLOWMQ_KEY"), UsageError, "pass --key");
+  assertMatch(check(command, "FLOWMQ_KEY")[0]!, /Pass --key/);
+  const guarded = { ...command, safeguards: ["key"] };
+  assertThrows(() => check(guarded, "FLOWMQ_KEY"), UsageError, "pass --key");
   assertThrows(() => check(command, "FLOWMQ_DRY_RUN"), UsageError, "no dry run");
 });
 
@@ -94,9 +112,14 @@ Deno.test("a restore replaces nothing while FLOWMQ_QUEUE or FLOWMQ_DRY_RUN is se
       for (const one of [variables, { FLOWMQ_DRY_RUN: "1" }]) {
         assertEquals((await call(restore, withVariables(one))).code, ExitCode.usage);
       }
+      const planned = await call([...restore, "--dry-run"], withVariables(variables));
+      assertEquals(planned.code, ExitCode.ok);
       const explicit = await call([...restore, "--queue", "orders"], withVariables(variables));
       assertEquals(explicit.code, ExitCode.ok);
       assertEquals((await call("sub bills --no-wait")).stdout, "old\nnew\n");
+      const own = await call(restore, withVariables({ FLOWMQ_QUEUES: "orders,bills" }));
+      assertEquals(own.code, ExitCode.ok);
+      assertStringIncludes(own.stderr[0]!, "FLOWMQ_QUEUES is ignored");
     })
   ));
 
@@ -110,7 +133,7 @@ Deno.test("a misspelled variable stops a destructive command, unless its flag is
     }
     for (
       const [line, name] of [
-        ["restore all.backup --replace", "FLOWMQ_QUEUES"],
+        ["restore all.backup --replace", "FLOWMQ_QEUUE"],
         ["queue dlq redrive jobs", "FLOWMQ_LIMT"],
         ["sub jobs --no-wait", "FLOWMQ_EXCE"],
       ] as const

@@ -21,7 +21,7 @@ const node = `data listen advertise http httpOrigin noHttp peer node cluster joi
   diskReserveBytes holdUpgrade noAutoCreate secureDir tlsCert tlsKey
   tlsClientCa peerTlsCert peerTlsKey peerTlsCa peerSecretFile adminTokenFile
   logFormat logLevel raftTrace stopWithStdin config httpBufferBytes
-  httpAccessLog amqp amqpBufferBytes trustPeers`;
+  httpAccessLog amqp amqpBufferBytes trustPeers amqpPlaintext memoryLimit`;
 
 const queueSettings = `partitions lease maxMessages maxBytes overflow maxDeliveries backoff
   backoffMax backoffFactor backoffJitter ttl deadLetterExpired starvationLimit
@@ -30,82 +30,54 @@ const queueSettings = `partitions lease maxMessages maxBytes overflow maxDeliver
   maxReadyBytes maxPriority resultTtl maxResultBytes rateBurst maxConcurrency
   singleActiveConsumer deadLetterTopic deadLetterForward deadLetterRoutingKey
   discardDeadLetters deadLetterOverflow autoDelete retroactiveTtl
-  retroactiveDelay purgeDeduplication`;
+  retroactiveDelay purgeDeduplication maxResults deletionProtection`;
 
-/** For each released command, the keys of the flags that have a variable. */
+/** The flags that have a variable, by released command. An omitted command has those of `cluster`. */
 const released = keysByCommand({
   "serve": node,
-  "dev": "nodes data basePort shards secure config amqp json",
+  "dev": "nodes data basePort shards secure config amqp amqpPlaintext json",
   "config check": "config json",
   "config print": `${node} json`,
   "pub": `${cluster} key header delay at ttl priority unique uniqueFor uniqueUntil
     lines whole fromJson producer sequence partition noCreate routingKey debounce
-    debounceMax failWhenFull`,
+    debounceMax failWhenFull jobId`,
   "sub": `${cluster} exec concurrency count noWait failEmpty raw prefetch partitions
     noAck reject nack release delay lease postSecret postSecretFile postHeader
     postHeaderFile postCa grace reply exclusive`,
   "request": `${cluster} key header lines whole noCreate`,
-  "export": cluster,
   "import": `${cluster} noCreate`,
   "queue add": `${cluster} ${queueSettings}`,
   "queue edit": `${cluster} ${queueSettings} untag`,
   "queue ls": `${cluster} tag`,
-  "queue info": cluster,
   "queue move": `${cluster} shards all cancel`,
-  "queue pause": cluster,
-  "queue resume": cluster,
-  "queue purge": `${cluster} leased`,
+  "queue purge": `${cluster} leased corrupt`,
   "queue dlq ls": `${cluster} limit`,
   "queue dlq redrive": `${cluster} limit to background reason`,
-  "queue dlq redrives": cluster,
-  "queue dlq cancel": cluster,
-  "queue dlq purge": cluster,
   "queue peek": `${cluster} count state key partition offset from to long`,
   "queue replay": `${cluster} since`,
   "queue rm": `${cluster} ifEmpty ifUnused`,
   "queue schedule add": `${cluster} cron every tz id replace body file key header ttl priority
     uniqueUntil routingKey`,
-  "queue schedule ls": cluster,
-  "queue schedule pause": cluster,
-  "queue schedule resume": cluster,
-  "queue schedule rm": cluster,
   "topic add": `${cluster} fallback autoDelete maxPendingBytes`,
-  "topic ls": cluster,
-  "topic info": cluster,
   "topic edit": `${cluster} fallback autoDelete maxPendingBytes`,
   "topic rm": `${cluster} ifUnused force`,
   "topic subscribe": `${cluster} routingKey pattern match name`,
   "topic unsubscribe": `${cluster} routingKey pattern match name`,
   "topic route": `${cluster} routingKey`,
   "msg get": `${cluster} raw`,
-  "msg history": cluster,
-  "msg rm": cluster,
-  "msg promote": cluster,
-  "job get": cluster,
   "job wait": `${cluster} maxWait`,
-  "job cancel": cluster,
   "batch create": `${cluster} onFailure expiresIn`,
-  "batch seal": cluster,
-  "batch get": cluster,
   "batch ls": `${cluster} unfinished`,
-  "batch wait": cluster,
-  "batch cancel": cluster,
-  "explain": cluster,
-  "top": cluster,
-  "cluster status": cluster,
-  "cluster add": cluster,
-  "cluster remove": cluster,
-  "cluster replace": cluster,
+  "batch members": `${cluster} after`,
+  "policy set": `${cluster} local default maxQueues`,
+  "definitions apply": `${cluster} lockTimeout`,
+  "connection ls": `${cluster} user protocol`,
   "cluster drain": `${cluster} end`,
   "cluster edit": `${cluster} shards`,
-  "cluster upgrade check": cluster,
-  "cluster upgrade finish": cluster,
   "cluster recover": "survivor lost cluster json",
   "cluster fork": "name json",
-  "restore": `${cluster} as paused replace users force usersOnly`,
-  "ping": cluster,
-  "verify": cluster,
-  "backup": cluster,
+  "restore": `${cluster} as paused replace users force usersOnly policies`,
+  "backup": `${cluster} noRecord`,
   "backup check": "json",
   "secure init": "nodes out json",
   "secure renew": "out json",
@@ -113,14 +85,11 @@ const released = keysByCommand({
   "secure admin": "data timeout json",
   "user add": `${cluster} allow label ends sqs`,
   "user edit": `${cluster} allow`,
-  "user ls": cluster,
-  "user rm": cluster,
   "token add": `${cluster} label ends sqs`,
-  "token ls": cluster,
-  "token rm": cluster,
   "log inspect": "json",
   "log verify": "json",
   "log dump": "queue json",
+  "log skip": "shard index term json",
   "demo": "file lines nodes rate json",
   "bench": `${cluster} workload nodes shards threads size clients consumers batch window
     rate messages duration queues partitions prefetch faults check chaos limit

@@ -9,8 +9,9 @@ import { assert, assertEquals } from "@std/assert";
 import type { Command } from "../../cli/flags/command.ts";
 import { clusterFlags } from "../../cli/flags/common_arguments.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
-import { reactionTo } from "../../cli/flags/ignored_variables.ts";
-import { variableOf } from "../../cli/flags/variables.ts";
+import { checkIgnoredVariables } from "../../cli/flags/ignored_variables.ts";
+import { variableName, variableOf } from "../../cli/flags/variables.ts";
+import { UsageError } from "../../cli/terminal/failures.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
 
@@ -181,7 +182,19 @@ const neverVariables = [
   "deleteMessages",
 ];
 
+/** Whether a command neither warns nor fails if the variable of a flag is set. */
+function isSilent(command: Command, key: string): boolean {
+  const environment = (name: string) => name === variableName(key) ? "1" : undefined;
+  try {
+    return checkIgnoredVariables(command, new Map(), environment, []).length === 0;
+  } catch (error) {
+    if (error instanceof UsageError) return false;
+    throw error;
+  }
+}
+
 Deno.test("a variable keeps the commands that it had in its first release, and gains no others", async () => {
+  const today = await tablesOf(repositoryRoot);
   const knownCommands = new Set<string>();
   const knownKeys = new Set<string>();
   const expected = new Set<string>();
@@ -203,7 +216,7 @@ Deno.test("a variable keeps the commands that it had in its first release, and g
       // Up to 0.3.0, every flag had a variable, so none of them may be ignored silently.
       const isWithdrawn = version === "0.3.0" && !expected.has(pair);
       return (variableOf(name, key) !== undefined) !== expected.has(pair) ||
-        (isWithdrawn && reactionTo(name, key) === "none");
+        (isWithdrawn && isSilent(today.commands.find((one) => one.name === name)!, key));
     });
     assertEquals(
       wrong.map(({ pair }) => pair),

@@ -70,6 +70,7 @@ export const clusterRecover = defineCommand({
     repeats: true,
   }],
   flags,
+  safeguards: ["undo"],
   examples: {
     "flowmq cluster recover /var/lib/flowmq": "Show the surviving data and the next steps.",
     "flowmq cluster recover /var/lib/flowmq --lost 2,3": "Recover without nodes 2 and 3.",
