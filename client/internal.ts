@@ -23,6 +23,7 @@ export { createTemporaryQueue, ownerChecked, ownsQueue } from "./cluster/tempora
 export { Deadline } from "./common/deadline.ts";
 export { hasCode, ifQueueExists, isForbidden, withPermission } from "./common/errors.ts";
 export { jobIdProblem, type JobTarget, jobTarget, parseJobId } from "./common/job_id.ts";
+export { type Extent, mayLimit } from "./common/option_names.ts";
 export { clientLimits } from "./common/options.ts";
 export { ignoredTags } from "./common/reserved_tags.ts";
 export { randomHex } from "./common/secure_random.ts";

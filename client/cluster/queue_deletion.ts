@@ -27,7 +27,7 @@ const optionNames: OptionNames<DeleteQueueOptions> = ["ifEmpty", "ifUnused", ...
 
 /** Rejects an unknown condition, without which the queue would be deleted unconditionally. */
 export function checkDeleteQueueOptions(options: DeleteQueueOptions): void {
-  checkDestructiveOptions("delete a queue", options, optionNames);
+  checkDestructiveOptions("delete a queue", options, optionNames, "one");
 }
 
 export async function deleteQueue(

@@ -98,19 +98,48 @@ export function rejectUnknownOptions<T>(
   }
 }
 
-/** Options of other systems that cannot mean to narrow a deletion. */
-const harmlessOption = /^(?:force|if_?exists|timeout\w*)$/i;
+/** What a destructive call affects: the one thing that it names, or all messages of a queue. */
+export type Extent = "one" | "all";
+
+/** Options of other calls and systems that control how a call runs, and select nothing. */
+const harmlessOption =
+  /^(force|ifexists|create|failwhenfull|concurrency|prefetch|(wait|lease|grace)ms|\w*timeout\w*)$/;
+
+/** A dry run, a condition or a selection. */
+const limitingOption = new RegExp(
+  "dry|empty|unused|only|condition|filter|" +
+    "^(if|unless|when|where|expect|except|keep|older|newer|idle|preview|simulate|check|validate)|" +
+    "^((message|queue)?ids?|keys?|partitions?|offsets?|state|status|limit|max|count|" +
+    "before|after|since|until|version|etag|\\d+)$",
+);
 
 /**
- * Like `rejectUnknownOptions`, for a released call that deletes or moves all messages. An unknown
- * option may be meant as a filter or a condition, so only harmless ones are still ignored.
+ * Whether ignoring an option could make a call delete or move more than the caller meant. Any name
+ * can be a filter for all messages, but a call on one thing can only be conditional or partial.
  *
- * @throws {TypeError} when an option is unknown, unless it is `false` or harmless.
+ * @param known The options that the call applies, whose misspellings also count.
+ */
+export function mayLimit(
+  extent: Extent,
+  name: string,
+  value: unknown,
+  known: readonly string[],
+): boolean {
+  const word = name.replaceAll(/[_-]/g, "").toLowerCase();
+  if ((value ?? false) === false || harmlessOption.test(word)) return false;
+  return extent === "all" || limitingOption.test(word) || closestOption(name, known) !== undefined;
+}
+
+/**
+ * Like `checkOptionNames`, for a released call that deletes or moves messages.
+ *
+ * @throws {TypeError} when an unknown option may be meant to limit the call.
  */
 export function checkDestructiveOptions<T>(
   what: string,
   options: object,
   known: OptionNames<T>,
+  extent: Extent = "all",
 ): void {
   if (typeof options !== "object") {
     throw argumentTypeError(
@@ -118,7 +147,7 @@ export function checkDestructiveOptions<T>(
     );
   }
   const risky = Object.entries(options)
-    .filter(([name, value]) => value !== false && !harmlessOption.test(name));
+    .filter(([name, value]) => mayLimit(extent, name, value, known));
   rejectUnknownOptions(what, Object.fromEntries(risky), known);
   checkOptionNames(what, options, known);
 }

@@ -206,7 +206,7 @@ export const batchOperations = [
     id: "cancelBatch",
     method: "POST",
     path: `${path}:cancel`,
-    rejectsBody: true,
+    deletes: "one",
     tag,
     summary: "Cancel a job batch, and its waiting and running members",
     answers: { 200: jsonResponseSpec("The batch: canceled, unless it had finished", batch) },

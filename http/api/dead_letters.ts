@@ -399,7 +399,7 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/dead-letters:purge",
     tag,
     summary: "Purge the dead letters of a queue",
-    rejectsBody: true,
+    deletes: "all",
     query: {
       until: time(
         "Only messages dead-lettered at or before this time. They are deleted one by one.",

@@ -75,7 +75,7 @@ export const jobOperations = [
     id: "cancelCustomJob",
     method: "POST",
     path: "/v1/queues/{queue}/jobs/{jobId}:cancel",
-    rejectsBody: true,
+    deletes: "one",
     tag,
     summary: "Cancel the unfinished jobs with an id that their publisher chose",
     answers: { 200: cancellationResponse },

@@ -162,7 +162,7 @@ export const messageOperations = [
     id: "cancelJob",
     method: "POST",
     path: `${path}:cancel`,
-    rejectsBody: true,
+    deletes: "one",
     tag,
     summary: "Cancel a waiting or running job",
     query: precondition,

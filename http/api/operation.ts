@@ -6,7 +6,7 @@
  */
 
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
-import { invalidateQueue } from "../../client/internal.ts";
+import { type Extent, invalidateQueue, mayLimit } from "../../client/internal.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { isArgumentError } from "../../wire/format/argument_errors.ts";
@@ -116,10 +116,10 @@ interface OperationSpec<Method, Path extends string, Q extends Parameters, B, A>
   /** The size limit of that body. @default {httpLimits.jsonBytesMax} */
   readonly jsonBytesMax?: number;
   /**
-   * Makes an unexpected request body an error instead of a warning. Set for operations that delete
-   * data, where the ignored body may hold a filter. @default {true for DELETE}
+   * Set for an operation that deletes data. An unexpected request body is then an error instead of a
+   * warning, if it may be meant to limit the operation. @default {"one" for DELETE}
    */
-  readonly rejectsBody?: boolean;
+  readonly deletes?: Extent;
   readonly answers: A;
   handle(
     call: Call<Path, ValuesOf<Q>, B>,
@@ -153,7 +153,7 @@ export function operation<
   Q extends Parameters = Record<never, never>,
   B = undefined,
 >(
-  { query, json, jsonBytesMax, handle: answer, rejectsBody, ...spec }: OperationSpec<
+  { query, json, jsonBytesMax, handle: answer, deletes, ...spec }: OperationSpec<
     Method,
     Path,
     Q,
@@ -164,6 +164,7 @@ export function operation<
   const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
   const names = [...spec.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
   const route = `${spec.method} ${spec.path}`;
+  const extent = deletes ?? (spec.method === "DELETE" ? "one" : undefined);
   const ignoresKey = spec.method === "POST" && spec.headers?.["Idempotency-Key"] === undefined;
   // A POST with the tag "Messages" is ordinary message traffic. Every other write is audited, so it
   // gets a private client that carries the caller's address.
@@ -183,17 +184,22 @@ export function operation<
         () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
       );
       const body = json === undefined ? undefined : parseBody(text, json.shape);
-      if (json === undefined && spec.requestBody === undefined && await hasContent(request)) {
+      const path: Record<string, string> = {};
+      for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
+      const takesBody = json !== undefined || spec.requestBody !== undefined;
+      const ignored = takesBody ? "" : await readIgnoredBody(request);
+      if (ignored !== "") {
+        const known = Object.keys(parameters);
         const detail = `${route} takes no request body. Its query parameters are ` +
-          Object.keys(parameters).join(", ");
-        if (rejectsBody ?? spec.method === "DELETE") throw new RequestError(detail);
+          known.join(", ");
+        if (extent !== undefined && bodyMayLimit(extent, ignored, known, Object.values(path))) {
+          throw new RequestError(detail);
+        }
         warn("body-ignored", detail);
       }
       if (ignoresKey && request.headers.has("idempotency-key")) {
         warn("header-ignored", `Idempotency-Key has no effect on ${route}`);
       }
-      const path: Record<string, string> = {};
-      for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
       await using own = isAdministrative ? await host.ownClientFor(request) : undefined;
       const client = own ?? shared;
       const call: unknown = new ParsedCall(
@@ -265,17 +271,44 @@ function validatorOf(shape: Shape): Validator<JsonSchema> {
   return validator;
 }
 
-/** The longest body that is read to see whether it is empty JSON. */
-const EMPTY_BYTES_MAX = 64;
+/** The longest unexpected body that is inspected. */
+const IGNORED_BYTES_MAX = 4_096;
 
-/** Whether a request has a body, other than the empty JSON that some clients always send. */
-async function hasContent(request: HttpRequest): Promise<boolean> {
+/**
+ * Reads the body of a request that takes none. Returns `""` also for the empty JSON that some clients
+ * always send, and `undefined` for a body that is not inspected.
+ */
+async function readIgnoredBody(request: HttpRequest): Promise<string | undefined> {
   const length = Number(request.headers.get("content-length"));
-  if (length === 0 && !request.headers.has("transfer-encoding")) return false;
-  if (request.method === "GET" || request.method === "HEAD") return length > 0;
-  if (length > EMPTY_BYTES_MAX) return true;
+  if (length === 0 && !request.headers.has("transfer-encoding")) return "";
+  if (request.method === "GET" || request.method === "HEAD") return length > 0 ? undefined : "";
+  if (length > IGNORED_BYTES_MAX) return undefined;
   const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax));
-  return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
+  if (["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""))) return "";
+  return text.length > IGNORED_BYTES_MAX ? undefined : text;
+}
+
+/** Applies the client's rule for unknown options to the fields of a body, at any depth. */
+function bodyMayLimit(
+  extent: Extent,
+  text: string | undefined,
+  known: readonly string[],
+  path: readonly string[],
+): boolean {
+  if (text === undefined) return true;
+  const target: readonly unknown[] = [path.at(-1), path.join("/")];
+  const limits = ([name, value]: [string, unknown]): boolean =>
+    !(extent === "one" && name === "id" && target.includes(value)) &&
+    (mayLimit(extent, name, value, known) ||
+      (value instanceof Object && Object.entries(value).some(limits)));
+  try {
+    const value: unknown = JSON.parse(text);
+    if (value instanceof Object) return Object.entries(value).some(limits);
+  } catch {
+    // In a form or in malformed JSON, any word that is not a value after `=` may be a name.
+  }
+  const words = text.replace(/=[\w%+.-]*/g, "").match(/[\w-]+/g) ?? [];
+  return extent === "all" || words.some((word) => limits([word, true]));
 }
 
 function parseBody(text: string, shape: Shape): unknown {

@@ -45,3 +45,24 @@ Deno.test("a call that removes one thing rejects a dry run", async () => {
   for (const call of calls) await assertRejects(call, TypeError, "no dry run", String(call));
   assertEquals((await queue.info()).ready, 1);
 });
+
+Deno.test("a destructive call ignores options that cannot limit it", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const shared = { create: true, failWhenFull: true, timeoutMs: 60_000 };
+  for (const name of ["a", "b", "c", "d"]) await client.queue(name).publish("x", shared);
+  const queue = client.queue("a");
+  assertEquals(await queue.purge(shared), 1);
+  assertEquals(await queue.purgeDeadLetters(shared), 0);
+  assertEquals((await queue.redriveDeadLetters(shared)).moved, 0);
+  await assertRejects(() => queue.redriveDeadLetters({ max: 5 } as object), TypeError);
+
+  const remove = client.deleteQueue.bind(client) as (name: string, rest: unknown) => Promise<void>;
+  for (const options of [true, "ifEmpty", ["a/0/0"], { ifEmtpy: 1 }, { unlessBusy: true }]) {
+    await assertRejects(() => remove("a", options), TypeError, "Cannot delete");
+  }
+  await Promise.all(["a", "b"].map(remove));
+  await remove("c", "c");
+  await remove("d", { ...shared, reason: "unused", requestId: "7" });
+  assertEquals(await client.queues(), []);
+});
