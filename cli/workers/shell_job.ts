@@ -22,7 +22,7 @@ const killAfterMs = 3_000;
  * How long to wait for more output after the command exits. Its background processes may keep the
  * pipe open.
  */
-const outputTimeoutMs = 500;
+export const outputTimeoutMs = 500;
 const flushStepMs = 10;
 
 /**
@@ -73,7 +73,8 @@ function terminateAll(): void {
  * Runs a command for a message.
  *
  * @param signal Stops the command and its child processes with SIGTERM, and later SIGKILL.
- * @param stdoutWaitMs How long to wait for the end of stdout after the shell has exited.
+ * @param stdoutWaitMs How long to wait for the end of stdout after the shell has succeeded. It is
+ *   polled from then on.
  * @returns Whether stdout has ended. If not, a background process may still write to it.
  * @throws If the exit code is not 0. The message includes the end of stderr.
  * @throws {OutputLostError} If the command's stdout could not be written.
@@ -85,7 +86,7 @@ export async function runShellJob(
   terminal: Pick<Terminal, "stderr" | "variableNames" | "clock"> & {
     readonly stdout: Pick<Output, "write">;
   },
-  stdoutWaitMs: number = outputTimeoutMs,
+  stdoutWaitMs: () => number = () => outputTimeoutMs,
 ): Promise<boolean> {
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
@@ -128,7 +129,7 @@ export async function runShellJob(
     }
     ended.abort();
     await Promise.all([
-      stdout.flush(status.success ? stdoutWaitMs : outputTimeoutMs, signal),
+      stdout.flush(() => status.success && !signal.aborted ? stdoutWaitMs() : outputTimeoutMs),
       withTimeout(
         Promise.all([input, stderr.ended]),
         terminal.clock ?? denoClock,
@@ -234,11 +235,10 @@ class Relay {
   }
 
   /**
-   * Waits up to `timeoutMs` for the remaining output of a command that has exited. Time spent
+   * Waits up to `limitMs()` for the remaining output of a command that has exited. Time spent
    * waiting for a slow reader does not count toward that limit.
    */
-  async flush(timeoutMs: number, signal: AbortSignal): Promise<void> {
-    const limitMs = () => signal.aborted ? outputTimeoutMs : timeoutMs;
+  async flush(limitMs: () => number): Promise<void> {
     for (let ms = 0; ms < limitMs() && !this.isEnded; ms += flushStepMs) {
       await withTimeout(this.ended, denoClock, flushStepMs, undefined);
       await this.#writing;

@@ -5,6 +5,7 @@ import { sleep } from "../terminal/waiting.ts";
 import { until } from "../../tests/waiting.ts";
 import { OutputLostError, runShellJob, type ShellMessage } from "./shell_job.ts";
 import type { Delivery } from "../../mod.ts";
+import type { JobHandler } from "./job_handler.ts";
 import { JobOutput } from "./job_output.ts";
 import { shellHandler } from "./shell_handler.ts";
 import { SteppedClock } from "../terminal/stepped_clock.ts";
@@ -102,8 +103,12 @@ Deno.test("a job waits for a slow reader of its output, and fails if the last wr
 
 /** Runs a command whose stdout is the job's result. */
 function resultOf(command: string, terminal: MemoryTerminal, waitMs: number): Promise<unknown> {
-  return shellHandler(command, undefined, terminal, waitMs).run({
-    job: { ...message, key: "", headers: {}, body: new Uint8Array() } as unknown as Delivery,
+  return run(shellHandler(command, undefined, terminal, waitMs), terminal);
+}
+
+function run(handler: JobHandler, terminal: MemoryTerminal, key = ""): Promise<unknown> {
+  return handler.run({
+    job: { ...message, key, headers: {}, body: new Uint8Array() } as unknown as Delivery,
     signal: never,
     stopping: never,
     output: new JobOutput(false, 100, "the limit"),
@@ -126,4 +131,19 @@ Deno.test("a result that may be incomplete causes a warning", async () => {
   await until("the daemon has closed stdout", () => exists(file));
   await Deno.remove(file);
   assertMatch(terminal.stderr.all, /the result of jobs\/0\/0 may be incomplete/);
+});
+
+Deno.test("only the first job that leaves a daemon gets the full wait, until output arrives late", async () => {
+  const terminal = new MemoryTerminal();
+  const file = await Deno.makeTempFile();
+  const handler = shellHandler('exec 2>&-; eval "$MESSAGE_KEY"', undefined, terminal, 2_000);
+  const daemon = `printf a; (while [ -e ${file} ]; do sleep 0.05; done) &`;
+  try {
+    for (let i = 0; i < 2; i++) assertEquals(await run(handler, terminal, daemon), "a");
+  } finally {
+    await Deno.remove(file);
+  }
+  assertEquals(terminal.stderr.all.match(/(?<=still open )\w+/g), ["2s", "500ms"]);
+  assertEquals(await run(handler, terminal, "(sleep 1; printf b) &"), "b");
+  assertEquals(await run(handler, terminal, "printf a; (sleep 1; printf b) &"), "ab");
 });
