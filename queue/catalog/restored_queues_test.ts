@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
+import { OffsetFloors } from "./offset_floors.ts";
 
 /** Shard 0, and the tasks for its reconciler. */
 class Catalog extends TestShard {
@@ -141,11 +142,14 @@ Deno.test("a restore raises the floor of other names only in an empty cluster, o
   for (const [level, isEmpty, other] of [[4, false, 3e9], [5, true, 3e9], [5, false, 0]] as const) {
     const catalog = new Catalog(level);
     const common = { settings: queueSettings(), shardCount: 2 };
-    if (!isEmpty) catalog.apply({ kind: "createQueue", name: "existing", ...common });
+    if (!isEmpty) {
+      catalog.apply({ kind: "createQueue", name: "existing", acceptExisting: false, ...common });
+    }
     const stage = { paused: false, restoration: "r1", replace: false, firstOffset: 3e9 };
     for (const name of ["a", "b"]) catalog.apply({ kind: "stageQueue", name, ...stage, ...common });
     catalog.restart();
-    const { floors } = catalog.machine.catalog!;
+    const floors = new OffsetFloors();
+    floors.restore(catalog.machine.catalog!.numbers);
     assertEquals(["a", "b", "other"].map((name) => floors.of(name)), [3e9, 3e9, other]);
   }
 });
