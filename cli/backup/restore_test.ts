@@ -443,12 +443,12 @@ Deno.test("a restore warns of a fallback that is neither restored nor in the clu
     );
   }));
 
-Deno.test("a cluster that is held at 0.4.0 rejects the backup of a finalized 0.5.0", () =>
+Deno.test("a cluster that defers its upgrade rejects the backup of a finalized one", () =>
   withDirectory((directory) =>
     withNode(async (call) => {
       Deno.writeFileSync(`${directory}/b`, await sample());
       const { code, stderr } = await call(`restore ${directory}/b`);
       assertEquals(code, ExitCode.refused);
       assertMatch(stderr.join(), /nothing was changed.*flowmq cluster upgrade finish/);
-    }, { shards: 1, holdsUpgrade: true, heldLevel: 3 })
+    }, { shards: 1, holdsUpgrade: true })
   ));

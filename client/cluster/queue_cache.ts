@@ -4,7 +4,8 @@
  * @module
  */
 
-import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
+import { FEATURES, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
+import type { Setting } from "../../queue/format/setting_kinds.ts";
 import type { GivenSettings } from "../../queue/format/settings.ts";
 import {
   ErrorCode,
@@ -57,13 +58,16 @@ type QueueRequest = TypedRequest<
 >;
 
 /**
- * Whether an error message is how a node before 0.4.0 rejects a newer setting, or a dead-letter
+ * The feature level that an older node lacks if it rejects a newer setting, or a dead-letter
  * queue that has its own dead-letter queue. Those messages do not say that an upgrade is needed.
  */
-function isFromOlderNode(message: string): boolean {
-  const setting = unknownSettingIn(message);
-  if (setting !== undefined) return Object.hasOwn(QUEUE_SETTINGS, setting);
-  return /(?<!\.dead)" is for dead letters: nothing dies there/.test(message);
+function missingLevelOf(message: string): number | undefined {
+  if (/(?<!\.dead)" is for dead letters: nothing dies there/.test(message)) {
+    return FEATURES.deadLetterChains;
+  }
+  const settings: Record<string, Setting<unknown>> = QUEUE_SETTINGS;
+  const setting = settings[unknownSettingIn(message) ?? ""];
+  return setting?.levelOf?.(setting.default);
 }
 
 function unknownSettingIn(message: string): string | undefined {
@@ -179,13 +183,14 @@ export class QueueCache {
       return queue;
     } catch (error) {
       if (!hasCode(error, ErrorCode.settingsInvalid)) throw error;
-      if (!isFromOlderNode(error.message)) {
+      const level = missingLevelOf(error.message);
+      if (level === undefined) {
         error.message += settingSuggestion(error.message);
         throw error;
       }
       throw new FlowMQError(
         `${error.message}. The cluster runs an older version: this needs FlowMQ ${
-          LEVEL_VERSIONS.at(-1)
+          LEVEL_VERSIONS[level]
         } on all nodes`,
         { code: error.code, maybeApplied: error.maybeApplied, cause: error },
       );

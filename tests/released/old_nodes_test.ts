@@ -97,6 +97,7 @@ for (const release of releases) {
         if (isAtLeast(release, version)) continue;
         const error = await assertRejects(() => use(client), Error, undefined, `${use}`);
         assertMatch(error.message, /FlowMQ 0\.\d\.0 (or later|on all nodes)/, `${use}`);
+        if (error.message.includes("has no setting")) assertMatch(error.message, RegExp(version));
       }
 
       const old = await test.connect("released", {}, (await release.client()).connect);

@@ -4,6 +4,7 @@ import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";
 import { coreOf } from "../../../client/client.ts";
 import type { NodeView } from "../../../health/cluster_health.ts";
+import { FEATURE_LEVEL } from "../../../queue/mod.ts";
 import { freePorts } from "../../local_cluster/ports.ts";
 import { drainLine, MemberChanges } from "../../messages/member_changes.ts";
 import type { Output } from "../../terminal/terminal.ts";
@@ -186,8 +187,11 @@ Deno.test("a node that is lost during a deferred upgrade can be removed, and the
   assertEquals(blocked.code, ExitCode.refused);
   assertStringIncludes(blocked.stderr.join("\n"), "flowmq cluster replace or remove first");
   assertEquals((await call("remove 3")).code, ExitCode.ok);
-  assertStringIncludes((await call("status")).stdout, "feature level 3");
-  assertEquals((await call("upgrade finish")).stdout, "the cluster is now at feature level 4\n");
+  assertStringIncludes((await call("status")).stdout, `feature level ${FEATURE_LEVEL - 1}`);
+  assertEquals(
+    (await call("upgrade finish")).stdout,
+    `the cluster is now at feature level ${FEATURE_LEVEL}\n`,
+  );
 });
 
 Deno.test("upgrade finish --lost skips a node that was lost before there was a member list", async () => {
@@ -204,6 +208,6 @@ Deno.test("upgrade finish --lost skips a node that was lost before there was a m
   assertEquals((await call("remove 3")).code, ExitCode.ok);
   await until(
     "all shards follow",
-    async () => (await call("status")).stdout.includes("feature level 4"),
+    async () => (await call("status")).stdout.includes(`feature level ${FEATURE_LEVEL}`),
   );
 });

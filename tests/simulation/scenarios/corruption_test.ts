@@ -8,6 +8,7 @@ import { assert, assertEquals } from "@std/assert";
 import { recoverNode } from "../../../broker/recovery/recover_node.ts";
 import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
 import { inspectSurvivor } from "../../../broker/recovery/survivor.ts";
+import { FEATURES } from "../../../queue/mod.ts";
 import { readShardRecords } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone } from "../identity_faults.ts";
@@ -23,7 +24,8 @@ const covered = { limits: { snapshotBytes: 2_000 } };
 /** A cluster with a backlog in several segments. By default, no snapshot covers it. */
 async function startStage(seed: number, options: ScenarioOptions = {}, holdsUpgrade = false) {
   const stage = new ScenarioHarness(seed, { storage, ...options });
-  for (const node of stage.cluster.nodes) node.holdsUpgrade = holdsUpgrade;
+  const heldLevel = FEATURES.segmentIndexes - 1;
+  for (const node of stage.cluster.nodes) Object.assign(node, { holdsUpgrade, heldLevel });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "publisher" });
   await stage.wait(client.createQueue("queue"));
