@@ -1,6 +1,12 @@
 /** The HTTP API honors its input, rejects it, or warns. A 2xx status never hides that nothing happened. */
 
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { Buffer } from "node:buffer";
 import { silentLogger } from "../../broker/mod.ts";
 import { LineResults } from "../../http/common/line_results.ts";
@@ -152,22 +158,32 @@ Deno.test("message headers survive HTTP, or a warning names them", async () => {
   assertStringIncludes(headers.get("flowmq-warning")!, "HTTP headers: large");
 });
 
-Deno.test("an Idempotency-Key covers the options, may be quoted, and outlasts the upgrade", async () => {
+Deno.test("an Idempotency-Key allows recomputed options, may be quoted, and outlasts the upgrade", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
-  await until("the shard is at level 3", () => {
-    return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 3;
+  await until("the shard is at level 5", () => {
+    return node.cluster.nodes.get(1)!.status().shards.every((one) => one.featureLevel! >= 5);
   });
-  const publish = async (key: string, query = "") => {
-    const asked = { body: "x", headers: { "idempotency-key": key } };
+  const publish = async (key: string, query = "", body = "x") => {
+    const asked = { body, headers: { "idempotency-key": key } };
     const { outcome, headers } = await send(node, `POST ${Q}/messages${query}`, asked);
-    return headers.has("idempotent-replayed") ? "replayed" : outcome;
+    return headers.has("idempotent-replayed") ? outcome.replace("201", "replayed") : outcome;
   };
   assertEquals(await publish("k"), "201");
   assertEquals(await publish('"k"', "?timeout=20s"), "replayed");
-  for (const other of ["?delay=1s", "?priority=1", "?key=a", "?header=a:b"]) {
-    assertEquals(await publish("k", other), "422", other);
+  const at = new Date().toISOString();
+  for (
+    const other of ["?delay=1s", `?at=${at}`, "?ttl=1h", "?priority=1", "?key=a", "?header=a:b"]
+  ) {
+    assertEquals(await publish("k", other), "replayed parameter-ignored", other);
+    assertEquals(await publish("k", other, "y"), "422", other);
   }
+  assertEquals([await publish("k", "", "y"), await publish("k", "?job-id=a")], ["422", "422"]);
+  assertEquals((await client.queue("jobs").info()).ready, 1);
+  // 0.4.0 and 0.5.0 stored this digest of the body and the options.
+  const uniqueDigest = "EUs3cncJuDPkGskYMSVn6NxGUcwTQY1_OItATmpC8vU";
+  await client.queue("jobs").publish("x", { unique: "old", uniqueForMs: 60_000, uniqueDigest });
+  assertEquals([await publish("old"), await publish("old", "", "y")], ["replayed", "422"]);
   // Below feature level 3, 0.3.0 and 0.4.0 stored these digests of only the body, and kept quotes.
   const digest = "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE";
   for (const [version, uniqueDigest] of [["0.3.0", `${digest}=`], ["0.4.0", digest]]) {
@@ -176,6 +192,29 @@ Deno.test("an Idempotency-Key covers the options, may be quoted, and outlasts th
       assertEquals(await publish(unique, "?priority=1"), "replayed", unique);
     }
   }
+});
+
+Deno.test("at feature level 4, an Idempotency-Key allows a recomputed delay, and older nodes match it", async () => {
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 4 });
+  await using client = await node.cluster.connect();
+  await until("the shard is at level 4", () => {
+    return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 4;
+  });
+  const publish = (delay: string, body: string) =>
+    outcomeOf(node, `POST ${Q}/messages?delay=${delay}`, {
+      body,
+      headers: { "idempotency-key": "k" },
+    });
+  assertEquals(
+    [await publish("60s", "x"), await publish("59s", "x"), await publish("60s", "y")],
+    ["201", "201", "422"],
+  );
+  const retry = (unique: string, uniqueDigest: string) =>
+    client.queue("jobs").publish("x", { unique, uniqueForMs: 60_000, uniqueDigest });
+  assertEquals((await retry("k", "LXEWQrcmsEQBYnyp-6wy9chTD7GQPMTbAiWHF5IaSIE")).duplicate, true);
+  // Replicas of 0.5.0 do not match prefixes.
+  await retry("prefix", "a\x1fb");
+  await assertRejects(() => retry("prefix", "a\x1f"));
 });
 
 Deno.test("below feature level 3, an Idempotency-Key is stored as 0.3.0 stores it", async () => {
@@ -282,12 +321,12 @@ Deno.test("a client that leaves a long poll or an upload is not logged as an err
   assertEquals(errors, []);
 });
 
-Deno.test("reserved tags get a warning, and a cancellation rejects a body", async () => {
+Deno.test("overridden reserved tags get a warning, and a cancellation rejects a body", async () => {
   await using node = await HttpNode.start();
   // The client warns once per tag and isolate, and port_settings_test.ts expects other tags.
   const tags = { "sqs:FifoThroughputLimit": "perQueue" };
   for (const route of ["PUT /v1/queues/jobs", "PATCH /v1/queues/jobs"]) {
-    const response = await node.ask(route, { body: { tags } });
+    const response = await node.ask(route, { body: { tags, sqsAttributes: { Policy: "{}" } } });
     await response.body?.cancel();
     assertStringIncludes(response.headers.get("flowmq-warning")!, "field-ignored");
   }
