@@ -78,6 +78,7 @@ export function benchJson(report: BenchReport): Record<string, unknown> {
     workload,
     ...amounts,
     runs: runs.length,
+    deno: Deno.version.deno,
     ...(tlsRatios && { tlsRatio: median(tlsRatios), tlsRatioOfRuns: tlsRatios }),
     ...figures,
     ...mainLatency(figures),

@@ -53,6 +53,7 @@ Deno.test("benchJson() has a stable shape, with ratios to the bare pipeline", ()
     ...load,
     messages: 1_000,
     runs: 1,
+    deno: Deno.version.deno,
     seconds: 2,
     messagesPerSecond: 500,
     megabytesPerSecond: 0.128,

@@ -104,6 +104,8 @@ export const bench = defineCommand({
       // Print the results so far even after Ctrl-C or a failure.
       if (!values.json && reports.length > 0) {
         terminal.stdout.text(benchTables(reports, terminal.stdout.paint).join("\n") + "\n");
+        const measured = settings.servers === undefined ? "Nodes and clients" : "Clients";
+        terminal.stdout.text(`\n${measured} ran on Deno ${Deno.version.deno}.\n`);
       }
     }
     const failed = reports.find(({ check }) => check?.ok === false);

@@ -16,6 +16,7 @@ function usedBytes(): number {
 }
 
 if (import.meta.main) {
+  console.log(`Deno ${Deno.version.deno}`);
   await using cluster = await TestCluster.startOnDisk(1, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("parts", { resultTtlMs: 3_600_000 });

@@ -64,6 +64,7 @@ function runtimeWithMemoryPort(): {
 }
 
 if (import.meta.main) {
+  console.log(`Deno ${Deno.version.deno}`);
   console.log(`registry: ${Math.round(registryBytes() / COUNT)} bytes per connection`);
   const { runtime, accept } = runtimeWithMemoryPort();
   const dataDirectory = Deno.makeTempDirSync({ prefix: "flowmq-bench-" });

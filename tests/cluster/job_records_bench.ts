@@ -12,6 +12,7 @@ const COUNT = 1_000_000;
 const BATCH = 10_000;
 
 if (import.meta.main) {
+  console.log(`Deno ${Deno.version.deno}`);
   await using cluster = await TestCluster.startOnDisk(1, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("jobs", { resultTtlMs: 3_600_000 });

@@ -6,6 +6,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { versionOf } from "../program_version.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { connect } from "../../mod.ts";
 import { nodeMemory, program } from "./node_memory.ts";
@@ -18,6 +19,7 @@ const flags = parseArgs(Deno.args, {
 });
 const batches = Math.ceil(Number(flags.keys) / BATCH);
 const serveArguments = [`--memory-limit=${flags["memory-limit"]}`];
+console.log(await versionOf(program));
 await using cluster = await LocalCluster.start({ nodes: 1, program, serveArguments });
 
 function batchOf(batch: number) {

@@ -7,6 +7,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { versionOf } from "../program_version.ts";
 import { writeText } from "../../cli/definitions/document.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { connect } from "../../mod.ts";
@@ -20,6 +21,7 @@ const flags = parseArgs(Deno.args, {
 });
 const program = flags.executable ? { path: flags.executable, args: [] } : fromSources;
 const count = Number(flags.queues);
+console.log(await versionOf(program));
 await using cluster = await LocalCluster.start({ nodes: 3, program });
 {
   // Waits until the cluster has its leaders and its feature level.

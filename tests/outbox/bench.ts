@@ -9,6 +9,7 @@
  */
 
 import { parseArgs } from "@std/cli/parse-args";
+import { versionOf } from "../program_version.ts";
 import { type Client, connect } from "../../mod.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { nodeMemory, program } from "../dedup/node_memory.ts";
@@ -119,6 +120,7 @@ const flags = parseArgs(Deno.args, {
   default: { "memory-limit": "1GiB" },
 });
 const serveArguments = [`--memory-limit=${flags["memory-limit"]}`];
+console.log(await versionOf(program));
 await using cluster = await LocalCluster.start({ nodes: 1, program, serveArguments });
 await using postgres = await openPostgres();
 if (flags.rows === undefined) await burst(cluster, postgres);

@@ -83,7 +83,9 @@ export function renderChart(results: Results): string {
   const noteY = rowTop(systems.length) + 16;
   const height = noteY + margin;
   const title = "Jobs per second, published and processed, each synced to disk (higher is better)";
-  const note = `Servers and one Node.js client share a ${machine.cores}-core machine. ` +
+  const deno = /deno ([\d.]+)/.exec(systems[0]!.versions.flowmq!)![1];
+  const note =
+    `FlowMQ on Deno ${deno}. Servers and one Node.js ${machine.node} client share ${machine.cores} cores. ` +
     `${rounds === 1 ? "One round" : `Median of ${rounds} rounds`}. Each panel has its own scale.`;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" ` +

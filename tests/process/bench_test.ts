@@ -130,6 +130,7 @@ processTest(
   { nodes: 1 },
   async ({ shell }) => {
     const table = await shell.output("flowmq bench --workload publish --messages 1000 --check");
+    assertMatch(table, /^Clients ran on Deno \d/m);
     assertMatch(table, /^publish +256 B +1 +1 +[\d,]+ /m);
     if (Deno.build.os === "linux") assertMatch(table, / [\d.]+ MiB +[\d.]+ MiB$/m);
     assertMatch(table, /^ok {2}publish.*: 1,000 messages confirmed, 1,000 acked, 0 lost/m);

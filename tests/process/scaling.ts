@@ -15,6 +15,7 @@
 
 import { assertEquals } from "@std/assert";
 import { parseArgs } from "@std/cli/parse-args";
+import { versionOf } from "../program_version.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import { processUsage } from "../../cli/local_cluster/local_processes.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
@@ -416,6 +417,7 @@ if (import.meta.main) {
     throw new Error(`Unknown case "${unknown}". The cases are: ${Object.keys(CASES).join(", ")}`);
   }
   const program = await chooseProgram(flags.program);
+  console.log(await versionOf(program));
   printRow("case", ["size", ...COLUMNS.map(([title]) => title)]);
   for (const name of names) {
     const rows: number[][] = [];

@@ -69,6 +69,7 @@ function diskBytesOf(path: string): number {
 }
 
 if (import.meta.main) {
+  console.log(`Deno ${Deno.version.deno}`);
   const source = selfCommand(false);
   await using cluster = await LocalCluster.start({
     nodes: 1,

@@ -7,6 +7,7 @@
 
 import { parseArgs } from "@std/cli/parse-args";
 import { basename, resolve } from "node:path";
+import { versionOf } from "../program_version.ts";
 import { exists } from "../../cli/terminal/paths.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { toolFlags } from "../tool_flags.ts";
@@ -90,6 +91,8 @@ async function ownExecutable(): Promise<string> {
 /** Returns whether every row was measured. */
 async function compare({ program, against, rows, rounds, references }: Flags): Promise<boolean> {
   const programs = [program ?? await ownExecutable(), ...against];
+  for (const path of programs) console.log(`${path}: ${await versionOf({ path, args: [] })}`);
+  console.log(`Scripts: Deno ${Deno.version.deno}\n`);
   let isComplete = true;
   for (const row of rows) {
     const contenders = programs.map((path, at): Contender => ({
