@@ -102,6 +102,8 @@ const releasedSums: Readonly<Record<string, string>> = {
   "0.3.0.d.ts": "9c6c2f63b4531df35f7c712c663f7da0e12c8128af8fcc983d257486a5530030",
   "0.4.0.js": "825fc936b19ca4836e0d289f936d9fa9823372277acd97be6f5bfbf49a9abbe2",
   "0.4.0.d.ts": "5da63bc405d8307099251e702ee66bc7f12d3ef0ff78c24ccc76a0f34969909a",
+  "0.5.0.js": "684ce7186169fcf127ad8a3c40f387e7fa4ddc642d982719cd40ee08799ef00b",
+  "0.5.0.d.ts": "19e70c95c27e4b07ee6d740109b7df4458cd19bbff4bc9ea4720735c968f3067",
 };
 
 Deno.test("a node serves the client modules of released versions byte for byte", async () => {

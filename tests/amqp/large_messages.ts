@@ -1,5 +1,5 @@
 /**
- * Follows a message with a body of 16 MiB through real nodes, also with the previous release. It is
+ * Follows a message with a body of 16 MiB through real nodes, also with released versions. It is
  * too heavy for CI: run `deno task test:large`.
  *
  * @module
@@ -12,13 +12,17 @@ import * as amqplib from "npm:amqplib@2.4.4";
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import type { Client } from "../../mod.ts";
 import { processTest } from "../process/process_test_case.ts";
-import { latestRelease, releases } from "../released/released_version.ts";
+import { isAtLeast, releases } from "../released/released_version.ts";
 import { Versions } from "../released/versions.ts";
 import { until, within } from "../waiting.ts";
 import { amqpUrlOf, withAmqp } from "./programs.ts";
 
 const LIMIT = "--message-bytes-max=17MiB";
 const body = randomBytes(16 << 20);
+
+/** The releases whose frames are too small for the message. */
+const limitedReleases = releases.filter((release) => !isAtLeast(release, "0.5.0"));
+const lastLimitedRelease = limitedReleases.at(-1)!;
 
 /** Reads a queue's only message, without removing it. */
 async function expectIn(client: Client, queue: string): Promise<void> {
@@ -107,7 +111,7 @@ processTest("a message of 16 MiB passes through every part of a cluster", {
   await expectIn(client, "imported");
 });
 
-processTest("a released client gets an error for a message that it cannot read", {
+processTest("a released client reads a large message since 0.5.0, and gets an error before", {
   nodes: 1,
   serveArguments: [LIMIT],
   extraSeconds: 120,
@@ -115,7 +119,7 @@ processTest("a released client gets an error for a message that it cannot read",
   const client = await test.connect("current");
   await client.createQueue("large", { maxDeliveries: 1 });
   await client.queue("large").publish(body);
-  for (const release of releases) {
+  for (const release of limitedReleases) {
     const old = await test.connect(release.version, {}, (await release.client()).connect);
     const next = within(`${release.version} has failed`, old.queue("large").consume().next());
     await assertRejects(() => next, Error, "FlowMQ 0.5.0 or later");
@@ -127,10 +131,14 @@ processTest("a released client gets an error for a message that it cannot read",
     await value!.ack();
     await expectIn(client, "large");
   }
-  const old = await test.connect("receiver", {}, (await latestRelease.client()).connect);
+  const old = await test.connect("receiver", {}, (await lastLimitedRelease.client()).connect);
   await assertRejects(() => old.queue("large").receive(), Error, "FlowMQ 0.5.0 or later");
   await assertRejects(() => old.queue("large").peek().next(), Error, "FlowMQ 0.5.0 or later");
   await expectIn(client, "large");
+  for (const release of releases.slice(limitedReleases.length)) {
+    const { connect } = await release.client();
+    await expectIn(await test.connect(release.version, {}, connect), "large");
+  }
 });
 
 /** Publishes over AMQP, which a node relays to the leader. Returns `ack`, or the channel's error. */
@@ -145,7 +153,7 @@ async function publishAt(server: string): Promise<string> {
   return outcome;
 }
 
-const versions = new Versions(latestRelease);
+const versions = new Versions(lastLimitedRelease);
 const upgraded = new Set<number>();
 
 processTest("a large message is rejected until the last node is upgraded", {

@@ -40,7 +40,7 @@ function selectScenarios(args: readonly string[]): readonly string[] {
 async function releasedExecutable(): Promise<string> {
   const path = `${latestRelease.root}flowmq`;
   if (exists(path)) return path;
-  // The release's own build does not read FLOWMQ_COMPILE_COMMAND.
+  // Both versions are compiled by the same command, so that they have the same runtime.
   const build: { bundle(): Promise<string> } = await import(
     `file://${latestRelease.root}packaging/compile.ts`
   );

@@ -9,7 +9,7 @@ import type { Client, Delivery, PeekedMessage, QueueReport } from "../../mod.ts"
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
 import { longSeconds } from "../process/shell.ts";
 import { until } from "../waiting.ts";
-import { isAtLeast, type Release, releases } from "./released_version.ts";
+import { isAtLeast, type Release, releases, shellCommandOf } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
 const dayMs = 86_400_000;
@@ -257,8 +257,7 @@ for (const release of releases.filter((release) => isAtLeast(release, "0.3.0")))
       await source.createQueue("hub", { feeds: [{ queue: "full" }] });
       await source.queue("hub").publish("in transit");
       const { token } = await source.users.add("ann", ["admin"]);
-      const { path, args } = release.program;
-      const released = [path, ...args].map((word) => `'${word}'`).join(" ");
+      const released = shellCommandOf(release);
       await test.shell.output(`FLOWMQ_TOKEN=${token} ${released} backup old.backup`);
       await test.closeClients(100);
 

@@ -10,9 +10,9 @@ import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { commandLineOf, missingPaths } from "./command_line.ts";
 import { useQueue } from "./exercise_queue.ts";
-import { firstRelease, latestRelease } from "./released_version.ts";
+import { releases } from "./released_version.ts";
 
-for (const release of [firstRelease, latestRelease]) {
+for (const release of releases) {
   processTest(`a program with the client of ${release.version} works with a current node`, {
     nodes: 1,
   }, async (test) => {
@@ -103,7 +103,7 @@ const questions = [
   "version",
 ];
 
-for (const release of [firstRelease, latestRelease]) {
+for (const release of releases) {
   processTest(
     `scripts for the command line of ${release.version} get the same results from current nodes and commands`,
     {

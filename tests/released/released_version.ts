@@ -46,6 +46,11 @@ export function isAtLeast(release: Release, version: string): boolean {
   return compareVersions(release.version, version) >= 0;
 }
 
+/** A release's `flowmq`, quoted for a shell. */
+export function shellCommandOf({ program }: Release): string {
+  return [program.path, ...program.args].map((word) => `'${word}'`).join(" ");
+}
+
 async function release(version: string, commit: string): Promise<Release> {
   const root = await checkOut(commit);
   const config = `--config=${root}deno.json`;

@@ -10,7 +10,7 @@ import { repositoryRoot } from "../paths.ts";
 import { processTest } from "../process/process_test_case.ts";
 import { until } from "../waiting.ts";
 import { type CommandInput, type CommandLine, commandLineOf } from "./command_line.ts";
-import { firstRelease, latestRelease } from "./released_version.ts";
+import { firstRelease, releases } from "./released_version.ts";
 
 /** A command line and its input. */
 type Line = readonly [typed: string, input?: CommandInput];
@@ -205,7 +205,7 @@ async function resultsOf(
   return results;
 }
 
-for (const release of [firstRelease, latestRelease]) {
+for (const release of releases) {
   processTest(`scripts for ${release.version} get the same results, line by line`, {
     nodes: 1,
   }, async ({ cluster }) => {
