@@ -15,6 +15,7 @@ import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
 import type { Definitions, PolicyDefinition, TopicDefinition } from "./model.ts";
+import { orderCycles } from "./plan_cycles.ts";
 import { separateVirtualHosts, withoutStaleImports } from "./plan_import.ts";
 import { planPruning } from "./plan_pruning.ts";
 import { QueueSteps } from "./plan_queues.ts";
@@ -37,13 +38,13 @@ export function makePlan(
   // An `autoDelete` topic ends with its last subscription, and its schedules and the routes to it end
   // too. If the file declares it, that option is therefore off while the plan prunes.
   const ended = new Set(definitions.topics?.filter(({ name }) => !first.catalog.topics.find(name)));
-  if (ended.size === 0) return first;
-  const topics = definitions.topics!.map((one) =>
+  const topics = (definitions.topics ?? []).map((one) =>
     ended.has(one) ? { ...one, options: { ...one.options, autoDelete: false } } : one
   );
-  const second = planChanges(state, { ...definitions, topics }, prune);
-  second.phase(ended, (topic) => topicStep(second, topic));
-  return second;
+  const plan = ended.size === 0 ? first : planChanges(state, { ...definitions, topics }, prune);
+  if (prune !== undefined) orderCycles(plan);
+  plan.phase(ended, (topic) => topicStep(plan, topic));
+  return plan;
 }
 
 function planChanges(

@@ -4,21 +4,24 @@
  *
  * `prune_selection.ts` decides what is deleted. Routes are removed from their upstream end, so that
  * no message enters one that leads nowhere. A queue that gets a message meanwhile is not deleted,
- * which stops the apply before the targets of its dead letters are.
+ * which stops the apply before the targets of its dead letters are. A cycle through dead letters is
+ * opened first, which gives it an upstream end.
  *
  * @module
  */
 
 import type { QueueInfo } from "../../queue/format/queue_info.ts";
 import { topicNameOf, topicTarget } from "../../queue/format/topic.ts";
+import { routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
 import { formatMany } from "../terminal/format.ts";
 import { accessOf } from "./cluster_state.ts";
 import type { TopicDefinition } from "./model.ts";
 import { subscriptionChange, topicStep } from "./plan_topics.ts";
 import type { Planner } from "./planner.ts";
 import { type PruneOptions, PruneSelection } from "./prune_selection.ts";
-import { Routes, upstreamFirst } from "./routes.ts";
-import type { Step } from "./step.ts";
+import { reachable, Routes, upstreamFirst } from "./routes.ts";
+import { changedSettings } from "./settings.ts";
+import { fieldChanges, type Step } from "./step.ts";
 
 /** @param losingFallback The declared topics whose edit removes a fallback, and so is planned here. */
 export function planPruning(
@@ -48,7 +51,11 @@ export function planPruning(
   const schedulesOf = Map.groupBy(state.schedules, ({ queue }) => queue);
   const names = planner.catalog.list().filter(({ name, topic }) => topic || entries.has(name))
     .map(({ name }) => name);
-  for (const level of upstreamFirst(names, (name) => routes.from(name))) {
+  const targetsOf = (name: string): string[] => routes.from(name).filter((one) => one !== name);
+  const cycles = new Set<string>();
+  upstreamFirst(names, targetsOf, cycles);
+  planner.phase(queuesToReset(entries, routes, cycles), deadLetterReset, { isOptional: true });
+  for (const level of upstreamFirst(names, targetsOf, planner.cycles)) {
     planner.phase(
       level.flatMap((name) => editsOf.get(name) ?? []),
       (one) => topicStep(planner, one),
@@ -58,7 +65,6 @@ export function planPruning(
       request: { kind: "unsubscribe", subscription },
       path: ["subscriptions"],
     }));
-    // In a cycle, a queue that survives keeps at least its dead-letter topic.
     for (const isTopic of [false, true]) {
       const due = level.flatMap((name) => entries.get(name) ?? []);
       planner.phase(due.filter(({ topic }) => !!topic === isTopic), (entry) => {
@@ -67,6 +73,35 @@ export function planPruning(
       });
     }
   }
+}
+
+/**
+ * The pruned queues that close a cycle with their dead letters, and those that have one of them as
+ * their `deadLetterQueue`, because the cluster would otherwise reject its reset.
+ */
+function queuesToReset(
+  entries: ReadonlyMap<string, QueueInfo>,
+  routes: Routes,
+  cycles: ReadonlySet<string>,
+): QueueInfo[] {
+  const closing = entries.keys().filter((name) =>
+    cycles.has(name) && routeTargetOf(entries.get(name)!.settings) !== undefined &&
+    routes.from(name).some((target) => cycles.has(target))
+  );
+  const sources = Map.groupBy(entries.keys(), (one) => entries.get(one)!.settings.deadLetterQueue);
+  return reachable(closing, (name) => sources.get(name) ?? []).map((name) => entries.get(name)!);
+}
+
+/** Sends a queue's dead letters to its default dead-letter queue, which is never pruned. */
+function deadLetterReset({ name, settings: current }: QueueInfo): Step {
+  const wanted = { ...current, deadLetterQueue: "", deadLetterTopic: "", deadLetterForward: "" };
+  // The cluster might otherwise make it a dead-letter queue, which drops rejected messages.
+  const settings = { ...changedSettings(current, wanted), forDeadLetters: false };
+  return {
+    change: { action: "update", kind: "queue", name, fields: fieldChanges({ ...current }, wanted) },
+    request: { kind: "editQueue", name, settings },
+    path: ["queues"],
+  };
 }
 
 /** The change names the subscriptions and schedules that end with the queue or topic. */

@@ -4,7 +4,7 @@ import { subscriptionKey, topicNameOf, topicTarget } from "../../queue/format/to
 import type { ClusterState } from "./cluster_state.ts";
 import type { Definitions } from "./model.ts";
 import { makePlan } from "./plan.ts";
-import type { Planner } from "./planner.ts";
+import type { Plan, Planner } from "./planner.ts";
 import { Rehearsal } from "./rehearsal.ts";
 
 const QUEUES = ["a", "b", "c", "d", "e"];
@@ -201,66 +201,149 @@ function delivers({ entries, subscriptions }: ClusterState, source: string): boo
   return false;
 }
 
-function hasCycle(routes: ReturnType<typeof routesOf>): boolean {
-  const continued = routes.filter(({ to }) => routes.some(({ from }) => from === to));
-  return continued.length < routes.length ? hasCycle(continued) : routes.length > 0;
+/** Has no route to a topic that drops its messages. */
+const anySoundCase = fc.tuple(anyCase, fc.boolean(), fc.boolean()).map(
+  ([given, isReversed, hasCycles]) => {
+    const { queues, subscriptions, omitted } = given;
+    const topics = isReversed ? given.topics.toReversed() : given.topics;
+    const delivering = new Set(QUEUES);
+    const sound = { topics: [] as typeof topics, subscriptions: [] as typeof subscriptions };
+    for (const topic of topics) {
+      const own = subscriptions.filter((one) =>
+        one.topic === topic.name && delivering.has(one.target)
+      );
+      const hasFallback = (topic.hasFallback || own.length === 0) && delivering.has(topic.fallback);
+      sound.topics.push({ ...topic, hasFallback });
+      sound.subscriptions.push(...own);
+      if (hasFallback || own.length > 0) delivering.add(topicTarget(topic.name));
+    }
+    if (hasCycles) {
+      const subscribed = new Set(sound.subscriptions.map(({ topic }) => topic));
+      sound.subscriptions = subscriptions.filter((one) =>
+        subscribed.has(one.topic) && delivering.has(one.target)
+      );
+    }
+    const isSound = ({ deadLetterTopic: topic }: Partial<Record<string, string>>) =>
+      topic === undefined || delivering.has(topicTarget(topic));
+    return {
+      ...sound,
+      queues: queues.map((one) => ({ ...one, route: isSound(one.route) ? one.route : {} })),
+      omitted,
+    };
+  },
+);
+
+const PRUNE = { usage: new Map(), deleteMessages: false };
+
+/** Asserts that the plan is accepted, and that no step drops messages. */
+function assertSafe(before: ClusterState, plan: Plan): void {
+  assertEquals(plan.problems, []);
+  const after = stateAfter(plan);
+  // A deleted queue or topic rejects its messages, so it must drop none before.
+  const sources = [...before.entries.keys()].filter((name) =>
+    delivers(before, name) && (!after.entries.has(name) || delivers(after, name))
+  );
+  const rehearsal = new Rehearsal(before);
+  for (const step of plan.phases.flat()) {
+    assertEquals(rehearsal.perform(step), undefined);
+    const state = stateAfter(rehearsal);
+    const dropping = sources.filter((name) => state.entries.has(name) && !delivers(state, name));
+    assertEquals(dropping, [], `after ${JSON.stringify(step.change)}`);
+  }
+  const contentOf = (state: ClusterState): string[] =>
+    [...state.entries.keys(), ...routesOf(state).map((one) => JSON.stringify(one))].sort();
+  assertEquals(contentOf(stateAfter(rehearsal)), contentOf(after), "no step is left out");
 }
 
-/** Has no cycle of topics, and no route to a topic that drops its messages. */
-const anySoundCase = anyCase.map(({ queues, topics, subscriptions, omitted }) => {
-  const delivering = new Set(QUEUES);
-  const sound = { topics: [] as typeof topics, subscriptions: [] as typeof subscriptions };
-  for (const topic of topics) {
-    const own = subscriptions.filter((one) =>
-      one.topic === topic.name && delivering.has(one.target)
-    );
-    const hasFallback = (topic.hasFallback || own.length === 0) && delivering.has(topic.fallback);
-    sound.topics.push({ ...topic, hasFallback });
-    sound.subscriptions.push(...own);
-    if (hasFallback || own.length > 0) delivering.add(topicTarget(topic.name));
-  }
-  const isSound = ({ deadLetterTopic: topic }: Partial<Record<string, string>>) =>
-    topic === undefined || delivering.has(topicTarget(topic));
-  return {
-    ...sound,
-    queues: queues.map((one) => ({ ...one, route: isSound(one.route) ? one.route : {} })),
-    omitted,
-  };
-});
-
 Deno.test("if the old and the new state drop no messages, no step between them does", () => {
-  const seen = { steps: 0, deletions: 0 };
+  const seen = { steps: 0, deletions: 0, cycles: 0 };
   fc.assert(
     fc.property(anySoundCase, anySoundCase, (first, second) => {
       const creation = makePlan(EMPTY, fileOf(first));
       const before = stateAfter(creation);
       // `isDeclared` is rare, so this omits few items.
       const file = fileOf(second, (one) => !one.isDeclared);
-      const plan = makePlan(before, file, { usage: new Map(), deleteMessages: false });
-      fc.pre(creation.problems.length + plan.problems.length === 0);
+      // Only invalid files are skipped. A rejection by pruning fails the test.
+      fc.pre(creation.problems.length + makePlan(before, file).problems.length === 0);
+      const plan = makePlan(before, file, PRUNE);
       const after = stateAfter(plan);
       fc.pre(routesOf(after).every(({ to }) => !topicNameOf(to) || delivers(after, to)));
-      // The documented exception: a cycle has no upstream end from which to delete it.
-      const deletes = before.entries.keys().some((name) => !after.entries.has(name));
-      fc.pre(!deletes || !hasCycle(routesOf(before)));
-      // A deleted topic rejects its messages, so it must drop none before.
-      const sources = [...before.entries.keys()].filter((name) =>
-        delivers(before, name) &&
-        (after.entries.has(name) ? delivers(after, name) : topicNameOf(name))
-      );
-      const rehearsal = new Rehearsal(before);
-      for (const step of plan.phases.flat()) {
-        assertEquals(rehearsal.perform(step), undefined);
-        const state = stateAfter(rehearsal);
-        const dropping = sources.filter((name) =>
-          state.entries.has(name) && !delivers(state, name)
-        );
-        assertEquals(dropping, [], `after ${JSON.stringify(step.change)}`);
-        seen.steps++;
-      }
+      assertSafe(before, plan);
+      assertSafe(before, makePlan(before, NOTHING, PRUNE));
+      seen.steps += plan.phases.flat().length;
       seen.deletions += before.entries.size - after.entries.size;
+      if ((plan as Planner).cycles.size > 0) seen.cycles++;
     }),
     { numRuns: 300 },
   );
-  assert(seen.steps > 1_000 && seen.deletions > 100, JSON.stringify(seen));
+  assert(seen.steps > 1_000 && seen.deletions > 100 && seen.cycles > 5, JSON.stringify(seen));
+});
+
+const NOTHING: Definitions = { queues: [], topics: [], subscriptions: [] };
+
+/** Queues `a` and `b`, topics `s` and `t`, and subscriptions written as `TOPIC TARGET [PATTERN]`. */
+function smallFile(links: string[], settings: Record<string, object> = {}): Definitions {
+  return {
+    queues: ["a", "b"].map((name) => ({ name, settings: settings[name] ?? {} })),
+    topics: ["s", "t"].map((name) => ({ name, options: settings[name] ?? {} })),
+    subscriptions: links.map((link) => link.split(" ")).map(([topic, target, pattern]) => (
+      { topic: topic!, target: target!, ...(pattern && { pattern }) }
+    )),
+  };
+}
+
+function safeSteps(current: Definitions, wanted: Definitions): string[] {
+  const creation = makePlan(EMPTY, current);
+  assertEquals(creation.problems, []);
+  const plan = makePlan(stateAfter(creation), wanted, PRUNE);
+  assertSafe(stateAfter(creation), plan);
+  return plan.phases.map((steps) =>
+    steps.map(({ change }) => `${change.action} ${change.name}`).join()
+  );
+}
+
+Deno.test("pruning a queue that its own dead-letter topic feeds drops no messages", () => {
+  const loop = smallFile(["s a"], { a: { deadLetterTopic: "s" } });
+  assertEquals(safeSteps(loop, NOTHING), ["update a", "delete b", "delete s,delete t", "delete a"]);
+});
+
+Deno.test("pruning deletes retry loops of dead-letter queues", () => {
+  for (
+    const b of [{ deadLetterQueue: "a" }, { deadLetterForward: "a" }, { deadLetterTopic: "s" }]
+  ) {
+    safeSteps(smallFile(["s a"], { a: { deadLetterQueue: "b" }, b }), NOTHING);
+  }
+});
+
+Deno.test("pruning deletes a cycle of topics toward its exit", () => {
+  const cycle = smallFile(["s topic:t", "t topic:s", "s a x.*"]);
+  assertEquals(safeSteps(cycle, NOTHING).slice(-3), ["delete t", "delete s", "delete a"]);
+});
+
+Deno.test("a reversed subscription is added only when it no longer hides the last fallback", () => {
+  const current = smallFile(["s topic:t"], { t: { fallback: "a" } });
+  const wanted = smallFile(["t topic:s"], { s: { fallback: "a" } });
+  assertEquals(safeSteps(current, wanted), [
+    "update s",
+    "delete topic:t",
+    "create topic:s",
+    "update t",
+  ]);
+});
+
+Deno.test("pruning rejects a cycle in which each topic needs the other", () => {
+  const cycle = smallFile(["s topic:t", "t topic:s", "s a x.*", "t b y.#"]);
+  const before = stateAfter(makePlan(EMPTY, cycle));
+  assertEquals(makePlan(before, NOTHING, PRUNE).problems.map(({ message }) => message), [
+    'Cannot delete topic "s": the routes form a cycle, and "topic:t" would drop messages during ' +
+    "the apply. Stop the publishers, make this change with flowmq topic rm, and apply again",
+  ]);
+  assertEquals(safeSteps(cycle, cycle), []);
+});
+
+Deno.test("pruning opens a retry loop that is also another queue's dead-letter queue", () => {
+  safeSteps(
+    smallFile(["s b"], { a: { deadLetterQueue: "b" }, b: { deadLetterTopic: "s" } }),
+    NOTHING,
+  );
 });

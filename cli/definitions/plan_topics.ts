@@ -50,7 +50,7 @@ export function addLinks(planner: Planner): void {
   const levels = upstreamFirst(new Set([...linksOf.keys(), ...existing]), (name) => [
     ...routes.from(name),
     ...linksOf.get(name)?.map(({ target }) => target) ?? [],
-  ]);
+  ], planner.cycles);
   for (const names of levels.reverse()) {
     planner.phase(names.flatMap((name) => linksOf.get(name) ?? []), ({ step }) => step());
   }

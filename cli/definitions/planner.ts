@@ -25,6 +25,8 @@ export class Planner implements Plan {
   readonly phases: Step[][] = [];
   readonly problems: Finding[] = [];
   readonly notes: Finding[] = [];
+  /** The catalog names whose steps have no topological order, and are left to `plan_cycles.ts`. */
+  readonly cycles = new Set<string>();
   readonly #rehearsal: Rehearsal;
 
   constructor(state: ClusterState, definitions: Definitions) {
@@ -47,8 +49,13 @@ export class Planner implements Plan {
    * queue stops being a dead-letter queue only after its source has changed.
    *
    * @param stepOf The step for an item, given the catalog so far; `undefined` if none is needed.
+   * @param isOptional Whether a rejected step is omitted instead of failing the plan.
    */
-  phase<T>(items: Iterable<T>, stepOf: (item: T) => Step | undefined): void {
+  phase<T>(
+    items: Iterable<T>,
+    stepOf: (item: T) => Step | undefined,
+    { isOptional = false } = {},
+  ): void {
     for (let remaining = [...items];;) {
       const steps: Step[] = [];
       const rejected: { item: T; step: Step; message: string }[] = [];
@@ -60,6 +67,7 @@ export class Planner implements Plan {
         else rejected.push({ item, step, message });
       }
       if (steps.length === 0) {
+        if (isOptional) return;
         for (const { step, message } of rejected) this.reject(pathOf(step, message), message);
         return;
       }

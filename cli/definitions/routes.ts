@@ -17,7 +17,7 @@ export class Routes {
   /** By the prefix of a `deadLetterForward`: the queues that have it. */
   readonly #byPrefix = new Map<string, readonly string[]>();
 
-  constructor({ catalog }: Planner) {
+  constructor({ catalog }: Pick<Planner, "catalog">) {
     this.#catalog = catalog;
     this.#byFallback = Map.groupBy(catalog.list(), ({ topic }) => topic?.fallback);
   }
@@ -75,10 +75,22 @@ export class Routes {
   }
 }
 
-/** Sorts names topologically into levels, sources first. All cycles share one level. */
+/** The names that can be reached from `start`, including those, nearest first. */
+export function reachable(start: Iterable<string>, next: (name: string) => string[]): string[] {
+  const names = new Set(start);
+  for (const name of names) for (const other of next(name)) names.add(other);
+  return [...names];
+}
+
+/**
+ * Sorts names topologically into levels, sources first. All cycles share one level.
+ *
+ * @param cycles Receives the names of that level.
+ */
 export function upstreamFirst(
   names: Iterable<string>,
   targetsOf: (name: string) => readonly string[],
+  cycles: Set<string>,
 ): string[][] {
   const first: string[][] = [];
   const last: string[][] = [];
@@ -87,7 +99,10 @@ export function upstreamFirst(
     const sources = rest.difference(reached);
     const isEnd = (name: string): boolean => !targetsOf(name).some((target) => rest.has(target));
     const group = sources.size > 0 ? sources : new Set(rest.values().filter(isEnd));
-    if (group.size === 0) return [...first, [...rest], ...last.reverse()];
+    if (group.size === 0) {
+      for (const name of rest) cycles.add(name);
+      return [...first, [...rest], ...last.reverse()];
+    }
     (group === sources ? first : last).push([...group]);
     rest = rest.difference(group);
   }

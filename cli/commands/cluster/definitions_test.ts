@@ -299,6 +299,34 @@ Deno.test("pruning keeps the dead-letter route of a queue that stays, even by a 
     assertEquals([await queueNames(client), await client.topics.list()], [[], []]);
   }));
 
+Deno.test("pruning deletes a retry loop, and rejects a cycle of topics that has no safe order", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await apply(
+      call,
+      `
+queues: [{ name: a, deadLetterTopic: t }, { name: b, deadLetterForward: a }]
+topics: [{ name: s }, { name: t }]
+subscriptions:
+  - { topic: s, target: "topic:t" }
+  - { topic: t, target: "topic:s" }
+  - { topic: s, target: a, routingKey: x }
+  - { topic: t, target: b, headers: { y: null } }
+`,
+    );
+    const before = (await call("definitions export")).stdout;
+    const nothing = '{ "queues": [], "topics": [] }';
+    for (const command of ["diff", "apply --dry-run", "apply"]) {
+      const { code, stderr } = await definitions(call, `${command} --prune`, nothing);
+      assertEquals(code, ExitCode.refused);
+      assertMatch(stderr[0]!, /^stdin:1: Cannot delete topic "s": .* flowmq topic rm/);
+    }
+    assertEquals((await call("definitions export")).stdout, before);
+    await client.topics.delete("s");
+    await apply(call, nothing, " --prune");
+    assertEquals([await queueNames(client), await client.topics.list()], [[], []]);
+  }));
+
 Deno.test("pruning keeps forwards by routing key, and the topics before a protected queue", () =>
   withNode(async (call, server) => {
     const declared = `
