@@ -100,7 +100,8 @@ export const simulate = defineCommand({
         });
       }
     }
-    const isSequential = trace || raftTrace !== undefined || count === 1 || threads === 1;
+    // Even a single seed gets a worker, because only another thread can report one that spins.
+    const isSequential = trace || raftTrace !== undefined;
     const counters = new Counters();
     const totals = new SeedTotals();
     using progress = new ProgressLine(terminal.stderr);

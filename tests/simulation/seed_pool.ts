@@ -5,38 +5,8 @@
  * @module
  */
 
+import { SeedThread, type SeedThreadOptions } from "./seed_thread.ts";
 import type { SeedReport } from "./simulation.ts";
-
-/**
- * A seed that runs longer than this, in real milliseconds, is considered stuck. CI runs seeds at the
- * lowest priority, so one may get almost no CPU time for minutes.
- */
-const SEED_MS_MAX = 1_200_000;
-
-/** A worker thread that runs one seed at a time. */
-class SeedThread {
-  readonly #worker = new Worker(import.meta.resolve("./seed_worker.ts"), { type: "module" });
-
-  /** Runs a seed. */
-  run(seed: number): Promise<SeedReport> {
-    return new Promise((resolve) => {
-      const stuck = setTimeout(() => {
-        const message = `it did not end within ${SEED_MS_MAX / 1000} s of real time`;
-        const violation = { name: "Violation", message, stack: "" };
-        resolve({ seed, hash: "unknown", virtualMs: 0, events: 0, counts: [], violation });
-      }, SEED_MS_MAX);
-      this.#worker.onmessage = ({ data }: MessageEvent<SeedReport>) => {
-        clearTimeout(stuck);
-        resolve(data);
-      };
-      this.#worker.postMessage(seed);
-    });
-  }
-
-  end(): void {
-    this.#worker.terminate();
-  }
-}
 
 /**
  * Runs seeds and yields their reports in order. No new seed starts after the caller stops
@@ -45,8 +15,9 @@ class SeedThread {
 export async function* runSeeds(
   seeds: Iterable<number>,
   threads: number,
+  options?: SeedThreadOptions,
 ): AsyncGenerator<SeedReport, void, unknown> {
-  const pool = Array.from({ length: threads }, () => new SeedThread());
+  const pool = Array.from({ length: threads }, () => new SeedThread(options));
   const running: Promise<SeedReport>[] = [];
   const free = [...pool];
   const waiting: (() => void)[] = [];

@@ -4,14 +4,8 @@
  * @module
  */
 
-import { reportSeed, type SeedReport } from "./simulation.ts";
+import { serveSeeds } from "./seed_thread.ts";
+import { reportSeed } from "./simulation.ts";
+import { Timeline } from "./world/clock.ts";
 
-/** The part of the worker's global scope that is used here. */
-const scope = globalThis as unknown as {
-  onmessage: (event: MessageEvent<number>) => void;
-  postMessage(report: SeedReport): void;
-};
-
-scope.onmessage = ({ data: seed }) => {
-  void reportSeed(seed).then((report) => scope.postMessage(report));
-};
+serveSeeds(reportSeed, () => Timeline.steps);

@@ -45,6 +45,8 @@ const CLEAN_UP_MIN = 4_096;
 
 /** The event queue and the current virtual time. */
 export class Timeline {
+  /** The steps of all timelines on this thread, for detecting a stuck seed. */
+  static steps = 0;
   #nowMs = 0;
   #order = 0;
   #heap: PlannedEvent[] = [];
@@ -95,6 +97,7 @@ export class Timeline {
       let over = false;
       const step = () => {
         if (over) return;
+        Timeline.steps++;
         try {
           if (this.#failure !== undefined) throw this.#failure;
           if (!until() && this.#happen()) return;
