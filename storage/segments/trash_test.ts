@@ -108,13 +108,13 @@ Deno.test("Trash reports a failure to every caller and stops", async () => {
   assertEquals(files(disk), ["0.trash 200", "1.trash 50"]);
 });
 
-Deno.test("a power cut while freeing space stops only that work", async () => {
-  for (const steps of [0, 1, 2, 3]) {
-    const { disk, clock, trash } = await filled(350);
+Deno.test("a crash while freeing space leaves the rest of the file in the trash", async () => {
+  for (const [steps, size] of [350, 300, 200, 100].entries()) {
+    const { disk, clock, trash } = await filled(350, 50);
     trash.discard(["0"]).catch(() => {});
     for (let step = 0; step < steps; step++) await clock.step();
-    disk.kill();
-    while (await clock.step());
+    await runMicrotasks();
+    assertEquals(await watch(disk.kill(), clock), [`0.trash ${size}, 1 50`]);
   }
 });
 

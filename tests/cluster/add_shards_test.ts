@@ -56,6 +56,8 @@ Deno.test("new shards wait for an offline node, which then becomes a voter in th
     return await client.cluster.edit({ shards: 2, timeoutMs: 1_000 }).then(() => true, () => false);
   });
   await cluster.stopNode(away);
+  // This request stays pending during the next three steps, including a restart. On a busy machine
+  // they can together exceed the 20 s that the test client allows for one request.
   const growing = client.cluster.edit({ shards: 4, timeoutMs: 120_000 });
   await makeSpread(client, "early", 2);
   await use(client, "early");
