@@ -162,7 +162,9 @@ Deno.test("an omitted setting is reset, and a change that can lose messages has 
     await using client = await connect(server);
     assertEquals((await client.queue("a").info()).settings.partitions, 2);
     const { fallback, amqpDeclaration, tags } = await client.topic("t").info();
-    assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {}]);
+    assertEquals([fallback, amqpDeclaration, tags], [undefined, { type: "fanout" }, {
+      "amqp.type": "fanout",
+    }]);
   }));
 
 Deno.test("a change that drops overflowing, failing or dead-lettered messages has a warning", () =>
