@@ -85,6 +85,8 @@ export function checkIgnoredVariables(
       flag === undefined
         ? `it has no ${label}. Unset ${name} to run it`
         : `pass ${flagName(key)}, or unset ${name}`;
+    const refusal = (name: string): UsageError =>
+      new UsageError(`flowmq ${command} does not run while ${name} is set: ${fix(name)}`);
     const ignored = (name: string): string =>
       `${name} is ignored: it does not apply to flowmq ${command}` +
       (flag === undefined ? `, which has no ${label}` : `. Pass ${flagName(key)} to set it`);
@@ -99,11 +101,15 @@ export function checkIgnoredVariables(
     }
 
     if (!isDestructive || !(isRead || isSafeguard) || tuningKeys.has(key)) continue;
-    // The plural can be the variable of another command, and is then not reported as unknown.
-    if (isSafeguard && isSet(`${variable}S`)) warnings.push(ignored(`${variable}S`));
+    // The plural can be another command's or an application's, so it stops only an overwrite.
+    const plural = `${variable}S`;
+    if (isSafeguard && isSet(plural)) {
+      if (given.get("replace")?.value === true && !isDryRun) throw refusal(plural);
+      warnings.push(ignored(plural));
+    }
     for (const [name, meant] of misspelled) {
       if (isDryRun || meant !== variable || !isSet(name) || isVariantOf(name, variable)) continue;
-      throw new UsageError(`flowmq ${command} does not run while ${name} is set: ${fix(name)}`);
+      throw refusal(name);
     }
   }
   return warnings;

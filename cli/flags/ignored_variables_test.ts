@@ -109,7 +109,7 @@ Deno.test("a restore replaces nothing while FLOWMQ_QUEUE or FLOWMQ_DRY_RUN is se
       assertStringIncludes(backup.stderr[0]!, "FLOWMQ_QUEUE is ignored");
       await call("pub bills new");
       const restore = ["restore", path, "--replace"];
-      for (const one of [variables, { FLOWMQ_DRY_RUN: "1" }]) {
+      for (const one of [variables, { FLOWMQ_DRY_RUN: "1" }, { FLOWMQ_QUEUES: "orders" }]) {
         assertEquals((await call(restore, withVariables(one))).code, ExitCode.usage);
       }
       const planned = await call([...restore, "--dry-run"], withVariables(variables));
@@ -117,7 +117,11 @@ Deno.test("a restore replaces nothing while FLOWMQ_QUEUE or FLOWMQ_DRY_RUN is se
       const explicit = await call([...restore, "--queue", "orders"], withVariables(variables));
       assertEquals(explicit.code, ExitCode.ok);
       assertEquals((await call("sub bills --no-wait")).stdout, "old\nnew\n");
-      const own = await call(restore, withVariables({ FLOWMQ_QUEUES: "orders,bills" }));
+      for (const queue of ["orders", "bills"]) await call(`queue rm ${queue}`);
+      const own = await call(
+        restore.filter((word) => word !== "--replace"),
+        withVariables({ FLOWMQ_QUEUES: "orders,bills" }),
+      );
       assertEquals(own.code, ExitCode.ok);
       assertStringIncludes(own.stderr[0]!, "FLOWMQ_QUEUES is ignored");
     })
