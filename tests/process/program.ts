@@ -18,6 +18,7 @@ import { COMPILE_COMMAND_VARIABLE, compileCommand } from "../../packaging/compil
 import { runProgram } from "../../packaging/run_program.ts";
 import { isUpToDate } from "../../packaging/up_to_date.ts";
 import { repositoryRoot } from "../paths.ts";
+import { versionOf } from "../program_version.ts";
 import { lock } from "./file_lock.ts";
 
 /** Detects a hung build. */
@@ -114,6 +115,7 @@ async function chooseOnce(): Promise<SelfCommand> {
   const { program, reason } = await choose();
   Deno.env.set(memory, JSON.stringify(program));
   console.log(`process tests run ${[program.path, ...program.args].join(" ")} (${reason})`);
+  console.log(await versionOf(program));
   return program;
 }
 
