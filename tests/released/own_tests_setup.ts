@@ -1,0 +1,58 @@
+/**
+ * The first file of each process of `own_tests.ts`. It catches the expected failures, and checks
+ * which versions run. It has no top-level await, which would let the test files load before it.
+ *
+ * @module
+ */
+
+import { assert, assertEquals, assertInstanceOf, assertNotInstanceOf } from "@std/assert";
+import { stripVTControlCharacters } from "node:util";
+import { version } from "../../broker/common/version.ts";
+import { Client } from "../../client/client.ts";
+import type * as HttpPort from "../cluster/http_port.ts";
+import { EXPECTED_DIFFERENCES, noticeOf } from "./expected_differences.ts";
+
+type TestBody = Deno.TestDefinition["fn"];
+
+function catchingExpected(name: string, body: TestBody): TestBody {
+  return async (context) => {
+    try {
+      await body({ ...context, step: withExpectations(context.step) });
+    } catch (error) {
+      const text = stripVTControlCharacters(Deno.inspect(error));
+      const expected = EXPECTED_DIFFERENCES.find(({ test, error }) =>
+        test === name && error.test(text)
+      );
+      if (expected === undefined) throw error;
+      console.log(noticeOf(expected));
+    }
+  };
+}
+
+/** Wraps `Deno.test` or `step`, which take a name, options and a function, each of them optional. */
+function withExpectations<T extends (definition: Deno.TestDefinition) => unknown>(register: T): T {
+  return new Proxy(register, {
+    apply(target, _self, args): unknown {
+      const parts = args.map((arg) =>
+        typeof arg === "string" ? { name: arg } : typeof arg === "function" ? { fn: arg } : arg
+      );
+      const { fn, name = fn.name, ...options } = Object.assign({}, ...parts);
+      return target({ ...options, name, fn: catchingExpected(name, fn) });
+    },
+  });
+}
+
+Object.defineProperty(Deno, "test", { value: withExpectations(Deno.test) });
+
+Deno.test("the release's fixtures connect the released client to the current node", async () => {
+  const { latestRelease: { root, version: released } } = await import("./released_version.ts");
+  assert(version !== released, `Version ${version} is released. Raise the version.`);
+  const { HttpNode }: typeof HttpPort = await import(`file://${root}tests/cluster/http_port.ts`);
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  assertEquals((await client.cluster.nodeStatus()).version, version);
+  const document = await (await node.ask("GET /openapi.json")).json();
+  assertEquals(document.info?.version, version, Deno.inspect(node.errors));
+  assertInstanceOf(client, (await import(`file://${root}client/client.ts`)).Client);
+  assertNotInstanceOf(client, Client);
+});
