@@ -25,7 +25,7 @@ export class Planner implements Plan {
   readonly phases: Step[][] = [];
   readonly problems: Finding[] = [];
   readonly notes: Finding[] = [];
-  /** The catalog names whose steps have no topological order, and are left to `plan_cycles.ts`. */
+  /** The catalog names whose steps have no topological order, and are left to `orderCycles()`. */
   readonly cycles = new Set<string>();
   readonly #rehearsal: Rehearsal;
 
