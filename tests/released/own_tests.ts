@@ -60,9 +60,13 @@ function moduleGraphOf(entry: string): Set<string> {
   return graph;
 }
 
-/** A fault that is injected into a class of the release would not reach the current node. */
-function patchesReleasedClass(file: string): boolean {
+/**
+ * Whether test code needs the release's own node: it reads a node's state with the released state
+ * machine, or injects a fault into a class that the current node does not use.
+ */
+function needsReleasedNode(file: string): boolean {
   const source = Deno.readTextFileSync(root + file);
+  if (source.includes("ShardMachine.")) return true;
   return source.matchAll(/(\w+)\.prototype\.\w+ = /g).some(([, name]) => {
     const path = source.match(`\\b${name}\\b[^;]* from "(.+)";`)?.[1] ?? "";
     return !PROGRAM_MODULES.includes(join(dirname(file), path));
@@ -79,7 +83,7 @@ async function clientTestFiles(): Promise<string[]> {
     .filter((file) => {
       const testCode = [...moduleGraphOf(file)].filter((path) => path.startsWith("tests/cluster/"));
       return testCode.includes("tests/cluster/test_cluster.ts") &&
-        !testCode.some(patchesReleasedClass);
+        !testCode.some(needsReleasedNode);
     });
 }
 
