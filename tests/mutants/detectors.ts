@@ -68,7 +68,8 @@ export async function runTest(root: string, { file, name }: NamedTest): Promise<
   const text = new TextDecoder().decode(stdout);
   if (success && /\| [1-9]\d* passed/.test(text)) return { kind: "passed" };
   // A test file that could not be loaded names no failed test, and does not count as a kill.
-  const test = /\n FAILURES\s+(.*) => /.exec(text)?.[1];
+  // An error in a promise that a test does not await cancels that test.
+  const test = (/\n FAILURES\s+(.*) => /.exec(text) ?? /^(.*) \.\.\. cancelled /m.exec(text))?.[1];
   if (test === undefined || /\b(Reference|Syntax)Error\b/.test(text)) {
     return broken(text + new TextDecoder().decode(stderr));
   }
