@@ -103,7 +103,8 @@ export function ciSuites(commit: string): Suite[] {
     ...processSuites(true),
     { name: "slow", command: "DENO_JOBS=3 deno task test:slow", uses: ["prometheus"] },
     { name: "install", command: "deno task test:install" },
-    { name: "previous", command: "deno task test:previous" },
+    // Some released tests depend on timing, and cannot be changed.
+    { name: "previous", command: "deno task test:previous", runs: "alone" },
     { name: "outbox", command: "deno task test:outbox", needs: ["postgresql"] },
     on("bundle", {
       name: "tenants:short",
