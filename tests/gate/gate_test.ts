@@ -45,10 +45,13 @@ Deno.test("a resumed run keeps its seed and results, and shows earlier failures"
   first.add(suite, { ...passed, failed: 1 });
   const resumed = new Results(directory.path);
   assertEquals([resumed.seed, resumed.status(suite)], [first.seed, "FAILED"]);
+  const reseeded = { ...suite, command: "search 3" };
+  resumed.add(reseeded, passed);
+  assertEquals([resumed.status(reseeded), resumed.next(reseeded).command], ["FAILED", "search 1"]);
   resumed.add(suite, passed);
   assertMatch(resumed.report([suite])[1]!, /passed \(failed 1 before\)/);
   assertEquals(resumed.totals([suite]), "3 passed, 0 failed");
-  assertEquals(resumed.status({ ...suite, command: "search 2" }), "not run");
+  assertEquals(resumed.status({ ...suite, command: "search 2" }), "pending");
   resumed.add(suite, { ...passed, skipped: ["Celery"], missing: ["micromamba"] });
   assertEquals(resumed.status(suite), "skipped");
   assertMatch(resumed.report([suite]).join("\n"), /search: Celery\nMissing: micromamba/);
@@ -67,6 +70,19 @@ Deno.test("an interrupted suite has no result, and leaves no process in another 
   controller.abort();
   assertEquals(await result, undefined);
   assert(!succeeds(isRunning));
+});
+
+Deno.test("a suite ends when the gate is killed", async () => {
+  using directory = temporaryDirectory();
+  const log = `${directory.path}/log`;
+  const script = `const { runSuite } = await import("${import.meta.resolve("./run_suites.ts")}");
+    await runSuite({ name: "a", command: "echo $$; sleep 200" }, "${log}", new AbortController().signal);`;
+  await using gate = new Deno.Command(Deno.execPath(), { args: ["eval", script] }).spawn();
+  await until("it has started", () => exists(log) && Deno.readTextFileSync(log) !== "");
+  const isRunning = `ps -o state= -p ${Number(Deno.readTextFileSync(log))} | grep -v Z`;
+  assert(succeeds(isRunning));
+  gate.kill("SIGKILL");
+  await until("it has ended", () => !succeeds(isRunning));
 });
 
 Deno.test("every suite runs once, and never beside one that it would disturb", async () => {

@@ -130,7 +130,7 @@ async function runRemaining(plan: Plan): Promise<boolean> {
   console.log(`Running ${remaining.length} of ${suites.length} suites. Logs: ${STORE}/${version}`);
   const changed = new AbortController();
   const signal = AbortSignal.any([stopSignal(), changed.signal]);
-  await schedule(remaining, plan.jobs, async (suite) => {
+  await schedule(remaining.map((suite) => results.next(suite)), plan.jobs, async (suite) => {
     if (signal.aborted) return;
     console.log(`started ${suite.name}: ${suite.command}`);
     const log = results.nextLog(suite);
@@ -141,8 +141,10 @@ async function runRemaining(plan: Plan): Promise<boolean> {
     console.log(`${results.status(suite)} ${suite.name} (${result.seconds} s)`);
     if (result.failed > 0) console.log(`${excerpt(log)}\n  The whole log: ${log}`);
   });
-  if (changed.signal.aborted) console.log("The sources changed. Restore them, and run it again.");
-  else if (signal.aborted) console.log("Interrupted. Run it again to resume.");
+  if (changed.signal.aborted) {
+    console.log("The commit or these files changed. Undo that, and run it again:");
+    console.log(await runProgram("git", ["status", "--short"]));
+  } else if (signal.aborted) console.log("Interrupted. Run it again to resume.");
   return !signal.aborted;
 }
 
@@ -177,7 +179,11 @@ async function main(): Promise<number> {
   }
   const subject = plan.isComplete ? "The release gate" : "The selected suites";
   const time = flags.status ? "" : ` This run took ${Math.round(performance.now() / 1_000)} s.`;
-  console.log(`${subject} ${hasPassed ? "passed" : "did NOT pass"} on ${version}.${time}`);
+  console.log(
+    `${subject} ${
+      hasPassed ? "passed" : isOnlyRun ? "did NOT pass" : "did not finish yet"
+    } on ${version}.${time}`,
+  );
   console.log(results.totals(suites));
   return hasPassed ? 0 : 1;
 }

@@ -23,7 +23,10 @@ export interface Result extends Counts {
   readonly missing: readonly RequirementName[];
 }
 
-export type Status = "passed" | "FAILED" | "skipped" | "not run";
+export type Status = "passed" | "FAILED" | "skipped" | "pending";
+
+/** A finished run of a suite. Other seeds give the suite another command. */
+type Attempt = Suite & Result;
 
 export function countTests(output: string, hasSucceeded: boolean): Counts {
   const summary = output.match(/^(ok|FAILED) \| \d+ passed.*/gm)?.at(-1);
@@ -39,7 +42,7 @@ export function countTests(output: string, hasSucceeded: boolean): Counts {
 }
 
 function statusOf(result: Result | undefined): Status {
-  if (result === undefined) return "not run";
+  if (result === undefined) return "pending";
   return result.failed > 0 ? "FAILED" : result.skipped.length > 0 ? "skipped" : "passed";
 }
 
@@ -48,15 +51,14 @@ export class Results {
   /** The first seed. It is saved, so that a resumed run cannot evade a failing seed. */
   readonly seed: number;
   readonly #directory: string;
-  /** Every finished attempt, by command line. */
-  readonly #attempts: Record<string, Result[]>;
+  readonly #attempts: Attempt[];
 
   /** @param seed Defaults to the saved seed, or to a random one. */
   constructor(directory: string, seed?: number) {
     this.#directory = directory;
     const saved = exists(this.#file) ? JSON.parse(Deno.readTextFileSync(this.#file)) : {};
     this.seed = seed ?? saved.seed ?? 1 + Math.floor(Math.random() * 1e9);
-    this.#attempts = saved.attempts ?? {};
+    this.#attempts = saved.attempts ?? [];
   }
 
   get #file(): string {
@@ -70,37 +72,48 @@ export class Results {
     Deno.renameSync(`${this.#file}.new`, this.#file);
   }
 
-  #of(suite: Suite): readonly Result[] {
-    return this.#attempts[suite.command] ?? [];
+  #of(suite: Suite): Attempt[] {
+    return this.#attempts.filter(({ name }) => name === suite.name);
+  }
+
+  /** The attempt that counts. A failure stands until its own command passes. */
+  #deciding(suite: Suite): Attempt | undefined {
+    const latest = new Map(this.#of(suite).map((attempt) => [attempt.command, attempt]));
+    return latest.values().find(({ failed }) => failed > 0) ?? latest.get(suite.command);
   }
 
   add(suite: Suite, result: Result): void {
-    this.#attempts[suite.command] = [...this.#of(suite), result];
+    this.#attempts.push({ ...suite, ...result });
     this.save();
   }
 
   status(suite: Suite): Status {
-    return statusOf(this.#of(suite).at(-1));
+    return statusOf(this.#deciding(suite));
+  }
+
+  /** The suite as it must run next: with the seeds of its failure, if it has one. */
+  next(suite: Suite): Suite {
+    return this.#deciding(suite) ?? suite;
   }
 
   /** The log file for the suite's next attempt. */
   nextLog(suite: Suite): string {
-    const name = `${suite.name} ${suite.seeds ?? ""}`.trim().replaceAll(/\W/g, "-");
-    return `${this.#directory}/${name}.${this.#of(suite).length + 1}.log`;
+    return `${this.#directory}/${suite.name.replace(":", "-")}.${this.#of(suite).length + 1}.log`;
   }
 
   /** The table, the skipped tests, and the missing programs. */
   report(suites: readonly Suite[]): string[] {
     const rows = suites.map((suite) => {
-      const last = this.#of(suite).at(-1);
-      const failures = this.#of(suite).slice(0, -1).filter(({ failed }) => failed > 0).length;
+      const last = this.#deciding(suite);
+      const failures = this.#of(suite).filter((one) => one !== last && one.failed > 0).length;
       const status = statusOf(last) + (failures > 0 ? ` (failed ${failures} before)` : "");
       const numbers = [last?.passed, last?.failed, last?.skipped.length, last?.seconds];
-      return [suite.name, status, ...numbers.map((one) => String(one ?? "")), suite.seeds ?? ""];
+      const { seeds = "" } = last ?? suite;
+      return [suite.name, status, ...numbers.map((one) => String(one ?? "")), seeds];
     });
     const titles = ["suite", "result", ...right("passed", "failed", "skipped", "seconds"), "seeds"];
     const skipped = suites.flatMap((suite) =>
-      this.#of(suite).at(-1)?.skipped.map((test) => `  ${suite.name}: ${test}`) ?? []
+      this.#deciding(suite)?.skipped.map((test) => `  ${suite.name}: ${test}`) ?? []
     );
     const missing = [...new Set(this.#latest(suites).flatMap((result) => result.missing))];
     return [
@@ -120,6 +133,6 @@ export class Results {
   }
 
   #latest(suites: readonly Suite[]): Result[] {
-    return suites.flatMap((suite) => this.#of(suite).slice(-1));
+    return suites.flatMap((suite) => this.#deciding(suite) ?? []);
   }
 }

@@ -17,6 +17,9 @@ const GRACE_MS = 10_000;
 /** Linux divides the CPU among sessions first, so the session's priority must drop too. */
 const LOWEST_PRIORITY = "{ renice -n 19 $$; echo 19 > /proc/self/autogroup; } > /dev/null 2>&1";
 
+/** Terminates the process group when stdin closes, which happens even if the gate is killed. */
+const END_WITH_STDIN = "( { read; kill 0; } <&0 & ); exec < /dev/null";
+
 function canStart(suite: Suite, running: readonly Suite[], jobs: number): boolean {
   const foreground = running.filter(({ runs }) => runs !== "background");
   if (suite.runs === "background") return foreground.length === running.length;
@@ -58,10 +61,15 @@ export async function runSuite(
   const startMs = performance.now();
   const priority = suite.runs === "background" ? LOWEST_PRIORITY : "";
   const child = new Deno.Command("bash", {
-    args: ["-c", `exec > "$1" 2>&1\n${priority}\n${suite.command}`, suite.name, log],
+    args: [
+      "-c",
+      `exec > "$1" 2>&1\n${END_WITH_STDIN}\n${priority}\n${suite.command}`,
+      suite.name,
+      log,
+    ],
     cwd: repositoryRoot,
     env: { NO_COLOR: "1" },
-    stdin: "null",
+    stdin: "piped",
     // Otherwise Ctrl-C would end the parents before `stopTree()` has found their children.
     detached: true,
   }).spawn();
@@ -71,6 +79,7 @@ export async function runSuite(
   const { success } = await child.status;
   signal.removeEventListener("abort", stop);
   await stopped;
+  await child.stdin.close();
   if (signal.aborted) return undefined;
   const counts = countTests(await Deno.readTextFile(log), success);
   const seconds = Math.round((performance.now() - startMs) / 1_000);
