@@ -15,7 +15,7 @@
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (6fb1791c4801a6c4).
+# Generated from deploy/helm/flowmq by `deno task manifest` (8b8707ea1350553f).
 ---
 apiVersion: v1
 kind: Service

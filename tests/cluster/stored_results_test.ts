@@ -4,6 +4,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import type { RunningShard } from "../../broker/common/running_shard.ts";
 import type { NodeConfig } from "../../broker/common/config.ts";
 import { type Client, FlowMQError } from "../../mod.ts";
+import { LEVEL_VERSIONS } from "../../queue/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { Machines } from "../../broker/recovery/_testing.ts";
@@ -196,6 +197,6 @@ Deno.test("results survive a recovery, and a cluster at level 3 rejects their ba
     const path = `${directory}/jobs.backup`;
     assertEquals((await flowmq(["backup", path, "--server", cluster.server()])).code, 0);
     const { code, stderr } = await flowmq(["restore", path, "--server", old.server()]);
-    assert(code !== 0 && stderr.join().includes("0.5.0"), stderr.join("\n"));
+    assert(code !== 0 && stderr.join().includes(LEVEL_VERSIONS.at(-1)!), stderr.join("\n"));
   });
 });
