@@ -361,7 +361,7 @@ Deno.test("an HTTP/2 connection serves 200 long polls at once, as in 0.3.0", asy
   await post("messages:receive");
   const polls = Array.from({ length: 199 }, () => post("messages:receive?wait=50s"));
   // With a lower stream limit, these publishes would wait behind the long polls.
-  for (let i = 0; i < polls.length; i++) await post("messages", "job");
+  await Promise.all(polls.map(() => post("messages", "job")));
   assertEquals(new Set(await Promise.all(polls)), new Set(["job"]));
 });
 

@@ -193,6 +193,8 @@ Deno.test("a purge during a move removes no later message, and stores none twice
     await topic.publishBatch(batchOf(40, "old"));
     const { shard } = (await slow.info()).partitions[0]!;
     const moved = slow.move({ shards: [1 - shard] });
+    // After a failed assertion, an unhandled rejection would hide it.
+    moved.catch(() => {});
     // Each round purges at another step of the move.
     for (let step = 0; step < 2 * round; step++) await client.queue("other").publish("x");
     assertEquals(await cluster.advanceDuring(slow.purge()), 40);
