@@ -140,7 +140,8 @@ export async function deleteQueue(
   // As a callback of `map()` or `forEach()`, the method gets an index, or a set's value again.
   if (typeof options === "number" || options === name) options = {};
   checkDeleteQueueOptions(options);
-  const { ifEmpty, ifUnused, ...wait } = options;
+  const { ifEmpty, ifUnused } = options;
+  const wait = waitOf(options);
   let isKept = false;
   try {
     if (ifEmpty === undefined && ifUnused === undefined) {

@@ -116,18 +116,32 @@ const limitingOption = new RegExp(
 /**
  * Whether ignoring an option could make a call delete or move more than the caller meant. Any name
  * can be a filter for all messages, but a call on one thing can only be conditional or partial.
+ * Nested fields count at any depth.
  *
  * @param known The options that the call applies, whose misspellings also count.
+ * @param ids The ids of the one thing, which an `id` may repeat.
  */
 export function mayLimit(
   extent: Extent,
   name: string,
   value: unknown,
   known: readonly string[],
+  ids: readonly unknown[] = [],
 ): boolean {
-  const word = name.replaceAll(/[_-]/g, "").toLowerCase();
-  if ((value ?? false) === false || harmlessOption.test(word)) return false;
-  return extent === "all" || limitingOption.test(word) || closestOption(name, known) !== undefined;
+  const seen = new Set<unknown>();
+  const fields: [string, unknown][] = [[name, value]];
+  for (const [name, value] of fields) {
+    if ((value ?? false) === false) continue;
+    if (extent === "one" && name === "id" && ids.includes(value)) continue;
+    const word = name.replaceAll(/[_-]/g, "").toLowerCase();
+    const limits = extent === "all" || limitingOption.test(word) ||
+      closestOption(name, known) !== undefined;
+    if (limits && !harmlessOption.test(word)) return true;
+    if (typeof value !== "object" || seen.has(value)) continue;
+    seen.add(value);
+    for (const field of Object.entries(value as object)) fields.push(field);
+  }
+  return false;
 }
 
 /**

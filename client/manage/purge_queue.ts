@@ -9,7 +9,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import { purgeIncoming } from "./incoming.ts";
 import { checkDestructiveOptions } from "../common/option_names.ts";
-import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
 /** Options for `Queue.purge()`. */
 export interface PurgeOptions extends WaitOptions {
@@ -31,9 +31,10 @@ export async function purgeQueue(
 export async function purgeAndCount(
   core: ClientCore,
   name: string,
-  { leased = false, ...options }: PurgeOptions,
+  { leased = false, ...rest }: PurgeOptions,
 ): Promise<{ readonly stored: number; readonly incoming: number }> {
-  checkNoSelection(options);
+  checkNoSelection(rest);
+  const options = waitOf(rest);
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
   const queue = await queues.refresh(name, options, "manage");

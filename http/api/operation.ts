@@ -298,9 +298,7 @@ function bodyMayLimit(
   if (text === undefined) return true;
   const target: readonly unknown[] = [path.at(-1), path.join("/")];
   const limits = ([name, value]: [string, unknown]): boolean =>
-    !(extent === "one" && name === "id" && target.includes(value)) &&
-    (mayLimit(extent, name, value, known) ||
-      (value instanceof Object && Object.entries(value).some(limits)));
+    mayLimit(extent, name, value, known, target);
   try {
     const value: unknown = JSON.parse(text);
     if (value instanceof Object) return Object.entries(value).some(limits);

@@ -1,6 +1,7 @@
 /** Calls that destroy data do not ignore an option that may be meant to limit them. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import { forgetWarnings } from "../../client/common/warnings.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("a call that deletes or moves all messages rejects unknown options", async () => {
@@ -65,4 +66,25 @@ Deno.test("a destructive call ignores options that cannot limit it", async () =>
   await remove("c", "c");
   await remove("d", { ...shared, reason: "unused", requestId: "7" });
   assertEquals(await client.queues(), []);
+});
+
+Deno.test("a deletion rejects a nested condition, and warns once about an ignored option", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.queue("jobs").publish("a");
+  const nested: object = { options: { ifEmpty: true } };
+  await assertRejects(() => client.deleteQueue("jobs", nested), TypeError, '"options"');
+  const actor: Record<string, unknown> = {};
+  actor["self"] = actor;
+  const warnings: string[] = [];
+  const { warn } = console;
+  forgetWarnings();
+  console.warn = (text: string) => warnings.push(text);
+  try {
+    assertEquals(await client.queue("jobs").purge({ force: true } as object), 1);
+    await client.deleteQueue("jobs", { reason: "cleanup", actor } as object);
+  } finally {
+    console.warn = warn;
+  }
+  assertEquals(warnings.join().match(/(?<=a call to )[^:]+/g), ["purge", "delete a queue"]);
 });
