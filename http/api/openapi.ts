@@ -39,20 +39,22 @@ export function describeApi(
     },
     servers: [{ url }],
     security: [{}, { token: [] }],
-    paths: withIntegerFormats(paths),
+    paths: withNumberFormats(paths),
     components: {
-      schemas: withIntegerFormats(schemas),
+      schemas: withNumberFormats(schemas),
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
     },
   };
 }
 
-/** Code generators map an integer without a format to 32 bits, which offsets and sizes exceed. */
-function withIntegerFormats(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withIntegerFormats);
+/** Code generators map a number without a format to 32 bits, which offsets and sizes exceed. */
+function withNumberFormats(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withNumberFormats);
   if (typeof value !== "object" || value === null) return value;
-  const schema = mapValues(value as JsonSchema, withIntegerFormats);
-  const isWide = [schema["type"]].flat().includes("integer") &&
+  const schema = mapValues(value as JsonSchema, withNumberFormats);
+  const types = [schema["type"]].flat();
+  if (types.includes("number")) return { ...schema, format: "double" };
+  const isWide = types.includes("integer") &&
     Number(schema["maximum"] ?? Infinity) >= 2 ** 31;
   return isWide ? { ...schema, format: "int64" } : schema;
 }

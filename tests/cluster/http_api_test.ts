@@ -225,3 +225,13 @@ Deno.test("/openapi.json declares int64 for every integer that can exceed 32 bit
   });
   assertEquals([...offsetFormats], ["int64"]);
 });
+
+Deno.test("/openapi.json declares double for every number", async () => {
+  await using node = await HttpNode.start();
+  const formats = new Set<string>();
+  JSON.parse(await (await node.ask("GET /openapi.json")).text(), (_name, value) => {
+    if ([value?.type].flat().includes("number")) formats.add(value.format);
+    return value;
+  });
+  assertEquals([...formats], ["double"]);
+});
