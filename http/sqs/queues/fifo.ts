@@ -65,9 +65,14 @@ export function deduplicationWarning(
   queue: Pick<QueueInfo, "name" | "settings">,
 ): string | undefined {
   const { settings } = queue;
-  if (!isFifo(queue) || settings.partitions === 1 || isDeduplicatedByGroup(settings)) {
-    return undefined;
+  if (!isFifo(queue) || isDeduplicatedByGroup(settings)) return undefined;
+  const scope = sqsAttribute(settings, "DeduplicationScope") ?? "queue";
+  if (scope !== "queue") {
+    const [name, value] = [queue.name, scope].map((text) => JSON.stringify(text));
+    return `FIFO queue ${name} has the invalid DeduplicationScope ${value}, so it drops ` +
+      'duplicates across message groups. Set it to "messageGroup" or "queue"';
   }
+  if (settings.partitions === 1) return undefined;
   return `FIFO queue ${
     JSON.stringify(queue.name)
   } has ${settings.partitions} partitions, so a deduplication ID ` +

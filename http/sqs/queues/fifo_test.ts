@@ -1,8 +1,9 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client } from "../../../client/client.ts";
 import type { ClientCore } from "../../../client/cluster/core.ts";
 import { type QueueInfo, QueueNotFoundError } from "../../../client/mod.ts";
-import { forgetQueue, isFifo, queueInfo } from "./fifo.ts";
+import { queueSettings } from "../../../queue/mod.ts";
+import { deduplicationWarning, forgetQueue, isFifo, queueInfo } from "./fifo.ts";
 
 /** A client whose responses and clock the test controls. */
 class FakeCluster {
@@ -69,4 +70,15 @@ Deno.test("a FIFO queue needs both a FIFO name and ordering", () => {
   assertEquals(isIt("orders.fifo", "key"), true);
   assertEquals(isIt("orders.fifo", "fifo"), false);
   assertEquals(isIt("orders", "key"), false);
+});
+
+Deno.test("a misspelled DeduplicationScope gets a warning, as a setting or a tag", () => {
+  for (const scope of ["queue", "messageGroup", "messagegroup"]) {
+    const sqsAttributes = { DeduplicationScope: scope };
+    for (const given of [{ sqsAttributes }, { tags: { "sqs:DeduplicationScope": scope } }]) {
+      const settings = queueSettings({ order: "key", partitions: 1, ...given });
+      const warning = deduplicationWarning({ name: "a.fifo", settings }) ?? "";
+      assertMatch(warning, scope === "messagegroup" ? /invalid .* "messagegroup"/ : /^$/);
+    }
+  }
 });
