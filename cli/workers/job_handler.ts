@@ -10,7 +10,7 @@ import type { JobOutput } from "./job_output.ts";
 /** One run of a handler. */
 export interface JobRun {
   readonly job: Delivery;
-  /** Aborted on cancellation, lease loss or timeout, and when the grace period ends. */
+  /** Aborted on cancellation or lease loss, and when the grace period ends. */
   readonly signal: AbortSignal;
   /** Aborted when a shutdown begins. */
   readonly stopping: AbortSignal;
@@ -25,8 +25,6 @@ export interface JobHandler {
   readonly unit: string;
   /** The name of a run's output in messages, such as "the command's stdout". */
   readonly outputName: string;
-  /** The worker's job timeout. Absent if there is none, or the handler enforces its own. */
-  readonly timeoutMs?: number | undefined;
   /** Resolves with the job's reply or result. */
   run(run: JobRun): Promise<unknown>;
 }

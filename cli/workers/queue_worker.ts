@@ -106,7 +106,6 @@ export async function runQueueWorker(
     }
   }, {
     ...options,
-    timeoutMs: handler.timeoutMs,
     // The queue was created above. If it is deleted later, the worker must fail instead of
     // recreating it, because scripts rely on that exit code.
     create: false,

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { writeDuration } from "../../text/times.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import type { JobHandler } from "./job_handler.ts";
@@ -15,42 +16,74 @@ import { outputTimeoutMs, runShellJob } from "./shell_job.ts";
  */
 const resultWaitMs = 5_000;
 
+/** How long a timed-out job may take to stop. A blocked reader of stdout could stall it forever. */
+const abandonAfterMs = 5_000;
+
 export function shellHandler(
   command: string,
   timeoutMs: number | undefined,
   terminal: Terminal,
   waitMs: number = resultWaitMs,
+  nowMs: () => number = () => performance.now(),
 ): JobHandler {
-  // A daemon and a slow filter look alike until output arrives, so earlier jobs decide: a full wait
-  // in vain shortens later ones, unless any job has had late output. Jobs that have printed nothing
-  // are tracked separately, because a filter may still hold their whole result.
+  // A daemon and a slow filter look alike until stdout closes, so earlier jobs decide: a full wait
+  // in vain shortens later ones, unless any job has printed late and closed stdout in time. Silent
+  // jobs are tracked separately, because a filter may still hold their whole result.
   const waitedInVain = new Set<"printed" | "silent">();
-  let hasLateOutput = false;
+  let isWaitUseful = false;
+  const clock = terminal.clock ?? denoClock;
   return {
     unit: "command",
     outputName: "the command's stdout",
-    timeoutMs,
     async run({ job, signal, output, print }): Promise<unknown> {
       let kind: "printed" | "silent" = "silent";
       let exitedAtMs: number | undefined;
-      const limitMs = (): number => {
-        exitedAtMs ??= performance.now();
-        return waitedInVain.has(kind) && !hasLateOutput ? outputTimeoutMs : waitMs;
-      };
+      let hasLateOutput = false;
+      const lateMs = (): number => exitedAtMs === undefined ? 0 : nowMs() - exitedAtMs;
+      const limitMs = (): number =>
+        output === undefined || (waitedInVain.has(kind) && !isWaitUseful)
+          ? outputTimeoutMs
+          : waitMs;
       const write = (bytes: Uint8Array): Promise<void> => {
-        const lateMs = exitedAtMs === undefined ? 0 : performance.now() - exitedAtMs;
-        if (lateMs < outputTimeoutMs) kind = "printed";
-        // Much later output, such as a daemon's log, would have missed the full wait too.
-        else if (lateMs < 2 * waitMs) hasLateOutput = true;
+        if (lateMs() < outputTimeoutMs) kind = "printed";
+        else hasLateOutput = true;
         output?.add(bytes);
         return output?.isReply ? Promise.resolve() : print(bytes);
       };
-      const isComplete = await runShellJob(command, job, signal, {
+      // The worker's timeout would include the wait for stdout, and fail a job that has finished.
+      const timeout = new AbortController();
+      const abandoned = Promise.withResolvers<never>();
+      let timer = timeoutMs === undefined ? undefined : clock.setTimeout((): void => {
+        timeout.abort();
+        timer = clock.setTimeout(() => abandoned.reject(), abandonAfterMs);
+      }, timeoutMs);
+      const onExit = (): void => {
+        exitedAtMs = nowMs();
+        if (timer !== undefined && !timeout.signal.aborted) clock.clearTimeout(timer);
+      };
+      const finish = (cause?: unknown): void => {
+        if (timer !== undefined) clock.clearTimeout(timer);
+        if (timeout.signal.aborted) {
+          throw new Error(`The job timed out after ${timeoutMs} ms`, { cause });
+        }
+      };
+      const onEnd = (): void => {
+        isWaitUseful ||= hasLateOutput && lateMs() <= waitMs;
+      };
+      const stop = AbortSignal.any([signal, timeout.signal]);
+      const running = runShellJob(command, job, stop, {
         stdout: { write },
         stderr: terminal.stderr,
         clock: terminal.clock,
         variableNames: () => terminal.variableNames(),
-      }, output && limitMs);
+      }, { limitMs, onExit, onEnd });
+      const isComplete = await Promise.race([running, abandoned.promise]).catch(
+        (error: unknown) => {
+          finish(error);
+          throw error;
+        },
+      );
+      finish();
       if (output !== undefined && !isComplete && !signal.aborted) {
         terminal.stderr.line(
           `flowmq: the ${output.isReply ? "reply" : "result"} of ${job.id} may be incomplete: ` +

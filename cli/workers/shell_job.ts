@@ -51,6 +51,15 @@ export type ShellMessage = Pick<
   | "body"
 >;
 
+/** Controls and observes the wait between the shell's exit and the end of its stdout. */
+interface StdoutWait {
+  /** The longest wait after a success. Polled while waiting. */
+  limitMs(): number;
+  onExit?(): void;
+  /** Also called if stdout ends after the wait. */
+  onEnd?(): void;
+}
+
 /** The command succeeded, but its stdout could not be written. */
 export class OutputLostError extends Error {}
 
@@ -73,8 +82,6 @@ function terminateAll(): void {
  * Runs a command for a message.
  *
  * @param signal Stops the command and its child processes with SIGTERM, and later SIGKILL.
- * @param stdoutWaitMs How long to wait for the end of stdout after the shell has succeeded. It is
- *   polled from then on.
  * @returns Whether stdout has ended. If not, a background process may still write to it.
  * @throws If the exit code is not 0. The message includes the end of stderr.
  * @throws {OutputLostError} If the command's stdout could not be written.
@@ -86,7 +93,7 @@ export async function runShellJob(
   terminal: Pick<Terminal, "stderr" | "variableNames" | "clock"> & {
     readonly stdout: Pick<Output, "write">;
   },
-  stdoutWaitMs: () => number = () => outputTimeoutMs,
+  wait: StdoutWait = { limitMs: () => outputTimeoutMs },
 ): Promise<boolean> {
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
@@ -118,10 +125,11 @@ export async function runShellJob(
       tail.add(bytes);
       return terminal.stderr.write(bytes);
     });
-    const output = Promise.all([stdout.ended, stderr.ended]);
+    const output = Promise.all([stdout.ended.then(wait.onEnd), stderr.ended]);
     // A command need not read its stdin.
     const input = ReadableStream.from([job.body]).pipeTo(child.stdin).catch(() => {});
     const status = await child.status;
+    wait.onExit?.();
     // After an abort, the shell may exit before its children. Wait until they exit or are killed,
     // so that none still runs when the message is redelivered.
     if (killed !== undefined) {
@@ -129,7 +137,7 @@ export async function runShellJob(
     }
     ended.abort();
     await Promise.all([
-      stdout.flush(() => status.success && !signal.aborted ? stdoutWaitMs() : outputTimeoutMs),
+      stdout.flush(() => status.success && !signal.aborted ? wait.limitMs() : outputTimeoutMs),
       withTimeout(
         Promise.all([input, stderr.ended]),
         terminal.clock ?? denoClock,

@@ -133,17 +133,52 @@ Deno.test("a result that may be incomplete causes a warning", async () => {
   assertMatch(terminal.stderr.all, /the result of jobs\/0\/0 may be incomplete/);
 });
 
-Deno.test("only the first job that leaves a daemon gets the full wait, until output arrives late", async () => {
+Deno.test("a daemon's log does not restore the full wait, but a late end of stdout does", async () => {
   const terminal = new MemoryTerminal();
-  const file = await Deno.makeTempFile();
-  const handler = shellHandler('exec 2>&-; eval "$MESSAGE_KEY"', undefined, terminal, 2_000);
-  const daemon = `printf a; (while [ -e ${file} ]; do sleep 0.05; done) &`;
+  const dir = await Deno.makeTempDir();
+  let nowMs = 0;
+  const handler = shellHandler(
+    'exec 2>&-; eval "$MESSAGE_KEY"',
+    undefined,
+    terminal,
+    600,
+    () => nowMs,
+  );
+  let daemons = 0;
+  const gate = (name: string) =>
+    `while [ ! -e ${dir}/all -a ! -e ${dir}/${name} ]; do sleep 0.05; done`;
+  const waitAfter = async (daemon: string): Promise<string | undefined> => {
+    await run(handler, terminal, `(${daemon}; exec >&-; : > ${dir}/${daemons++}) &`);
+    return terminal.stderr.all.match(/(?<=still open )\w+/g)?.at(-1);
+  };
   try {
-    for (let i = 0; i < 2; i++) assertEquals(await run(handler, terminal, daemon), "a");
+    assertEquals(await waitAfter(`${gate("log")}; echo listening; ${gate("end")}`), "600ms");
+    nowMs = 550;
+    await Deno.mkdir(`${dir}/log`);
+    await until("the log", () => terminal.stdout.all.includes("listening"));
+    assertEquals(await waitAfter(gate("all")), "500ms");
+    await Deno.mkdir(`${dir}/end`);
+    await until("the full wait", async () => await waitAfter(gate("all")) === "600ms");
   } finally {
-    await Deno.remove(file);
+    await Deno.mkdir(`${dir}/all`);
+    for (let i = 0; i < daemons; i++) {
+      await until("the daemon has closed stdout", () => exists(`${dir}/${i}`));
+    }
+    await Deno.remove(dir, { recursive: true });
   }
-  assertEquals(terminal.stderr.all.match(/(?<=still open )\w+/g), ["2s", "500ms"]);
-  assertEquals(await run(handler, terminal, "(sleep 1; printf b) &"), "b");
-  assertEquals(await run(handler, terminal, "printf a; (sleep 1; printf b) &"), "ab");
+});
+
+Deno.test("the job timeout limits the command, and not the wait for its stdout", async () => {
+  const terminal = new MemoryTerminal();
+  const slow = shellHandler("trap 'exit 0' TERM; sleep 60 & wait", 100, terminal);
+  await assertRejects(() => run(slow, terminal), Error, "timed out after 100 ms");
+  // On a loaded machine the shell itself can time out, so the timeout grows.
+  let result: unknown;
+  for (const seconds of [1, 4, 16]) {
+    const command = `exec 2>&-; (sleep ${seconds}.5; printf ok) &`;
+    result ??= await run(shellHandler(command, seconds * 1_000, terminal, 60_000), terminal).catch(
+      () => {},
+    );
+  }
+  assertEquals(result, "ok");
 });
