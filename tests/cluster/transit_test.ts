@@ -186,6 +186,7 @@ Deno.test("a queue with feeds applies backpressure before its copies fill the di
 
 Deno.test("a purge during a move removes no later message, and stores none twice", async () => {
   await using cluster = await TestCluster.start(3, SMALL);
+  cluster.ignoreStalls();
   await using client = await cluster.connect();
   const slow = await subscribe(client, "slow", 5);
   const topic = client.topic("events");
@@ -197,7 +198,8 @@ Deno.test("a purge during a move removes no later message, and stores none twice
     moved.catch(() => {});
     // Each round purges at another step of the move.
     for (let step = 0; step < 2 * round; step++) await client.queue("other").publish("x");
-    assertEquals(await cluster.advanceDuring(slow.purge()), 40);
+    // A purge skips a shard that responds late, so the clock must not jump meanwhile.
+    assertEquals(await slow.purge(), 40);
     const bodies = Array.from({ length: 12 }, (_, at) => `${round}/${at}`);
     await topic.publishBatch(bodies.map((body) => ({ body })));
     await cluster.advanceDuring(moved);
