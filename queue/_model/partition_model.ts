@@ -336,7 +336,7 @@ export class PartitionModel {
     details?: PublishDetails,
     sessionId = 0,
     labels?: MessageLabels,
-    command?: Pick<CommandOf<"publish" | "transfer">, "kind" | "batchMembers">,
+    command?: { kind: "publish" | "transfer" | "createBatch"; batchMembers?: MemberLabels },
   ): ModelReply & { kind: "published" } {
     const { index, term, timestampMs: publishedAtMs } = meta;
     const { nowMs } = this.#shard;
@@ -411,7 +411,8 @@ export class PartitionModel {
       this.jobBatches.join(stored, command.batchMembers, command.kind === "transfer", repeats);
     }
     if (labels !== undefined) this.#copy(this.messages.slice(firstOffset), labels);
-    if (this.bulk?.dropsReady && command !== undefined) {
+    // A held completion job is not ready, so it displaces no ready message.
+    if (this.bulk?.dropsReady && command?.kind !== "createBatch") {
       this.#dropWhile(() => this.#hasExcessReady, count);
     }
     this.#dropOldest(count);
@@ -505,7 +506,7 @@ export class PartitionModel {
     const atMs = Math.max(0, this.#shard.nowMs + this.#shard.calendarAheadMs + command.expiresInMs);
     const at = () => ({ atMs, priority: command.priority, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
     this.settings = { ...settings, ttlMs: 0, retroactiveTtl: true };
-    this.store(meta, 1, command.bytes, { hasOptions: true, at });
+    this.store(meta, 1, command.bytes, { hasOptions: true, at }, 0, undefined, command);
     this.settings = settings;
     return jobBatches.open(this.messages.at(-1)!, command, atMs);
   }

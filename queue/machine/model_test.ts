@@ -22,7 +22,7 @@ import type { MachineCapture } from "./machine_capture.ts";
 import type { MessagePage, MessageView } from "../partition/message_view.ts";
 import { taskCommand } from "../catalog/partition_task.ts";
 import type { Reply } from "../format/replies.ts";
-import type { QueueSettings } from "../format/settings.ts";
+import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { hashAll } from "./state_hash.ts";
 import { movePartition, type Port } from "../_model/partition_mover.ts";
 import { keyRunStep, orderedSettings } from "../_model/key_run_steps.ts";
@@ -37,7 +37,7 @@ import { setUp } from "../_model/set_up.ts";
 import { redriveStep } from "../_model/redrive_steps.ts";
 import { replySetUp, replyStep } from "../_model/reply_steps.ts";
 import { scheduleStep } from "../_model/schedule_steps.ts";
-import { commandOf, type Step } from "../_model/step_commands.ts";
+import { commandOf, REPLY_QUEUE, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
 import type { Transfer } from "../format/transfer.ts";
 import { jobBatchStep } from "../_model/job_batch_steps.ts";
@@ -490,3 +490,69 @@ Deno.test("ShardMachine.apply() matches the reference model with direct replies"
 Deno.test("ShardMachine.apply() matches the reference model with topics", () => {
   compare(settings, topicStep, Math.ceil(RUNS / 20), topicSetUp);
 });
+
+/** Steps that store one message without a publish or a transfer. */
+const SOURCES: Record<string, [Step, dropped: number]> = {
+  "a schedule": [{
+    kind: "schedule",
+    pickSchedule: 0,
+    what: "fire",
+    offMs: 0,
+    details: undefined,
+    afterMs: 300,
+    passMs: 0,
+  }, 1],
+  "a direct reply": [{
+    kind: "settleAndPublish",
+    pickConsumer: 0,
+    which: 0,
+    countOff: 0,
+    sequence: 0,
+    answered: 0,
+    targets: 1,
+    replies: "plain",
+    passMs: 0,
+  }, 1],
+  "a held completion job": [{
+    kind: "command",
+    command: {
+      kind: "createBatch",
+      partitionId: 1,
+      token: "0".repeat(32),
+      onFailure: "continue",
+      priority: 0,
+      bytes: 4,
+      expiresInMs: 9_000,
+    },
+    passMs: 0,
+  }, 0],
+};
+
+for (const [source, [step, dropped]] of Object.entries(SOURCES)) {
+  Deno.test(`${source} drops ${dropped} of the excess ready messages during a bulk change`, () => {
+    const pair = new Pair();
+    const settings = queueSettings({ maxReadyBytes: 0, overflow: "dropOldest" });
+    pair.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+    pair.apply({ kind: "openSession", timeoutMs: 300, clientName: "one" });
+    pair.apply({
+      kind: "createQueue",
+      name: "replies" in step ? REPLY_QUEUE : "a",
+      settings,
+      shardCount: 1,
+      acceptExisting: false,
+    });
+    pair.take({ kind: "reconciler", pickItem: 0 });
+    const ids = { sessionId: 2, partitionId: 1 };
+    pair.apply({ kind: "attachConsumer", ...ids, consumerId: 1, prefetch: 1, drain: false });
+    const message = { headers: {}, body: new Uint8Array(4) };
+    const timing = { everyMs: 1_000 };
+    pair.apply({ kind: "addSchedule", partitionId: 1, id: "x", timing, message, nextMs: 1_000 });
+    pair.apply({ kind: "publish", ...ids, baseSequence: 0, count: 20, bytes: 200 });
+    // After a full slice, the next command does no due work.
+    pair.apply({ kind: "tick" });
+    pair.take({ kind: "failover" });
+    pair.take(step);
+    const stats = pair.machine.partition(1)!.stats();
+    assertEquals([stats.published, stats.dropped], [21, 2 * LIMITS.dueAtOnce + dropped]);
+  });
+}
