@@ -20,10 +20,14 @@ async function offered(
     bash: `COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _flowmq; printf '%s\\n' "\${COMPREPLY[@]}"`,
     fish: `complete -C "$argv"`,
   }[shell];
+  // The script is longer than an argument may be.
+  const path = Deno.makeTempFileSync();
+  Deno.writeTextFileSync(path, `${script}\n${ask}`);
   const output = await new Deno.Command(shell, {
-    args: ["-c", `${script}\n${ask}`, ...(shell === "bash" ? ["bash"] : []), ...words],
+    args: [path, ...words],
     env: { LC_ALL: "C.UTF-8" },
-  }).output();
+  })
+    .output().finally(() => Deno.removeSync(path));
   assertEquals(new TextDecoder().decode(output.stderr), "");
   const lines = new TextDecoder().decode(output.stdout).trim().split("\n");
   return lines.map((line) => line.split("\t")[0]!);
