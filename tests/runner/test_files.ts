@@ -39,10 +39,32 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/nodes_test.ts",
   "tests/cluster/threads_test.ts",
   "tests/cluster/upgrade_test.ts",
+  // These fill memory, disks or buffers.
+  "broker/snapshots/machine_codec_test.ts",
+  "http/transport/transport_test.ts",
+  "tests/cluster/admission_test.ts",
+  "tests/cluster/disk_shares_test.ts",
+  "tests/cluster/memory_limit_test.ts",
+  "tests/cluster/port_buffers_test.ts",
+  "tests/cluster/tenant_shares_test.ts",
+  // These repair, back up or redrive busy clusters.
+  "broker/recovery/skip_entry_test.ts",
+  "broker/snapshots/segment_repair_test.ts",
+  "cli/backup/backup_test.ts",
+  "cli/backup/in_transit_test.ts",
+  "cli/backup/round_trip_test.ts",
+  "tests/cluster/redrives_test.ts",
   // These simulate whole clusters for a long time, as `test:sim` does.
   "tests/simulation/scenarios/amqp_faults_test.ts",
   "tests/simulation/scenarios/backup_test.ts",
   "tests/simulation/scenarios/clock_test.ts",
+  "tests/simulation/scenarios/amqp_test.ts",
+  "tests/simulation/scenarios/client_test.ts",
+  "tests/simulation/scenarios/lost_majority_test.ts",
+  "tests/simulation/scenarios/members_test.ts",
+  "tests/simulation/scenarios/rollback_test.ts",
+  "tests/simulation/scenarios/trend_test.ts",
+  "tests/simulation/scenarios/unused_queue_test.ts",
   "tests/simulation/simulation_test.ts",
 ];
 
