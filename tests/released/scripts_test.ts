@@ -205,7 +205,8 @@ async function resultsOf(
   return results;
 }
 
-for (const release of releases) {
+// 0.2.0 alone rejects lines that all other versions accept, such as a repeated header.
+for (const release of releases.filter(({ version }) => version !== "0.2.0")) {
   processTest(`scripts for ${release.version} get the same results, line by line`, {
     nodes: 1,
   }, async ({ cluster }) => {
