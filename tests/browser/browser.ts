@@ -61,6 +61,11 @@ export class TestBrowser implements AsyncDisposable {
       const { protocol, origin } = new URL(request.url());
       if (protocol !== "blob:" && origin !== new URL(url).origin) this.problems.push(request.url());
     });
+    // Without its files the page stays blank, and a test reports only a timeout.
+    page.on("requestfailed", (request) => {
+      if (request.resourceType() === "fetch") return;
+      console.log(`Cannot load ${request.url()}: ${request.failure()?.errorText}`);
+    });
     await page.goto(url);
     return page;
   }
