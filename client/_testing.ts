@@ -195,12 +195,14 @@ export async function startClient(
 }
 
 /** Captures the console warnings that are logged during `work`. */
-export async function captureWarnings(work: () => unknown): Promise<string[]> {
+export async function captureWarnings(
+  work: (warnings: readonly string[]) => unknown,
+): Promise<string[]> {
   const { warn } = console;
   const warnings: string[] = [];
   console.warn = (text: string) => warnings.push(text);
   try {
-    await work();
+    await work(warnings);
   } finally {
     console.warn = warn;
   }

@@ -70,3 +70,4 @@ export { asTopicError, routedHeaders } from "./topics/routing_key.ts";
 export { blockedLines, topicCountsLine } from "./topics/topic_explanation.ts";
 export { topicRequest } from "./topics/topic_requests.ts";
 export { graceMsDefault } from "./worker/work_options.ts";
+export { PART_BYTES } from "./queue_host.ts";

@@ -39,7 +39,14 @@ export { JobCanceledError } from "./common/job_canceled.ts";
 export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./jobs/job_status.ts";
 export type { JobState } from "../queue/format/job_status.ts";
 export type { QueueMemory } from "../queue/format/queue_info.ts";
-export type { JobMemory, JobMemoryPool } from "../queue/format/job_memory.ts";
+export type {
+  JobMemory,
+  JobMemoryPool,
+  QuotaUse,
+  Resource,
+  ResourceOwner,
+  Verdict,
+} from "../queue/format/resources.ts";
 export type { Cancellation } from "./manage/cancel_job.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";
@@ -54,6 +61,7 @@ export {
   type ClusterNode,
   type DrainOptions,
   type EditClusterOptions,
+  type RemoveProducersOptions,
 } from "./manage/cluster_admin.ts";
 export type { ConnectionList, ListConnectionsOptions, MissingNode } from "./manage/connections.ts";
 export type { ConnectionInfo } from "../wire/messages/connection_messages.ts";
@@ -191,7 +199,7 @@ export type { Feed } from "../queue/format/feeds.ts";
 export type { TagChanges, Tags } from "../queue/format/tags.ts";
 export type { GivenSettings, QueueSettings } from "../queue/format/settings.ts";
 export type { DeathReason } from "../queue/format/transfer.ts";
-export type { TokenRecord, UserRecord } from "../queue/format/users.ts";
+export type { TokenRecord, UserLimits, UserRecord } from "../queue/format/users.ts";
 export {
   type SubscriptionTarget,
   Topic,

@@ -4,8 +4,14 @@
  * @module
  */
 
-import type { PolicyInfo, PolicyLimits } from "../queue/format/queue_info.ts";
+import {
+  type PolicyInfo,
+  type PolicyLimits,
+  QUOTA_NAMES,
+  statedQuotas,
+} from "../queue/format/queue_info.ts";
 import type { QueueSettings } from "../queue/format/settings.ts";
+import { setPolicyRequest } from "../wire/messages/policy_messages.ts";
 import { argumentTypeError, ErrorCode } from "../wire/mod.ts";
 import type { ClientCore } from "./cluster/core.ts";
 import { FlowMQError } from "./common/errors.ts";
@@ -23,6 +29,14 @@ export interface PolicyDefinition {
   readonly limits?: PolicyLimits | undefined;
   /** The maximum number of queues and topics that it covers. 0 means no limit. @default {0} */
   readonly maxQueues?: number | undefined;
+  /** The memory that is reserved for its queues on each node. By default, an equal part of half. */
+  readonly memoryQuotaBytes?: number | undefined;
+  /** The most memory that its queues may use on each node. By default, what they can borrow. */
+  readonly maxMemoryBytes?: number | undefined;
+  /** The disk space that is reserved for its queues on each node. By default, none. */
+  readonly diskQuotaBytes?: number | undefined;
+  /** The most disk space that its queues may use on each node. By default, what they can borrow. */
+  readonly maxDiskBytes?: number | undefined;
 }
 
 /** The result of `policies.set()`. */
@@ -76,7 +90,7 @@ export class Policies {
   ): Promise<SetPolicyResult> {
     const policy = { name, ...checkedDefinition(definition) };
     const what = describe("set", name);
-    const reply = await this.#core.shards.request(what, { kind: "setPolicy", policy }, options);
+    const reply = await this.#core.shards.request(what, setPolicyRequest(policy), options);
     return { ...reply.policy!, changed: reply.changed };
   }
 
@@ -130,16 +144,26 @@ function describe(verb: string, name: string): string {
 }
 
 /** What `info()` and `set()` add to a definition, so that their results can be set again. */
-const REPORTED_FIELDS = ["name", "queues", "exceeding", "exceedingQueues", "changed"];
+const REPORTED_FIELDS = [
+  "name",
+  "queues",
+  "exceeding",
+  "exceedingQueues",
+  "usage",
+  "blocked",
+  "changed",
+];
 
 /** Rejects unknown fields, because a misspelled one would silently remove a limit. */
 function checkedDefinition(definition: PolicyDefinition) {
   const { pattern, local = false, defaults = {}, limits = {}, maxQueues = 0, ...others } =
     definition ?? {};
-  const unknown = Object.keys(others).find((field) => !REPORTED_FIELDS.includes(field));
+  const known = [...QUOTA_NAMES, ...REPORTED_FIELDS];
+  const unknown = Object.keys(others).find((field) => !known.includes(field));
   if (unknown !== undefined) {
     throw argumentTypeError(
-      `A policy has no field "${unknown}". Its fields are pattern, local, defaults, limits and maxQueues`,
+      `A policy has no field "${unknown}". Its fields are pattern, local, defaults, limits, ` +
+        `maxQueues, ${QUOTA_NAMES.join(", ")}`,
     );
   }
   if (typeof pattern !== "string") {
@@ -148,9 +172,11 @@ function checkedDefinition(definition: PolicyDefinition) {
   if (typeof local !== "boolean") {
     throw argumentTypeError(`local must be true or false: current value is ${String(local)}`);
   }
-  if (!Number.isSafeInteger(maxQueues) || maxQueues < 0) {
+  const numbers = { maxQueues, ...statedQuotas(others) };
+  for (const [name, value] of Object.entries(numbers)) {
+    if (Number.isSafeInteger(value) && value >= 0) continue;
     throw argumentTypeError(
-      `maxQueues must be a non-negative integer: current value is ${String(maxQueues)}`,
+      `${name} must be a non-negative integer: current value is ${String(value)}`,
     );
   }
   return {
@@ -158,7 +184,7 @@ function checkedDefinition(definition: PolicyDefinition) {
     ...(local && { local }),
     defaults: withoutUndefined(defaults),
     limits: withoutUndefined(limits),
-    maxQueues,
+    ...numbers,
   };
 }
 

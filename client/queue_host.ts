@@ -15,6 +15,12 @@ import { LeaseSettler } from "./receive/lease_settler.ts";
 import { Receiver } from "./receive/receiver.ts";
 import { Requester } from "./request/requester.ts";
 
+/** A publisher with its cached queue, or the consumer of one partition, which grows as it closes. */
+export const PART_BYTES: number = 10 * 1024;
+const CACHED_QUEUE_BYTES = 2_000;
+/** Each further partition of a cached queue, with its producer. */
+const PARTITION_BYTES = 800;
+
 /**
  * Holds the publishers, sessionless receivers and the requester of a client, and creates each on
  * first use.
@@ -36,6 +42,24 @@ export class QueueHost {
       this.#publishers.set(queue, publisher);
     }
     return publisher;
+  }
+
+  hasPublisher(queue: string): boolean {
+    return this.#publishers.has(queue);
+  }
+
+  /** The memory that the client has accumulated. A port charges or limits it. */
+  get bytes(): number {
+    const { size: parts } = this.core.parts;
+    const [queues, partitions] = this.core.queues.sizes;
+    return parts * PART_BYTES + Math.max(0, queues - parts) * CACHED_QUEUE_BYTES +
+      (partitions - queues) * PARTITION_BYTES;
+  }
+
+  /** Drops the idle publishers and the cached queues. */
+  trim(): void {
+    for (const publisher of this.#publishers.values()) publisher.closeIfUnused();
+    this.core.queues.clear();
   }
 
   /** The publisher for `topic:NAME`. Throws a `QueueNotFoundError` if a plain queue has that name. */

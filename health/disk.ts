@@ -6,6 +6,7 @@
 
 import type { NodeStatus } from "../wire/mod.ts";
 import { unchargedCause, withLargestQueues } from "../text/memory_use.ts";
+import { blockedSnapshotCause } from "../text/snapshots.ts";
 
 export interface DiskProblem {
   readonly kind: "diskFull" | "diskNearlyFull";
@@ -14,6 +15,13 @@ export interface DiskProblem {
 
 /** Names the queues and tenants that fill the disks. Leaders report them only while space is short. */
 export function diskProblems(statuses: readonly NodeStatus[]): DiskProblem[] {
+  const blocked = statuses.flatMap(({ nodeId, blockedSnapshotBytes: bytes, diskFreeBytes }) =>
+    bytes === undefined ? [] : [blockedSnapshotCause(nodeId, bytes, diskFreeBytes ?? 0)]
+  );
+  // The advice below frees no space without a snapshot.
+  if (blocked.length > 0) {
+    return blocked.map((cause) => ({ kind: "diskFull", message: `${cause}.` }));
+  }
   const leaders = statuses.filter(({ shards }) => shards.some(({ diskUse }) => diskUse));
   const shards = leaders.flatMap(({ shards }) => shards);
   const uses = shards.flatMap(({ diskUse }) => diskUse ?? []);

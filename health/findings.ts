@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Verdict } from "../queue/format/resources.ts";
 import { formatNodeIds } from "../text/node_names.ts";
 import { writeDuration } from "../text/times.ts";
 import type { NodeInfo } from "../wire/mod.ts";
@@ -13,6 +14,7 @@ import { dataLossFindings, type LossFinding } from "./data_loss.ts";
 import { haltProblems, partialRepairProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
+import { blockedOwners, describeBlocked, scaledQuotaProblems } from "./quotas.ts";
 import { transitProblems } from "./transit.ts";
 import { diskProblems } from "./disk.ts";
 import { memoryProblems } from "./memory.ts";
@@ -30,6 +32,8 @@ export interface Finding {
     | "unreachable"
     | "disconnected"
     | "catchingUp"
+    | "blocked"
+    | "quotasScaled"
     | "diskLow"
     | "diskFull"
     | "diskNearlyFull"
@@ -45,6 +49,8 @@ export interface Finding {
   readonly severity: "critical" | "warning";
   /** One or more complete sentences. */
   readonly message: string;
+  /** With `blocked`: the owner, and the limit that it has reached. */
+  readonly verdict?: Verdict;
 }
 
 const DAY_MS = 86_400_000;
@@ -89,6 +95,9 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
       .map(({ kind, message }) => (kind === "diskFull" ? critical : warning)(kind, message)),
     ...memoryProblems(nodes.flatMap(({ status }) => status ?? []))
       .map(({ kind, message }) => (kind === "memoryFull" ? critical : warning)(kind, message)),
+    ...blockedOwners(statuses).map(blockedFinding),
+    ...scaledQuotaProblems(statuses.flatMap(({ quotas = [] }) => quotas))
+      .map((message) => warning("quotasScaled", message)),
     ...jobMemoryFindings(nodes),
     ...transitFindings(nodes),
   ];
@@ -105,6 +114,10 @@ export function findingsOfMap(
 ): Finding[] {
   const unreachable = nodes.filter(({ connected }) => !connected);
   return [...leaderFindings(leaderless), ...unreachable.map((one) => downFinding(one, leaderless))];
+}
+
+export function blockedFinding(verdict: Verdict): Finding {
+  return { ...critical("blocked", describeBlocked(verdict)), verdict };
 }
 
 function splitFindings(nodes: readonly NodeHealth[]): Finding[] {
@@ -178,12 +191,12 @@ function quorumFindings({ nodes, leaderless, electorate }: ClusterHealth): Findi
   ];
 }
 
-function stateFindings(node: NodeHealth, { leaderless }: ClusterHealth): Finding[] {
+function stateFindings(node: NodeHealth, { leaderless, nodes }: ClusterHealth): Finding[] {
   const { id, state, hasVote } = node;
   switch (state) {
     case "down":
     case "no answer":
-      return [downFinding(node, leaderless)];
+      return [downFinding(node, leaderless, nodes.some(({ status }) => status))];
     case "cut off":
       return [warning(
         "unreachable",
@@ -203,10 +216,14 @@ function stateFindings(node: NodeHealth, { leaderless }: ClusterHealth): Finding
 function downFinding(
   { id, address }: Pick<NodeInfo, "id" | "address">,
   leaderless: readonly number[],
+  hasResponse = true,
 ): Finding {
+  const others = hasResponse
+    ? "The other nodes keep serving all queues"
+    : "It may be overloaded: retry, or check its log";
   const problem = `Node ${id} (${address ?? "address unknown"}) is unreachable.`;
   return leaderless.length === 0
-    ? warning("unreachable", `${problem} The other nodes keep serving all queues.`)
+    ? warning("unreachable", `${problem} ${others}.`)
     : critical("unreachable", `${problem} Restart it, or restore its network.`);
 }
 
@@ -273,6 +290,6 @@ function warning(kind: Finding["kind"], message: string): Finding {
   return { kind, severity: "warning", message };
 }
 
-function capitalize(text: string): string {
+export function capitalize(text: string): string {
   return text[0]!.toUpperCase() + text.slice(1);
 }

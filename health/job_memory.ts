@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../queue/format/job_memory.ts";
+import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../queue/format/resources.ts";
 import { formatBytes } from "../text/sizes.ts";
 
 export interface JobMemoryProblem {
@@ -14,6 +14,8 @@ export interface JobMemoryProblem {
   readonly message: string;
 }
 
+const BACKPRESSURE =
+  "The publishers of the largest queues wait when it fills, unless --memory-limit is raised.";
 const LOWER_TTL = "Lower their result TTL with: flowmq queue edit QUEUE --result-ttl DURATION";
 
 /** Lists the problems of one shard, the worst first. */
@@ -24,7 +26,7 @@ export function jobMemoryProblems(shard: number, memory?: JobMemory): JobMemoryP
   if (isNearlyFull(completed)) {
     const isFull = !completed.hasBackpressure && completed.bytes >= completed.bytesMax;
     const effect = completed.hasBackpressure
-      ? "The publishers of the largest queues wait when it fills, unless --memory-limit is raised."
+      ? BACKPRESSURE
       : isFull
       ? "Acks fail in its queues that keep job records."
       : "When it is full, acks fail in its queues that keep job records.";
@@ -41,7 +43,9 @@ export function jobMemoryProblems(shard: number, memory?: JobMemory): JobMemoryP
     });
   }
   if (customIds !== undefined && isNearlyFull(customIds)) {
-    const effect = "While it is full, messages with a jobId wait as for a full queue.";
+    const effect = customIds.hasBackpressure
+      ? BACKPRESSURE
+      : "While it is full, messages with a jobId wait as for a full queue.";
     problems.push({
       kind: "jobRecordsNearlyFull",
       message: describe(`custom job ids in shard ${shard}`, customIds, effect),

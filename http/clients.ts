@@ -17,6 +17,7 @@ import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
 import { ErrorCode } from "../wire/format/error_codes.ts";
 import type { HttpRequest } from "./common/host.ts";
 import { httpLimits } from "./common/limits.ts";
+import { pacedDialer } from "./response_pacing.ts";
 import type { Exchange } from "./transport/exchange.ts";
 
 /**
@@ -33,6 +34,12 @@ const CONNECT_MS = 5_000;
 
 /** The memory charged for a private client: its buffers and those of its in-process connection. */
 const CLIENT_BYTES = 128 * 1024;
+
+/** A token may have one read in flight for this much of the node's buffers. */
+const READ_BYTES = 8 * 1024;
+
+/** Busy publishers cannot be trimmed, so each request would otherwise visit all of them. */
+const TRIM_PAUSE_MS = 250;
 
 interface Entry {
   readonly tokenHash: string | undefined;
@@ -59,6 +66,8 @@ export class Clients {
   readonly #isCongested: () => boolean;
   /** The shared clients by token, oldest first. */
   readonly #entries = new Map<string, Entry>();
+  /** Each limits what a client keeps for the queues that it has used. */
+  readonly #trimmers = new WeakMap<Client, () => void>();
   #timer: TimerId | undefined;
   #isClosed = false;
 
@@ -84,7 +93,9 @@ export class Clients {
       entry.users.add(exchange);
       exchange.defer(() => entry.users.delete(exchange));
     }
-    return await entry.client;
+    const client = await entry.client;
+    this.#trimmers.get(client)!();
+    return client;
   }
 
   /** See `HttpHost.ownClientFor()`. */
@@ -93,7 +104,7 @@ export class Clients {
     if (!this.#node.logins.accepts(tokenHash)) await this.#authenticate(tokenHash, exchange);
     exchange.logIn(this.#node.logins.userOf(tokenHash));
     exchange.hold(CLIENT_BYTES);
-    return await this.#connect(token, `http ${exchange.remoteAddress}`);
+    return await this.#connect(token, `http ${exchange.remoteAddress}`, [exchange]);
   }
 
   /**
@@ -149,8 +160,9 @@ export class Clients {
       const [oldest] = unused.find(([, { wasUsed }]) => !wasUsed) ?? unused[0] ?? [];
       if (oldest !== undefined) void this.#end(oldest);
     }
-    const client = this.#connect(token, "http");
-    const entry: Entry = { tokenHash, client, users: new Set(), wasUsed: true };
+    const users = new Set<Exchange>();
+    const client = this.#connect(token, "http", users);
+    const entry: Entry = { tokenHash, client, users, wasUsed: true };
     this.#entries.set(token, entry);
     // Remove a client whose login failed, so that the next request retries it.
     client.catch(() => this.#entries.get(token) === entry && this.#entries.delete(token));
@@ -159,24 +171,29 @@ export class Clients {
   }
 
   /** @param name The connection name that the node reports. */
-  async #connect(token: string, name: string): Promise<Client> {
-    const [{ connect }, { coreOf }] = await (clientModules ??= loadClient());
+  async #connect(token: string, name: string, users: Iterable<Exchange>): Promise<Client> {
+    const [{ connect }, { coreOf, hostOf }] = await (clientModules ??= loadClient());
     if (this.#isClosed) {
       throw new FlowMQError("The node is shutting down", { code: ErrorCode.shuttingDown });
     }
     const { clock, random, secureRandom } = this.#runtime;
+    const dialer = localDialer(name, (stream) => void this.#node.serveClient(stream));
     const client = await connect("127.0.0.1:7400", {
       name: "http",
       connectTimeoutMs: CONNECT_MS,
       ...(token === "" ? {} : { token }),
-      runtime: {
-        clock,
-        random,
-        secureRandom,
-        dialer: localDialer(name, (stream) => void this.#node.serveClient(stream)),
-      },
+      runtime: { clock, random, secureRandom, dialer: pacedDialer(dialer, users, clock) },
     });
     coreOf(client).timeoutInShortage = (ms) => this.#isCongested() ? congestedTimeout(ms) : ms;
+    coreOf(client).shards.readsMax = Math.floor(this.#node.buffers.bytesMax / READ_BYTES);
+    let trimAtMs = 0;
+    this.#trimmers.set(client, () => {
+      if (hostOf(client).bytes < this.#node.buffers.bytesMax || clock.monotonic() < trimAtMs) {
+        return;
+      }
+      trimAtMs = clock.monotonic() + TRIM_PAUSE_MS;
+      hostOf(client).trim();
+    });
     return client;
   }
 

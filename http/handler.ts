@@ -18,7 +18,7 @@ import type { HttpResponse } from "./common/response.ts";
 type Loader = (host: HttpHost) => Promise<Handler<HttpResponse>>;
 
 /** Handlers by path pattern. The first match wins. */
-const HANDLERS: readonly [RegExp, Loader][] = [
+export const HANDLERS: readonly [RegExp, Loader][] = [
   [
     /^\/(v1\/(?!socket$)|openapi\.json$)/,
     async (host) => (await import("./api/mod.ts")).apiHandler(host),

@@ -139,6 +139,7 @@ class Server implements HttpServer, Transport {
       clock,
       log,
       messageBytesMax,
+      bufferBytes: bytesMax,
       closed: this.#closing.signal,
       stats: this.#stats,
       clientFor: (request) => clients.of(tokenOf(request), exchangeOf(request)),

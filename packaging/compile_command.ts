@@ -17,7 +17,8 @@ export const COMPILE_COMMAND_VARIABLE = "FLOWMQ_COMPILE_COMMAND";
  * Defines a `flowmq` command that needs only npm. The README has the same line. A command from
  * `deno install` would need Deno on the `PATH`.
  */
-export const RUN_FROM_SOURCES = 'alias flowmq="npx -y deno@2.9.6 run -A $PWD/main.ts"';
+export const RUN_FROM_SOURCES =
+  'alias flowmq="npx -y deno@2.9.6 run -A --v8-flags=--max-old-space-size=1000000 $PWD/main.ts"';
 
 export interface CompileCommand {
   readonly path: string;

@@ -262,6 +262,7 @@ function limitsPage(): string {
       "Concurrent redrives per partition": formatCount(bounds.redrivesRunningMax),
       "Ids that select the messages of a background redrive": formatCount(bounds.redriveIdsMax),
       "Redrive rate, in messages per second": formatCount(bounds.redriveRateMax),
+      "Memory for message history per partition, approximately": size(machine.historyBytes),
       "Messages being replayed per partition": formatCount(machine.replaying),
     },
     "Topics": {
@@ -284,7 +285,6 @@ function limitsPage(): string {
       "Bytes in transit to one queue, except fan-out copies; beyond half, only acks add more": size(
         machine.outboxQueueBytes,
       ),
-      "Memory for message history, approximately": size(machine.historyBytes),
       "Memory for deduplication windows below feature level 4, approximately": size(
         machine.rememberedBytes,
       ),

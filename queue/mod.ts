@@ -78,17 +78,11 @@
  */
 
 export { lastAdminExpiryMs } from "./tables/access.ts";
-export type {
-  StoredToken,
-  StoredUser,
-  TokenRecord,
-  UserChanges,
-  UserRecord,
-} from "./format/users.ts";
+export type { StoredUser, UserChanges, UserRecord } from "./format/users.ts";
 export type { AccessKey, Verb } from "./tables/access.ts";
 export { batchesIn } from "./structures/batch_index.ts";
 export { indexByName } from "./catalog/catalog_queue.ts";
-export { type CommandDeclaration, COMMANDS, declarationOf } from "./format/command_table.ts";
+export { COMMANDS, declarationOf } from "./format/command_table.ts";
 export * from "./format/commands.ts";
 export type { Deliveries, Effects, RevokedLogins } from "./messages/effects.ts";
 export {
@@ -99,13 +93,12 @@ export {
   LEVEL_VERSIONS,
 } from "./format/feature_level.ts";
 export { translateId } from "./tables/foreign_ids.ts";
-export { InvariantError } from "./structures/invariant.ts";
 export { DEFAULT_LIMITS, type MachineLimits } from "./format/limits.ts";
 export { LiveEntries } from "./partition/live_entries.ts";
 export { type MachineRestorer, type PartitionMove, ShardMachine } from "./machine/machine.ts";
 export { type DryRunResult, RestoreDryRun } from "./machine/restore_dry_run.ts";
 export type { MachineCapture } from "./machine/machine_capture.ts";
-export type { LastBackups, SnapshotPart } from "./format/machine_snapshot.ts";
+export type { SnapshotPart } from "./format/machine_snapshot.ts";
 export type { LiveCounts } from "./partition/live_counts.ts";
 export { replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./catalog/queue_links.ts";
 export { columnsOf, type DedupWindow } from "./messages/dedup_windows.ts";
@@ -132,14 +125,10 @@ export type * from "./format/schedule.ts";
 export { levelOfScheduled } from "./format/schedule.ts";
 export type { SessionInfo } from "./sessions/session_table.ts";
 export { isSameSchedule, scheduleTimingProblem } from "./machine/schedule_commands.ts";
-export type { Feed } from "./format/feeds.ts";
-export type { Tags } from "./format/tags.ts";
-export type { Subscription, TopicInfo, TopicSettings } from "./format/topic.ts";
+export type { Subscription, TopicInfo } from "./format/topic.ts";
 export {
-  isSameSetting,
   levelOfSettings,
   nonDefaultSettings,
-  QUEUE_SETTINGS,
   type QueueSettings,
   queueSettings,
   queueSettingsProblem,
@@ -155,12 +144,10 @@ export {
   type LocatedJob,
 } from "./format/job_status.ts";
 export type { StoredResult } from "./format/job_record.ts";
-export { type JobMemory, visibleJobMemory } from "./format/job_memory.ts";
+export { type JobMemory, visibleJobMemory } from "./format/resources.ts";
 export { ANY_JOB } from "./features/job_table.ts";
-export { batchBytes, type MemoryCost, ROW_BYTES } from "./memory/memory_costs.ts";
+export { batchBytes, ROW_BYTES } from "./memory/memory_costs.ts";
 export type { QueueMemory } from "./format/queue_info.ts";
-export type { MemoryLedger } from "./memory/memory_ledger.ts";
-export type { Owner } from "./memory/tenant_ledger.ts";
 export { POLICIES_MAX } from "./policies/policies.ts";
 export { Tenants } from "./policies/tenants.ts";
 export type { TableUse } from "./memory/table_shares.ts";

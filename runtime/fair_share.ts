@@ -6,6 +6,9 @@
  * @module
  */
 
+/** Owners whose quota does not shrink with the number of users. User names have no spaces. */
+export const RESERVES = { operators: "reserve for operators", files: "reserve for files" } as const;
+
 /** A connection or request that holds a part of the resource. */
 export interface Holder {
   /**

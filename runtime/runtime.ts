@@ -172,6 +172,8 @@ export interface NodeRuntime extends ClientRuntime {
   memoryBytes(): number;
   /** The memory of the process's cgroup, or else of the machine. @default {no limit} */
   readonly memoryBytesMax?: number;
+  /** The size of a thread's heap at which the process aborts. @default {no limit} */
+  heapBytesMax?(): number;
   /** Runs a full garbage collection in this thread. */
   collectGarbage?(): void;
   /** Returns free memory, which the allocator keeps for reuse, to the operating system. */

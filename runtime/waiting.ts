@@ -135,3 +135,16 @@ export class Backoff {
     this.#ms = this.#options.msMin;
   }
 }
+
+/** Runs `work` for each item, with bounded concurrency. Rejects at the first error. */
+export async function forEachConcurrently<T>(
+  concurrency: number,
+  all: readonly T[],
+  work: (one: T) => Promise<void>,
+): Promise<void> {
+  const rest = all.values();
+  const workers = Array.from({ length: Math.min(concurrency, all.length) }, async () => {
+    for (const one of rest) await work(one);
+  });
+  await Promise.all(workers);
+}

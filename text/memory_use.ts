@@ -8,14 +8,9 @@ import { shellWord } from "./shell.ts";
 import { formatBytes } from "./sizes.ts";
 
 /** The memory or disk space of a queue, or of a part of it. See `QueueMemory`. */
-interface Use {
+interface Use extends Readonly<Partial<Record<typeof SUMMED[number], number>>> {
   readonly name: string;
   readonly bytes: number;
-  readonly dedupBytes?: number;
-  readonly resultBytes?: number;
-  readonly resultCount?: number;
-  readonly historyBytes?: number;
-  readonly copyBytes?: number;
   readonly tenant?: {
     readonly policy: string;
     readonly pattern: string;
@@ -24,12 +19,18 @@ interface Use {
   };
 }
 
-/** The data that consuming or purging a queue does not free. */
+/** The data that a plain purge does not free. */
 const RETAINED = [
   ["dedupBytes", "deduplication keys"],
   ["resultBytes", "job results"],
   ["historyBytes", "history"],
   ["copyBytes", "waiting copies"],
+  ["producerBytes", "producers"],
+  ["scheduleBytes", "schedules"],
+  ["leaseBytes", "leased messages"],
+  ["consumerBytes", "consumers"],
+  ["batchBytes", "job batches"],
+  ["otherBytes", "other data"],
 ] as const;
 
 const SUMMED = [...RETAINED.map(([field]) => field), "resultCount"] as const;
@@ -61,11 +62,12 @@ export function dataKindOf(use: Use): "messages" | typeof RETAINED[number][1] {
   return RETAINED[sizes.indexOf(Math.max(...sizes))]![1];
 }
 
-/** How to free a queue's memory or disk space, if consuming its messages would leave most of it. */
+/** How to free a queue's memory or disk space, if a plain purge would leave most of it. */
 export function retentionAdvice(use: Use): string | undefined {
   const word = shellWord(use.name);
   const size = (bytes = 0): string => `${formatBytes(bytes)} in ${JSON.stringify(use.name)}`;
   const edit = `flowmq queue edit ${word}`;
+  const remove = `delete the queue and its messages with: flowmq queue rm ${word}`;
   switch (dataKindOf(use)) {
     case "messages":
       return undefined;
@@ -80,6 +82,24 @@ export function retentionAdvice(use: Use): string | undefined {
     case "history":
       return `Acked messages in the history use ${size(use.historyBytes)}, and a purge keeps ` +
         `them. Shorten the history, or delete it with: ${edit} --history 0`;
+    case "producers":
+      return `Producers use ${size(use.producerBytes)}, and a purge keeps them. Close unused ` +
+        "clients, and remove unused named producers with: flowmq producer rm --user NAME";
+    case "schedules":
+      return `Schedules use ${size(use.scheduleBytes)}. Remove some with: ` +
+        `flowmq queue schedule rm ${word} ID`;
+    case "leased messages":
+      return `Leased messages use ${size(use.leaseBytes)}, and a plain purge keeps them. Ack ` +
+        `them, or delete all of the queue's messages with: flowmq queue purge ${word} --leased`;
+    case "consumers":
+      return `Consumers use ${size(use.consumerBytes)}. Close unused clients and consumers`;
+    case "job batches":
+      return `Job batches use ${size(use.batchBytes)} until they expire, and a purge keeps them. ` +
+        `A lower --result-ttl frees only their member lists. To free all of it now, ${remove}`;
+    case "other data":
+      return `Data that a purge keeps, such as rate limits and cancellations, uses ${
+        size(use.otherBytes)
+      }. Wait until it expires, or ${remove}`;
     case "waiting copies":
       return `Copies that wait for other queues keep ${size(use.copyBytes)}. Consume or purge ` +
         `their target queues. To list those, run: flowmq explain ${word}`;
@@ -130,6 +150,12 @@ export function withLargestQueues(
     if (!message.includes(advice.split(/\d/, 1)[0]!)) sentences.push(advice);
   } else if (first !== undefined) sentences.push("None of them uses a tenth of the total");
   return sentences.join(". ");
+}
+
+/** Shortens a refusal to its problem and its most specific advice. */
+export function withoutSizes(refusal: string): string {
+  const sizes = /: (?:it|queues|\d+) [^"]*? has for them\. (?:.*Largest queues: .*\)\. (?!None))?/;
+  return refusal.replace(sizes, ". ");
 }
 
 /** Combines the reports of several shards, largest owner first. */

@@ -64,6 +64,18 @@ export class FrameParser {
     }
   }
 
+  get bufferBytes(): number {
+    return this.#bytes.length;
+  }
+
+  /** Frees a grown buffer, if it is empty. Call before `space()`, because a pending read holds it. */
+  trim(): void {
+    if (this.#end > this.#start || this.#bytes.length <= READ_BYTES_MIN) return;
+    this.#bytes = this.payload.bytes = NO_BYTES;
+    this.#wantedBytes = READ_BYTES_MIN;
+    this.discard();
+  }
+
   /** Drops all buffered bytes. */
   discard(): void {
     this.#start = this.#end = 0;

@@ -46,6 +46,21 @@ export interface DeliveryMemory {
   add(bytes: number): void;
 }
 
+/** The consumers of a connection, for which its user is charged. */
+export interface ConsumerQuota {
+  /** One for each partition that a consumer or `basic.get` reads. */
+  consumers: number;
+  unacked: number;
+  /** @throws {AmqpError} If the user may not have that many more. */
+  admit(resource: "consumers", count: number): void;
+  /** Whether the user has memory for more unacked messages. */
+  admitsUnacked(): boolean;
+  /** Whether the user has memory for a publisher to one more queue. */
+  admitsPublisher(): boolean;
+  /** Charges the current numbers at once, instead of at the next periodic check. */
+  update(): void;
+}
+
 /** Checks that a connection makes in addition to the cluster's. Each throws an `AmqpError`. */
 export interface AccessRules {
   /** Checks a routing key of the default exchange. */
@@ -70,6 +85,7 @@ export interface ConnectionContext {
   /** The queue that gets all of its publishes, if it is a shovel (`shovel.ts`). */
   readonly shovelQueue: string | undefined;
   readonly deliveryMemory: DeliveryMemory;
+  readonly quota: ConsumerQuota;
   /** The peer, as `host:port`. */
   readonly remoteAddress: string;
   /** Whether the client announced a capability, such as `consumer_cancel_notify`. */

@@ -5,6 +5,7 @@
  */
 
 import { ErrorCode, FlowMQError } from "../../client/mod.ts";
+import { withoutSizes } from "../../text/memory_use.ts";
 import { inPortTerms, type PortTerms } from "../../text/policy_terms.ts";
 import { isArgumentError } from "../../wire/format/argument_errors.ts";
 import { isRetryable } from "../../wire/mod.ts";
@@ -36,7 +37,9 @@ export function amqpErrorOf(error: unknown): AmqpError {
   if (!(error instanceof FlowMQError)) {
     return new AmqpError("INTERNAL_ERROR", "unexpected error: see the node's log");
   }
-  const { code, message } = error;
+  const { code, resource } = error;
+  // A reply text ends after 255 bytes, which would cut off the advice.
+  const message = resource === undefined ? error.message : withoutSizes(error.message);
   if (needsUpgrade(error)) return new AmqpError("PRECONDITION_FAILED", UPGRADE_TEXT);
   switch (code) {
     case ErrorCode.queueNotFound:

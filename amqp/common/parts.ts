@@ -20,6 +20,10 @@ export class Parts<Owner> {
     this.#owner = owner;
   }
 
+  get size(): number {
+    return this.#parts.size;
+  }
+
   get<T extends object>(type: PartClass<Owner, T>): T {
     let part = this.#parts.get(type);
     if (part === undefined) this.#parts.set(type, part = new type(this.#owner));

@@ -100,6 +100,10 @@ export class Channel implements ChannelContext {
     return this.#transport.isCongested;
   }
 
+  get partCount(): number {
+    return this.#parts.size;
+  }
+
   get isConnected(): boolean {
     return !this.#transport.isClosed;
   }

@@ -9,7 +9,7 @@
  */
 
 import type { PortConnection } from "../../broker/mod.ts";
-import { type ClientCore, coreOf } from "../../client/internal.ts";
+import { type ClientCore, coreOf, hostOf } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
 import type { TimerId } from "../../runtime/runtime.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
@@ -32,6 +32,7 @@ import { type PartClass, Parts } from "../common/parts.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
 import { Channel, type ChannelOwner } from "./channel.ts";
 import { closeArguments } from "./close_arguments.ts";
+import { ConnectionQuota } from "./connection_quota.ts";
 import { labelOf, negotiate, startMethod, TUNE_METHOD, virtualHostOf } from "./handshake.ts";
 import type { ConnectionHost } from "./host.ts";
 import { shovelQueueOf } from "../common/shovel.ts";
@@ -49,6 +50,7 @@ type State =
 export class Connection implements ChannelOwner {
   readonly port: ConnectionHost;
   readonly transport: Transport;
+  readonly quota: ConnectionQuota;
   readonly remoteAddress: string;
   virtualHost: VirtualHost = new VirtualHost("/");
   readonly #socket: PortConnection;
@@ -82,7 +84,6 @@ export class Connection implements ChannelOwner {
     this.#login = new Login(host, this.remoteAddress);
     this.#acceptedAtMs = socket.waitingSinceMs = host.clock.monotonic();
     this.transport = new Transport(socket, host, {
-      channelCount: () => this.#channels.size,
       started: () => {
         this.#state = "connection.start-ok";
         this.#send(startMethod(host.node));
@@ -90,6 +91,7 @@ export class Connection implements ChannelOwner {
       frame: (frame) => this.#receive(frame),
       fail: (error) => this.fail(error),
     });
+    this.quota = new ConnectionQuota(socket.charge, this);
     socket.onEvicted = () => this.transport.close();
     socket.onCloseRequest = (reason) => this.fail(new AmqpError("CONNECTION_FORCED", reason));
   }
@@ -122,6 +124,10 @@ export class Connection implements ChannelOwner {
     return this.#channels.size;
   }
 
+  get clientBytes(): number {
+    return this.#client === undefined ? 0 : hostOf(this.#client).bytes;
+  }
+
   get canSend(): boolean {
     return !this.#hasSentLast && !this.transport.isClosed;
   }
@@ -150,6 +156,7 @@ export class Connection implements ChannelOwner {
   remove({ number, isReopened }: Channel): void {
     this.#channels.delete(number);
     if (isReopened && this.#state === "open") this.#addChannel(number);
+    this.quota.update();
   }
 
   report(error: unknown, cause: MethodKind | undefined): AmqpError {
@@ -179,7 +186,8 @@ export class Connection implements ChannelOwner {
     const { handshakeMs } = this.port.timeouts;
     // Also while ending: `close-ok` waits for publishes, which may never be stored.
     if (this.#client !== undefined) {
-      const error = this.port.unavailable ?? this.#login.check();
+      const error = this.port.unavailable ?? this.#login.check() ??
+        this.quota.check(this.#channels.values());
       if (error !== undefined) this.fail(error);
     } else if (this.#state !== "ending" && nowMs - this.#acceptedAtMs > handshakeMs) {
       // Health checks of load balancers connect and send nothing.
@@ -251,7 +259,13 @@ export class Connection implements ChannelOwner {
       const text = `channel ${number} exceeds the negotiated channel_max of ${this.#channelMax}`;
       return this.fail(new AmqpError("NOT_ALLOWED", text), kind);
     }
+    try {
+      this.quota.admit("channels", 1);
+    } catch (error) {
+      return this.fail(error, kind);
+    }
     this.#addChannel(number);
+    this.quota.update();
   }
 
   #addChannel(number: number): void {
@@ -314,6 +328,7 @@ export class Connection implements ChannelOwner {
     });
     if (this.#released !== undefined) return await client.close();
     this.#client = client;
+    this.quota.update();
     this.core.queues.findsForReply = true;
     this.#sessions = new SessionGuard(this.core, this.#login, (error) => this.fail(error));
     this.#state = "open";
@@ -354,6 +369,8 @@ export class Connection implements ChannelOwner {
     }
     await this.#client?.close({ timeoutMs: stepMs }).catch(onError);
     this.#channels.clear();
+    // Before the last method, so that a client at its limit can reconnect at once.
+    this.#socket.charge.release();
   }
 
   #sendLast(): void {

@@ -90,7 +90,7 @@ export class ConnectionMemory implements DeliveryMemory {
     if (Math.abs(this.#bufferedBytes - this.#reportedBytes) > STEP_BYTES) this.#report();
   }
 
-  /** @param inboundBytes The memory of received messages and of channels. */
+  /** @param inboundBytes The memory of received messages. */
   update(owner: string, inboundBytes: number): void {
     this.#account.owner = owner;
     this.#inboundBytes = inboundBytes;

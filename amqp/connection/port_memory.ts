@@ -1,8 +1,8 @@
 /**
  * Evicts AMQP connections whose memory backpressure cannot limit (`connection_memory.ts`), starting
- * with the user who holds the most: those that stopped within a message or have too many channels,
- * and those that request much more than they read. Consumers get no deliveries beyond the limit, so
- * being slow never causes an eviction.
+ * with the user who holds the most: those that stopped within a message, and those that request
+ * much more than they read. Consumers get no deliveries beyond the limit, so being slow never causes
+ * an eviction.
  *
  * @module
  */
@@ -23,7 +23,7 @@ export interface MemoryHolder extends Holder {
 export class PortMemory {
   readonly pool: BufferPool;
   readonly #clock: Clock;
-  /** The bytes of incomplete messages and of channels. */
+  /** The bytes of incomplete messages. */
   readonly #open = new FairShare<MemoryHolder>();
   /** Those and the unsent bytes: all that only the client can free. */
   readonly #evictable = new FairShare<MemoryHolder>();
@@ -63,7 +63,7 @@ export class PortMemory {
       new AmqpError(
         "RESOURCE_ERROR",
         `AMQP connections have used up the node's ${this.pool.bytesMax} bytes of buffers, and this one ` +
-          "held the most: read its responses, use fewer channels, or raise --amqp-buffer-bytes",
+          "held the most: read its responses, complete its messages, or raise --amqp-buffer-bytes",
       ),
     );
     return true;

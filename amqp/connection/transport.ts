@@ -20,11 +20,10 @@ const SILENT_INTERVALS_MAX = 3;
 /** While reading is paused, only a write reveals a closed socket, so idle ones get a heartbeat. */
 const PAUSED_HEARTBEAT_MS = amqpLimits.heartbeatSeconds * 1_000;
 
-/** The memory charged for an open channel, which bounds the channels of the whole port. */
-const CHANNEL_BYTES = 2 * 1024;
+/** A connection keeps a grown read buffer only if it has recently received this much. */
+const BUSY_BYTES = 1024 * 1024;
 
 export interface TransportEvents {
-  channelCount(): number;
   /** The client has sent a valid protocol header. */
   started(): void;
   /** Handles the parser's current frame. Later frames wait for a returned promise, which must not reject. */
@@ -53,6 +52,8 @@ export class Transport implements MemoryHolder {
   #isReading = false;
   /** Counts only time spent waiting for the client, so that a pause or a busy node is not blamed on it. */
   #silentMs = 0;
+  /** Received bytes, halved at each check. */
+  #recentBytes = 0;
   #hasStarted = false;
   /** Set once the input cannot be parsed. It is still read, so that the client receives the error. */
   #isGarbled = false;
@@ -82,6 +83,10 @@ export class Transport implements MemoryHolder {
 
   get waitingSinceMs(): number | undefined {
     return this.#incompleteSinceMs;
+  }
+
+  get readBufferBytes(): number {
+    return this.#parser.bufferBytes;
   }
 
   get isClosed(): boolean {
@@ -137,6 +142,7 @@ export class Transport implements MemoryHolder {
         if (this.#isGarbled) continue;
         this.#parser.filled(count);
         for (let wait; (wait = this.#parse()) !== undefined;) await wait;
+        if ((this.#recentBytes += count) < BUSY_BYTES) this.#parser.trim();
         this.#update();
         if (this.#mustPause()) await new Promise<void>((resolve) => this.#resume = resolve);
       }
@@ -161,6 +167,7 @@ export class Transport implements MemoryHolder {
     if (this.#resume !== undefined && output.unsentBytes > 0 && idleMs > unreadMs) {
       return this.abort(`the client has read nothing for ${unreadMs} ms`);
     }
+    this.#recentBytes >>>= 1;
     if (idleMs > checkMs) output.trim();
     const sendMs = heartbeatMs || (this.#resume === undefined ? Infinity : PAUSED_HEARTBEAT_MS);
     // The next check would be too late for half the interval.
@@ -269,9 +276,8 @@ export class Transport implements MemoryHolder {
   #update(): void {
     if (this.#isClosed) return;
     const owner = this.#socket.owner ?? "";
-    const openBytes = this.#incompleteBytes + this.#events.channelCount() * CHANNEL_BYTES;
-    this.memory.update(owner, this.#heldBytes + openBytes);
-    this.#host.memory.set(this, owner, openBytes, this.output.unsentBytes);
+    this.memory.update(owner, this.#heldBytes + this.#incompleteBytes);
+    this.#host.memory.set(this, owner, this.#incompleteBytes, this.output.unsentBytes);
     if (this.#resume !== undefined && !this.#mustPause()) this.#resumeReading();
     this.#callWritable(false);
   }

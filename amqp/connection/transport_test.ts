@@ -27,7 +27,6 @@ async function start(bytesPerFrame: number, bufferBytes = 2 ** 30) {
     { stream, warn } as PortConnection,
     host as unknown as ConnectionHost,
     {
-      channelCount: () => 0,
       started() {},
       frame: () => void (seen.frames++, transport.hold(bytesPerFrame)),
       fail: (error) => void seen.errors.push(String(error)),
@@ -116,4 +115,13 @@ Deno.test("a client that stopped within a message is evicted when the port is sh
   assertEquals(seen.errors, []);
   await advance(500);
   assert(seen.errors[0]!.includes("--amqp-buffer-bytes"));
+});
+
+Deno.test("a connection returns its read buffer after a large frame", async () => {
+  const { transport, client, seen } = await start(0);
+  transport.frameMax = amqpLimits.frameMax;
+  const frame = Uint8Array.from([3, 0, 1, 0, 1, 0, 0, ...new Uint8Array(1 << 16), 206]);
+  for (let at = 0; at < frame.length;) at += await client.write(frame.subarray(at));
+  await settle();
+  assertEquals([seen.frames, transport.readBufferBytes], [1, 4_096]);
 });

@@ -47,7 +47,7 @@ export class ChannelConsumers {
   readonly #poller: QueuePoller;
   readonly #renderer: DeliveryRenderer;
   readonly #lookup: RecentLookup;
-  readonly #unacked = new UnackedMessages();
+  readonly #unacked: UnackedMessages;
   readonly #consumers = new Map<string, AmqpConsumer>();
   /** Consumers that are being canceled. */
   readonly #stopping = new Set<Promise<void>>();
@@ -57,9 +57,10 @@ export class ChannelConsumers {
   #deferredCancels: Method[] | undefined;
 
   constructor(channel: ChannelContext) {
-    const { core, deliveryMemory: memory } = channel.connection;
+    const { core, deliveryMemory: memory, quota } = channel.connection;
     this.#channel = channel;
-    this.#host = { core, settles: new PendingSettles(), memory };
+    this.#host = { core, settles: new PendingSettles(), memory, quota };
+    this.#unacked = new UnackedMessages(quota);
     this.#scheduler = new DeliveryScheduler(channel, memory);
     this.#poller = new QueuePoller(channel, this.#host);
     this.#lookup = channel.connection.part(RecentLookup);

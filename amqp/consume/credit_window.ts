@@ -21,6 +21,9 @@ export interface WindowPolicy {
 const WINDOW_MIN = 2;
 const WINDOW_MAX = 4_096;
 
+/** The window of a consumer that is far behind with its acks. */
+const WINDOW_BEHIND = 256;
+
 const GROWING: WindowPolicy = { first: 64, bytes: 4 << 20 };
 const OPEN: WindowPolicy = { first: WINDOW_MAX, bytes: 16 << 20 };
 
@@ -45,6 +48,7 @@ export function windowPolicyOf(
 export class CreditWindow {
   size: number;
   readonly #bytesMax: number;
+  readonly #sizeBehind: number;
   /** The messages that were sent since the window was last resized, and their size. */
   #count = 0;
   #bytes = 0;
@@ -52,6 +56,12 @@ export class CreditWindow {
   constructor({ first, bytes }: WindowPolicy) {
     this.size = first;
     this.#bytesMax = bytes;
+    this.#sizeBehind = Math.max(first, WINDOW_BEHIND);
+  }
+
+  /** The credit beyond the unacked messages. Bursts to a consumer with many only delay others. */
+  stepBeyond(unacked: number): number {
+    return unacked > WINDOW_MAX ? Math.min(this.size, this.#sizeBehind) : this.size;
   }
 
   /** Doubles a window that is used up, within the limit for its message size. */

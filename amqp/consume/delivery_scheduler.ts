@@ -16,6 +16,7 @@
  */
 
 import type { Delivery } from "../../client/mod.ts";
+import type { TimerId } from "../../runtime/runtime.ts";
 import { soon } from "../../runtime/soon.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
 import { prefetchMax } from "../../wire/mod.ts";
@@ -31,6 +32,10 @@ const EXCESS_WAIT_MS = 100;
 
 /** How long a slot is reserved for a parked partition, whose shard may have no leader. */
 const RESERVATION_MS = 1_000;
+
+/** Beyond this many unacked messages, more credit needs memory. A refusal is rechecked this often. */
+const UNACKED_MIN = 32;
+const RECHECK_MS = 1_000;
 
 /** An AMQP consumer. */
 export interface Recipient {
@@ -77,7 +82,9 @@ export class DeliveryScheduler {
   #limit = Infinity;
   #unacked = 0;
   #isScheduled = false;
-  #timer: ReturnType<ChannelContext["port"]["clock"]["setTimeout"]> | undefined;
+  #timer: TimerId | undefined;
+  /** Set while its user has no memory for more unacked messages. */
+  #recheck: TimerId | undefined;
 
   constructor(channel: ChannelContext, memory: DeliveryMemory) {
     this.#channel = channel;
@@ -140,6 +147,7 @@ export class DeliveryScheduler {
 
   close(): void {
     if (this.#timer !== undefined) this.#channel.port.clock.clearTimeout(this.#timer);
+    if (this.#recheck !== undefined) this.#channel.port.clock.clearTimeout(this.#recheck);
   }
 
   readonly #schedule = (): void => {
@@ -237,10 +245,23 @@ export class DeliveryScheduler {
     if (route.state !== "open" || !recipient.isActive) return;
     const { prefetch, unsettled } = partition;
     const ceiling = Math.min(unsettled + this.#freeSlots(recipient), prefetchMax);
-    const wanted = Math.min(ceiling, unsettled + window);
-    const isLow = prefetch < wanted && (wanted === ceiling || prefetch - unsettled <= window / 2);
+    const step = route.window.stepBeyond(unsettled);
+    const wanted = Math.min(ceiling, unsettled + step);
+    const isLow = prefetch < wanted && (wanted === ceiling || prefetch - unsettled <= step / 2);
     const isHigh = prefetch > unsettled + 4 * window || isExact && prefetch > ceiling;
-    if (isLow || isHigh) partition.setPrefetch(wanted);
+    if (isHigh || isLow && (unsettled < UNACKED_MIN || this.#hasMemory())) {
+      partition.setPrefetch(wanted);
+    }
+  }
+
+  #hasMemory(): boolean {
+    const { connection, port } = this.#channel;
+    if (this.#recheck === undefined && connection.quota.admitsUnacked()) return true;
+    this.#recheck ??= port.clock.setTimeout(() => {
+      this.#recheck = undefined;
+      for (const route of this.#routes) this.#updateCredit(route, false);
+    }, RECHECK_MS);
+    return false;
   }
 
   #watchExcess(): void {

@@ -29,7 +29,7 @@ import {
   RequestTimeoutError,
 } from "../../client/mod.ts";
 import type { ReplyTo, SettleOperation } from "../../wire/mod.ts";
-import type { DeliveryMemory } from "../common/context.ts";
+import type { ConsumerQuota, DeliveryMemory } from "../common/context.ts";
 import type { PendingSettles } from "./pending_settles.ts";
 
 /** Long, so that extensions are rare. The session timeout detects a lost node much earlier. */
@@ -40,6 +40,7 @@ export interface ReaderHost {
   readonly core: ClientCore;
   readonly settles: PendingSettles;
   readonly memory: DeliveryMemory;
+  readonly quota: ConsumerQuota;
 }
 
 export interface ReaderOptions {
@@ -130,6 +131,8 @@ export class PartitionReader {
       },
     });
     core.parts.add(part);
+    host.quota.consumers++;
+    host.quota.update();
   }
 
   get prefetch(): number {
@@ -320,9 +323,11 @@ export class PartitionReader {
   }
 
   #end(error: FlowMQError): void {
+    if (this.#error === undefined) this.#host.quota.consumers--;
     this.#error ??= error;
     this.#loseLeases();
     this.#host.core.parts.delete(this.#part);
+    this.#host.quota.update();
     this.#wake();
   }
 }

@@ -54,7 +54,9 @@ export class QueueReader {
   #isStopped = false;
   #error: FlowMQError | undefined;
 
+  /** @throws {AmqpError} If the user may have no more consumers. */
   constructor(host: ReaderHost, queue: QueueInfo, options: QueueReaderOptions) {
+    host.quota.admit("consumers", queue.partitions.length);
     const { settings } = queue;
     this.name = queue.name;
     this.#host = host;

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { ConsumerQuota } from "../common/context.ts";
 import { AmqpError } from "../common/errors.ts";
 import type { PartitionReader } from "./partition_reader.ts";
 import type { QueueReader } from "./queue_reader.ts";
@@ -26,6 +27,11 @@ export class UnackedMessages {
   #lastTag = 0;
   /** No message has a lower tag. */
   #lowestTag = 1;
+  readonly #quota: ConsumerQuota;
+
+  constructor(quota: ConsumerQuota) {
+    this.#quota = quota;
+  }
 
   /** The tag of the next delivery. */
   get nextTag(): number {
@@ -38,6 +44,7 @@ export class UnackedMessages {
     if (message === undefined) return;
     if (this.#byTag.size === 0) this.#lowestTag = this.#lastTag;
     this.#byTag.set(this.#lastTag, message);
+    this.#quota.unacked++;
   }
 
   /**
@@ -61,6 +68,7 @@ export class UnackedMessages {
       const message = this.#byTag.get(at);
       if (message === undefined) continue;
       this.#byTag.delete(at);
+      this.#quota.unacked--;
       visit(message, argument);
     }
     if (multiple || tag === this.#lowestTag) this.#lowestTag = last + 1;

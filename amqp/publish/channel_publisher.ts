@@ -13,6 +13,7 @@
  * @module
  */
 
+import { hostOf } from "../../client/internal.ts";
 import { ErrorCode, FlowMQError } from "../../client/mod.ts";
 import { soon } from "../../runtime/soon.ts";
 import { isRetryable } from "../../wire/mod.ts";
@@ -109,9 +110,11 @@ export class ChannelPublisher {
     };
     this.#pending++;
     this.#channel.hold(sizeOf(publication));
-    const target = this.#shovelTarget ??
-      (this.#isRouting ? undefined : this.#routing.knownTarget(publication));
-    if (target !== undefined) return this.#send(publication, target);
+    if (this.#shovelTarget !== undefined) return this.#send(publication, this.#shovelTarget);
+    const target = this.#isRouting ? undefined : this.#routing.knownTarget(publication);
+    if (target !== undefined && !this.#lacksPublisher(target)) {
+      return this.#send(publication, target);
+    }
     this.#waiting.push(publication);
     if (this.#isRouting) return;
     this.#isRouting = true;
@@ -180,6 +183,10 @@ export class ChannelPublisher {
         } else {
           for (const target of targets) {
             if (this.#lacksRoom()) await this.#whileCopiesPending(this.#lacksRoom);
+            if (this.#lacksPublisher(target)) {
+              await this.#whileCopiesPending(() => true);
+              hostOf(this.#channel.client).trim();
+            }
             publication.isAborted ||= this.#hasFailed;
             if (publication.isAborted) break;
             publication.pendingCopies++;
@@ -193,6 +200,12 @@ export class ChannelPublisher {
   }
 
   readonly #lacksRoom = (): boolean => this.#connectionCopies.bytes > COPY_BYTES_MAX;
+
+  /** A publisher takes far more memory than a small copy, and every connection has its own. */
+  #lacksPublisher({ name }: Target): boolean {
+    const { client, connection: { quota } } = this.#channel;
+    return !hostOf(client).hasPublisher(name) && !quota.admitsPublisher();
+  }
 
   /** A channel without copies of its own never waits, so a stalled queue blocks no other channel. */
   async #whileCopiesPending(mustWait: () => boolean): Promise<void> {

@@ -12,7 +12,8 @@
 import { coreOf, ifQueueExists } from "../../client/internal.ts";
 import { type Route, TopicNotFoundError } from "../../client/mod.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
-import type { ChannelContext } from "../common/context.ts";
+import { forEachConcurrently } from "../../runtime/waiting.ts";
+import type { ChannelContext, PortContext } from "../common/context.ts";
 import { replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError } from "../common/errors.ts";
 import { PROPERTIES_HEADER } from "../messages/mod.ts";
@@ -32,6 +33,10 @@ const WAIT = { timeoutMs: PUBLISH_TIMEOUT_MS };
 
 /** How many exchanges a channel remembers as routing by headers, and as using their topics. */
 const HINTS_MAX = 256;
+
+/** A lookup takes far more memory than a small message. Beyond this, a channel gets only one. */
+const LOOKUPS_PER_USER_MAX = 256;
+const lookupsByPort = new WeakMap<PortContext, Map<string, number>>();
 
 function keysOf({ method, message }: Publication): readonly string[] {
   return [method.routingKey, ...message.extraRoutingKeys];
@@ -91,13 +96,27 @@ export class Routing {
   async route(batch: readonly Publication[]): Promise<Routed[]> {
     const results = new Array<Routed>(batch.length);
     const groups = Map.groupBy(batch.keys(), (at) => batch[at]!.method.exchange);
-    await Promise.all([...groups].map(async ([exchange, positions]) => {
+    await this.#lookUpEach([...groups], async ([exchange, positions]) => {
       const group = positions.map((at) => batch[at]!);
       const routing = exchange === "" ? this.#byName(group) : this.#byBindings(exchange, group);
       const routed = await routing.catch((error: Error) => group.map(() => error));
       for (const [i, at] of positions.entries()) results[at] = routed[i]!;
-    }));
+    });
     return results;
+  }
+
+  async #lookUpEach<T>(all: readonly T[], lookUp: (one: T) => Promise<void>): Promise<void> {
+    const { port, user } = this.#channel.connection;
+    const lookups = lookupsByPort.get(port) ?? new Map<string, number>();
+    lookupsByPort.set(port, lookups);
+    const running = lookups.get(user) ?? 0;
+    const count = Math.min(all.length, Math.max(1, (LOOKUPS_PER_USER_MAX - running) >> 1));
+    lookups.set(user, running + count);
+    await forEachConcurrently(count, all, lookUp).finally(() => {
+      const others = (lookups.get(user) ?? 0) - count;
+      if (others === 0) lookups.delete(user);
+      else lookups.set(user, others);
+    });
   }
 
   /** Routes through the default exchange. */
@@ -105,10 +124,10 @@ export class Routing {
     const found = new Map<string, Routed>();
     const known = group.map((one) => this.knownTarget(one));
     const keys = new Set(group.filter((_, at) => known[at] === undefined).flatMap(keysOf));
-    await Promise.all([...keys].map(async (key) => {
+    await this.#lookUpEach([...keys], async (key) => {
       const lookup = this.#lookUp(this.#targetNamed(key));
       found.set(key, await lookup.catch((error: Error) => error));
-    }));
+    });
     return group.map((one, at) => {
       if (known[at] !== undefined) return [known[at]];
       const routes = keysOf(one).map((key) => found.get(key)!);
@@ -120,6 +139,7 @@ export class Routing {
   async #lookUp(target: Target): Promise<readonly Target[]> {
     const { queues } = coreOf(this.#channel.client);
     const queue = await ifQueueExists(queues.refresh(target.name, WAIT, "publish"), undefined);
+    if (!this.#channel.connection.quota.admitsPublisher()) queues.evict(target.name);
     return queue !== undefined && queue.topic === undefined ? [target] : [];
   }
 

@@ -142,8 +142,8 @@ function selectedPortion(
     partitionIds.has(partitionId);
   switch (part.kind) {
     case "shard": {
-      const { access: _, ...others } = part;
-      return others;
+      const { access: _, throttles, ...others } = part;
+      return { ...others, ...throttles && { throttles: throttles.filter(isInSelectedPartition) } };
     }
     case "users":
     case "moved":

@@ -49,6 +49,16 @@ Deno.test("a filtered state has the selected queues unchanged, and no users", ()
   assertEquals(chosen(machine, "nothing").catalog!.list(), []);
 });
 
+Deno.test("a filtered state has only the throttles of the selected queues", () => {
+  const shard = new ShardOfOne(0);
+  shard.apply({ kind: "raiseLevel", level: 5 });
+  const ids = ["mails", "orders"].map((name) => createQueue([shard], name)[0]!.id);
+  for (const partitionId of ids) {
+    shard.apply({ kind: "throttlePartition", partitionId, isThrottled: true });
+  }
+  assertEquals([...chosen(shard.machine, "mails").throttles.keys()], [ids[0]]);
+});
+
 Deno.test("a queue is changing over from when its partition closes until the partition has left", () => {
   const shards = [new ShardOfOne(0), new ShardOfOne(1)] as const;
   const [{ id: partitionId, shard: from }] = createQueue(shards, "jobs") as [PartitionInfo];

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { statedQuotas } from "../../queue/format/queue_info.ts";
 import type { ClientRequest, ServerReply } from "../../wire/mod.ts";
 import type { AuditOutcome } from "../common/audit_entry.ts";
 import type { LogFields } from "../common/logger.ts";
@@ -32,6 +33,9 @@ const PLAIN_FIELDS: ReadonlySet<string> = new Set([
   "sinceMs",
   "create",
   "allow",
+  "maxConnections",
+  "maxChannels",
+  "maxConsumers",
   "peerAddress",
   "isDrained",
   "lost",
@@ -64,15 +68,19 @@ export function targetOf(
   switch (request.kind) {
     case "setUser":
     case "setUserWithKey":
+    case "setUserWithLimits":
     case "setUserWithPassword":
     case "removeUser":
       return `user:${clipped(request.name)}`;
     case "setPolicy":
+    case "setPolicyWithQuotas":
       return `policy:${clipped(request.policy.name)}`;
     case "deletePolicy":
       return `policy:${clipped(request.name)}`;
     case "closeConnection":
       return `connection:${clipped(request.id)}`;
+    case "removeProducers":
+      return request.user === undefined ? `shard:${shard}` : `user:${clipped(request.user)}`;
     case "captureState":
       return `shard:${shard}`;
     case "createTopic":
@@ -103,19 +111,21 @@ export function requestDetails(request: ClientRequest): LogFields {
     if (options.length > 0) details["settings"] = options;
     details["to"] = clipped(request.options.fallback);
   }
-  if (request.kind === "setPolicy") {
+  if (request.kind === "setPolicy" || request.kind === "setPolicyWithQuotas") {
     const { pattern, local, defaults, limits, maxQueues } = request.policy;
     details["pattern"] = clipped(pattern);
     if (local) details["local"] = local;
     details["settings"] = clipped(Object.keys(defaults));
-    const numbers = Object.entries({ ...limits, maxQueues }).filter(([, one]) =>
-      typeof one === "number"
-    );
+    const numbers = Object.entries({ ...limits, maxQueues, ...statedQuotas(request.policy) })
+      .filter(([, one]) => typeof one === "number");
     details["limits"] = clipped(numbers.map(([name, limit]) => `${name}=${limit}`));
   }
   if ("subscription" in request) details["to"] = clipped(request.subscription.target);
   if ("users" in request) details["users"] = clipped(request.users.map(({ name }) => name));
-  if (request.kind === "setUser" || request.kind === "setUserWithKey") {
+  if (
+    request.kind === "setUser" || request.kind === "setUserWithKey" ||
+    request.kind === "setUserWithLimits"
+  ) {
     details["addToken"] = tokenId(request.addToken?.hash);
     details["removeToken"] = tokenId(request.removeToken);
   }

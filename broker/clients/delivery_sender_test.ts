@@ -18,7 +18,7 @@ class Rig {
   #index = 0;
 
   /** `link` overrides parts of the default link, which accepts each frame immediately. */
-  constructor(link: Partial<ClientLink> = {}) {
+  constructor(link: Partial<ClientLink> = {}, isBound = true) {
     const data = encodePublishCommand({ ...consumer, baseSequence: 0 }, [
       { body: new Uint8Array(1) },
     ]);
@@ -40,6 +40,10 @@ class Rig {
     this.apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test" });
     const quick = { closed: false, waitingBytes: 0, send: (frame: Uint8Array) => this.#see(frame) };
     this.#link = { ...quick, ...link } as ClientLink;
+    if (isBound) this.bind();
+  }
+
+  bind(): void {
     this.#clients.bind(consumer.sessionId, this.#link, this.#index);
   }
 
@@ -100,6 +104,15 @@ Deno.test("a delivery that crossed an attach and is settled in the same turn is 
   rig.settle(1, 1);
   rig.publish(3);
   assertEquals(rig.endTurn(), [[2, 1], [1, 2], [3, 1]]);
+});
+
+Deno.test("a leader that replays its log sends no old deliveries to a client that attaches", () => {
+  const rig = new Rig({}, false);
+  rig.apply({ kind: "attachConsumer", ...consumer, prefetch: 10, drain: false });
+  rig.publish(0);
+  rig.settle(0, 0);
+  rig.bind();
+  assertEquals(rig.endTurn(), []);
 });
 
 /**

@@ -8,7 +8,6 @@
 import { ANY_JOB } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import { fairShare } from "../common/memory_budgets.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 
 /** The maximum duration of one wait. */
@@ -23,6 +22,8 @@ export interface JobWaiter {
   readonly offset: number;
   /** Called once: the job may have finished, the wait is over, or this node has lost leadership. */
   wake(isLeader: boolean): void;
+  /** Ends its charge. Called however the wait ends. */
+  release?(): void;
 }
 
 /** The job waiters of one shard. */
@@ -45,8 +46,8 @@ export class JobWaiters {
     return [this.#timers.size, this.#capacity];
   }
 
-  hasCapacityFor(partitionId: number): boolean {
-    return this.#counts.of(partitionId) < fairShare(this.#timers.size, this.#capacity);
+  countOf(partitionId: number): number {
+    return this.#counts.of(partitionId);
   }
 
   add(waiter: JobWaiter, waitMs: number): void {
@@ -88,6 +89,7 @@ export class JobWaiters {
     const { link, partitionId, offset } = waiter;
     this.#clock.clearTimeout(this.#timers.get(waiter)!);
     this.#timers.delete(waiter);
+    waiter.release?.();
     this.#counts.add(partitionId, -1);
     const jobs = this.#byJob.get(partitionId)!;
     removeFrom(jobs, offset, waiter);

@@ -13,7 +13,6 @@ import type { PartitionStats } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import { fairShare } from "../common/memory_budgets.ts";
 
 /** How long a woken client has to request messages. */
 const CLAIM_MS_MAX = 250;
@@ -43,9 +42,12 @@ export interface LongPoll {
   respond(partitions: readonly number[]): void;
   /** Fails the poll, because a partition is no longer here or this node lost leadership. */
   reject(why: "gone" | "notLeader"): void;
+  /** Charges the poll once it waits, and returns the function that ends the charge. */
+  hold?(): () => void;
 }
 
 interface PendingPoll extends LongPoll {
+  readonly release: (() => void) | undefined;
   readonly timer: TimerId;
 }
 
@@ -94,10 +96,8 @@ export class LongPolls {
     return [this.#size, this.#capacity];
   }
 
-  /** Whether a partition may have another long poll. */
-  hasCapacityFor(partitionId: number): boolean {
-    const own = this.#waitersByPartition.get(partitionId)?.size ?? 0;
-    return own < fairShare(this.#size, this.#capacity);
+  countOf(partitionId: number): number {
+    return this.#waitersByPartition.get(partitionId)?.size ?? 0;
   }
 
   /** Whether clients wait for messages of a partition. */
@@ -155,7 +155,7 @@ export class LongPolls {
       () => this.end(link, waitId),
       Math.min(waitMs, WAIT_MS_MAX),
     );
-    const waiting = { ...wait, timer };
+    const waiting = { ...wait, timer, release: wait.hold?.() };
     let ofLink = this.#pollsByLink.get(link);
     if (ofLink === undefined) this.#pollsByLink.set(link, ofLink = new Map());
     ofLink.set(waitId, waiting);
@@ -294,6 +294,7 @@ export class LongPolls {
     const { link, waitId, partitions, timer } = waiting;
     this.#clock.clearTimeout(timer);
     this.#size--;
+    waiting.release?.();
     const ofLink = this.#pollsByLink.get(link)!;
     ofLink.delete(waitId);
     if (ofLink.size === 0) this.#pollsByLink.delete(link);

@@ -21,7 +21,7 @@ import {
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Outcome } from "../common/running_shard.ts";
-import type { Shortage } from "../cluster/backpressure.ts";
+import { type Refusal, refusalMessage } from "../common/demand.ts";
 
 /** The outcome of an applied command. */
 export type Applied = Outcome & { readonly kind: "applied" };
@@ -40,18 +40,19 @@ export function describeUnreadable(what: string, bytes: number): string {
     "Upgrade it to FlowMQ 0.5.0 or later";
 }
 
-/** Sends a reply, or an error if the reply is too large for a frame. */
 export function respond(link: ClientLink, frame: Frame, reply: ServerReply): void {
+  link.send(encodeResponse(link, frame, reply));
+}
+
+/** Encodes a reply, or an error if the reply is too large for a frame. */
+export function encodeResponse(link: ClientLink, frame: Frame, reply: ServerReply): Uint8Array {
   const bytes = encodeReply(reply, frame.shard, frame.correlationId);
-  if (bytes.length <= frameBytesMaxOf(link)) return link.send(bytes);
-  rejectRequest(
-    link,
-    frame,
-    "limitReached",
-    bytes.length <= frameBytesMax
-      ? describeUnreadable("The response", bytes.length)
-      : `The response is ${bytes.length} bytes, which exceeds the maximum frame size`,
-  );
+  if (bytes.length <= frameBytesMaxOf(link)) return bytes;
+  const message = bytes.length <= frameBytesMax
+    ? describeUnreadable("The response", bytes.length)
+    : `The response is ${bytes.length} bytes, which exceeds the maximum frame size`;
+  const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
+  return encodeError(error, frame.shard, frame.correlationId);
 }
 
 /** Responds that the request's command was applied. */
@@ -143,9 +144,11 @@ export function rejectOverloaded(link: ClientLink, frame: Frame): void {
   );
 }
 
-/** Rejects a request for lack of disk space or memory. */
-export function rejectShortage(link: ClientLink, frame: Frame, { message }: Shortage): void {
-  rejectRequest(link, frame, "diskFull", message);
+/** Rejects a request that admission has refused. */
+export function rejectRefused(link: ClientLink, frame: Frame, refusal: Refusal): void {
+  const { code, resource } = refusal;
+  const error = { code: ErrorCode[code], message: refusalMessage(refusal), maybeApplied: false };
+  link.send(encodeError({ ...error, resource }, frame.shard, frame.correlationId));
 }
 
 /** Rejects a request whose session is not attached over this connection. */

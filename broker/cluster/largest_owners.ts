@@ -6,7 +6,13 @@
  */
 
 import type { QueueMemory, Tenants } from "../../queue/mod.ts";
-import { dataKindOf, ownerBytes, sumOfUses, withLargestQueues } from "../../text/memory_use.ts";
+import {
+  dataKindOf,
+  isMajorOwner,
+  ownerBytes,
+  sumOfUses,
+  withLargestQueues,
+} from "../../text/memory_use.ts";
 
 const OWNERS_MAX = 5;
 
@@ -46,10 +52,12 @@ export function withVisibleOwners(
   { largest, totalBytes, tenants, tenantBytes }: ResourceUse,
   canSee: (queue: string) => boolean,
 ): string {
-  const visible = largest.filter(({ name }) => canSee(name)).map((queue) => {
+  const visible = largest.filter(({ name }) => canSee(name)).flatMap((queue) => {
     const tenant = tenants.of(queue.name);
     if (tenant === undefined || queue.tenant === undefined) return queue;
     const bytes = Math.max(queue.tenant.bytes, tenantBytes(tenant));
+    // Its large queues are in other shards.
+    if (!isMajorOwner(queue.tenant.bytes, bytes)) return [];
     return { ...queue, tenant: { ...queue.tenant, bytes } };
   });
   return withLargestQueues(message, visible, { totalBytes, isComplete: false });

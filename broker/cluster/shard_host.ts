@@ -11,6 +11,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { ClusterClock } from "./cluster_clock.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
+import type { UpgradeGate } from "./upgrade_gate.ts";
 import type { FeatureLevels } from "./feature_levels.ts";
 import type { ClusterClient } from "./internal_client.ts";
 import type { Logger } from "../common/logger.ts";
@@ -52,6 +53,7 @@ export interface ShardHost {
   readonly clusterClock: ClusterClock;
   /** The feature levels of all nodes. */
   readonly levels: FeatureLevels;
+  readonly upgradeGate: UpgradeGate;
   /** Free space on this node's disk. */
   readonly disk: DiskSpace;
   readonly memory: NodeMemory;

@@ -6,7 +6,8 @@
  * @module
  */
 
-import type { PartitionIdentity, Reply } from "../../queue/mod.ts";
+import type { Verdict } from "../../queue/format/resources.ts";
+import type { PartitionIdentity } from "../../queue/mod.ts";
 import { deadLetterTargetOf } from "../../queue/routing/dead_letter_route.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { decodeSettleAndPublish } from "../../wire/mod.ts";
@@ -17,6 +18,8 @@ const RESERVE_FRACTION = 1 / 10;
 
 /** Several times the longest pause between two attempts of a transfer. */
 const REJECTION_TTL_MS = 10_000;
+
+type Blocked = Omit<Verdict, "resource" | "owner">;
 
 export class TransitBackpressure {
   readonly #shard: Pick<RunningShard, "machine">;
@@ -47,13 +50,6 @@ export class TransitBackpressure {
     return [...new Set(partitionIds.flatMap((id) => [...this.#rejected.get(id)?.shards ?? []]))];
   }
 
-  /** Rejects an ack that must wait, so that its retries are not written to the log. */
-  ackRejection(payload: Uint8Array): Reply | undefined {
-    const { machine } = this.#shard;
-    if (!machine.outbox.mayBeCongested) return undefined;
-    return machine.earlyAckRejection(decodeSettleAndPublish(payload));
-  }
-
   /** Records the targets of an ack that has been applied or rejected. */
   noteAck(payload: Uint8Array): void {
     const { outbox } = this.#shard.machine;
@@ -64,15 +60,20 @@ export class TransitBackpressure {
     if (congested !== undefined) this.#congested.set(partitionId, congested);
   }
 
-  /** Why a partition must reject a publish, if it must. */
-  publishRejection(partitionId: number, count: number, bytes: number): string | undefined {
+  /** Why a partition must reject messages, if it must. */
+  rejection(
+    partitionId: number,
+    count: number,
+    bytes: number,
+    leavesReserve: boolean,
+  ): Blocked | undefined {
     if (!this.#shard.machine.outbox.mayBeCongested) return undefined;
-    return this.overflowRejection(partitionId, count, bytes) ??
-      this.#reserveRejection(partitionId, count, bytes);
+    return this.#overflowRejection(partitionId, count, bytes) ??
+      (leavesReserve ? this.#reserveRejection(partitionId, count, bytes) : undefined);
   }
 
   /** Overflowing messages cannot be parked, so the messages that displace them wait instead. */
-  overflowRejection(partitionId: number, count: number, bytes: number): string | undefined {
+  #overflowRejection(partitionId: number, count: number, bytes: number): Blocked | undefined {
     const { machine } = this.#shard;
     const identity = machine.identity(partitionId);
     if (!identity?.settings.deadLetterOverflow) return undefined;
@@ -82,14 +83,14 @@ export class TransitBackpressure {
     // An empty queue takes a message of any size, so consumers can always unblock a cycle.
     const { ready, leased, delayed } = partition.stats();
     if (count === 1 && ready + leased + delayed === 0) return undefined;
-    return blockedMessage(identity, "dead letters");
+    return this.#blocked(identity, target, "dead letters");
   }
 
   /**
    * If publishers took all the capacity that acks free, a cycle of acks would end with its queues
    * full and its shares used up, and stop.
    */
-  #reserveRejection(partitionId: number, count: number, bytes: number): string | undefined {
+  #reserveRejection(partitionId: number, count: number, bytes: number): Blocked | undefined {
     const target = this.#congested.get(partitionId);
     if (target === undefined) return undefined;
     const { machine } = this.#shard;
@@ -104,7 +105,7 @@ export class TransitBackpressure {
       count + reserveOf(ready + leased + delayed),
       bytes + reserveOf(bytesHeld),
     );
-    return fits ? undefined : blockedMessage(partition.identity, "messages of its acks");
+    return fits ? undefined : this.#blocked(partition.identity, target, "messages of its acks");
   }
 
   #expireRejections(): void {
@@ -117,10 +118,13 @@ export class TransitBackpressure {
   #forget(): void {
     if (this.#congested.size > 0) this.#congested.clear();
   }
-}
 
-/** It omits the target, which the publisher may have no permission to see. */
-function blockedMessage({ queueName }: PartitionIdentity, what: string): string {
-  return `Queue "${queueName}" is full: too many ${what} wait for a full or slow queue. Consume or ` +
-    `purge the queues that flowmq explain ${queueName} names`;
+  /** It omits the target, which the publisher may have no permission to see. */
+  #blocked({ queueName }: PartitionIdentity, target: string, what: string): Blocked {
+    const lanes = this.#shard.machine.outbox.lanesTo(target);
+    const used = lanes.reduce((sum, { transfers }) => sum + transfers.size, 0);
+    const problem = `Queue "${queueName}" is full: too many ${what} wait for a full or slow queue`;
+    const fix = `Consume or purge the queues that flowmq explain ${queueName} names`;
+    return { used, limit: used, problem, fix };
+  }
 }

@@ -198,7 +198,7 @@ export const MESSAGE_BYTES_MAX: number = 17 << 20;
 export const WAITING_BYTES_MAX = {
   /** Per client: its deliveries stay on disk until it catches up. Responses are still sent. */
   deliveries: 4 << 20,
-  /** Per client: its next large response waits, and reading from it pauses. */
+  /** Per client: reading from it pauses. */
   client: 8 << 20,
   /** Per peer: relaying stops, and clients are redirected to that node. */
   relayed: 16 << 20,

@@ -1,16 +1,14 @@
 /**
- * Divides the disk between tenants and partitions. `docs/design/full-disks.md` has the reasons.
+ * The disk space that tenants and partitions divide. `docs/design/full-disks.md` has the reasons.
  *
  * @module
  */
-
-import { fairShare, ownerCapacity } from "./memory_budgets.ts";
 
 /** A tenant, or a partition without one, may keep this much until the disks are low. */
 export const SMALL_DISK_BYTES: number = 1 << 20;
 
 /** A disk is far larger than a memory budget, so one partition may use 97% of it instead of 91%. */
-const SHARE_FACTOR = 8;
+export const DISK_SHARES = 8;
 
 /** The overshoot depends on the write rate, so a larger reserve needs no larger second one. */
 const SECOND_RESERVE_BYTES_MAX = 64 << 20;
@@ -23,10 +21,8 @@ export interface DiskUse {
   readonly reserveBytes: number;
 }
 
-/** The most that one partition may keep on disk. */
-export function diskShare(use: DiskUse): number {
-  const share = SHARE_FACTOR * fairShare(use.logBytes, use.logBytes + sharedRoom(use));
-  return Math.max(smallestShare(use), Math.floor(share));
+export function diskCapacity(use: DiskUse): number {
+  return use.logBytes + sharedRoom(use);
 }
 
 /**
@@ -35,23 +31,6 @@ export function diskShare(use: DiskUse): number {
  */
 export function smallestShare(use: DiskUse): number {
   return Math.max(SMALL_DISK_BYTES, Math.floor((use.roomBytes - sharedRoom(use)) / 2));
-}
-
-/**
- * What a tenant may keep as one owner, and the part of that for one of its partitions.
- *
- * @param shares 2 for transfers and results, which may fill twice the share.
- */
-export function tenantDiskShare(
-  use: DiskUse,
-  tenantBytes: number,
-  shares: number,
-): { readonly capacityBytes: number; readonly shareBytes: number } {
-  const factor = shares * SHARE_FACTOR;
-  const ofOthers = Math.max(0, use.logBytes - tenantBytes);
-  const capacity = ownerCapacity(ofOthers, use.logBytes + sharedRoom(use), factor);
-  const capacityBytes = Math.max(shares * smallestShare(use), Math.floor(capacity));
-  return { capacityBytes, shareBytes: factor * fairShare(tenantBytes, capacityBytes) };
 }
 
 /** Whether the logs have three quarters of their space, so that partitions must be measured. */

@@ -2,7 +2,7 @@
  * Monitors a node's free disk space, so that a full disk can recover without intervention.
  *
  * Acks free the space of messages, but need space to be written themselves, so the node keeps a
- * reserve. With less free space than that, the disk is low:
+ * reserve, and the space for the next snapshot of every shard. With less, the disk is low:
  *
  * - Once a majority of disks is low, publishes are rejected; deliveries and acks continue
  *   (`cluster_capacity.ts`).
@@ -34,7 +34,7 @@ export const DISK_IDLE_CHECK_MS = 10_000;
 /** Hysteresis: a disk stays low until it has this multiple of the reserve. */
 const RECOVERY_FACTOR = 1.25;
 
-/** The fraction of the reserve that an abstaining node keeps for snapshots. */
+/** The fraction of the reserve that an abstaining node keeps for the leader's snapshot. */
 const SNAPSHOT_SHARE = 1 / 2;
 
 /**
@@ -42,6 +42,9 @@ const SNAPSHOT_SHARE = 1 / 2;
  * fill up before the next periodic check.
  */
 const NEARLY_LOW_FACTOR = 2;
+
+/** The free space is also checked once a thread has used this fraction of it. */
+const RECHECK_FRACTION = 1 / 8;
 
 /** With fewer free inodes, the next snapshot or segment may fail. */
 const FILES_MIN = 16;
@@ -51,6 +54,15 @@ const WRITE_FAILURE_MS = 5 * DISK_CHECK_MS;
 
 /** While the disk fills, peers are notified when the free space has changed by this fraction. */
 const ANNOUNCE_FRACTION = 1 / 32;
+
+/** The disk space that the next snapshots need. */
+export interface SnapshotNeeds {
+  readonly reservedBytes: number;
+  /** The part that snapshots in progress have yet to write. */
+  readonly claimedBytes: number;
+  /** The size of the snapshots that do not fit. */
+  readonly blockedBytes: number;
+}
 
 export interface DiskSpaceHost {
   readonly files: FileSystem;
@@ -63,6 +75,8 @@ export interface DiskSpaceHost {
   logBytes(): number;
   /** What a tenant keeps in them, as far as it has been measured. */
   tenantBytes(tenant: number): number;
+  /** The sums of all shards, on all threads. */
+  snapshots(): SnapshotNeeds;
   readonly clock: Clock;
   readonly log: Logger;
   /** Called when `isLow` changes. */
@@ -76,11 +90,14 @@ export class DiskSpace {
   readonly #waiting = new Map<TimerId, () => void>();
   #freeBytes = Infinity;
   #freeFiles = Infinity;
+  #snapshots: SnapshotNeeds = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
   /** Until when the disk counts as low because of a rejected write. */
   #lowUntilMs = -Infinity;
   #isLow = false;
   #isTight = false;
   #logBytes = 0;
+  /** The bytes that this thread has stored since the last check. */
+  #uncheckedBytes = 0;
   /** `writableBytes` at the last `roomChanged()`; `undefined` while there is plenty of space. */
   #announcedBytes: number | undefined;
   /** Set once a full disk has been logged. */
@@ -94,6 +111,15 @@ export class DiskSpace {
   /** The free space at the last check; `Infinity` if the OS does not report it. */
   get freeBytes(): number {
     return this.#freeBytes;
+  }
+
+  /** As of the last check. */
+  get snapshots(): SnapshotNeeds {
+    return this.#snapshots;
+  }
+
+  get #bytesAfterSnapshots(): number {
+    return this.#freeBytes - this.#snapshots.reservedBytes;
   }
 
   /** Whether free space is below the reserve, or inodes or a quota are exhausted. */
@@ -126,9 +152,9 @@ export class DiskSpace {
    */
   isScarce(bytes: number): boolean {
     const { reserveBytes } = this.#host;
-    if (this.#freeBytes >= NEARLY_LOW_FACTOR * reserveBytes) return false;
+    if (this.#bytesAfterSnapshots >= NEARLY_LOW_FACTOR * reserveBytes) return false;
     this.check();
-    const leftBytes = this.#freeBytes - this.#host.unwrittenBytes() - bytes;
+    const leftBytes = this.#bytesAfterSnapshots - this.#host.unwrittenBytes() - bytes;
     return leftBytes < SNAPSHOT_SHARE * reserveBytes;
   }
 
@@ -137,12 +163,21 @@ export class DiskSpace {
     const { reserveBytes } = this.#host;
     return this.#isLow
       ? 0
-      : Math.max(0, Math.floor(this.#freeBytes - RECOVERY_FACTOR * reserveBytes));
+      : Math.max(0, Math.floor(this.#bytesAfterSnapshots - RECOVERY_FACTOR * reserveBytes));
+  }
+
+  /** Checks early after many writes, so that a burst cannot take the space for snapshots. */
+  stored(bytes: number): void {
+    this.#uncheckedBytes += bytes;
+    if (!this.#isLow && this.#uncheckedBytes > RECHECK_FRACTION * this.#bytesAfterSnapshots) {
+      this.check();
+    }
   }
 
   /** Checks the free space. Called every {@linkcode DISK_CHECK_MS}. */
   check(): void {
     const { files, path, reserveBytes, clock } = this.#host;
+    this.#uncheckedBytes = 0;
     try {
       this.#freeBytes = files.freeBytes(path);
       this.#freeFiles = files.freeFiles(path);
@@ -150,7 +185,9 @@ export class DiskSpace {
       // Keep the last values. If the disk has failed, the next write reports that.
       return;
     }
-    const isLow = this.#freeBytes < (this.#isLow ? RECOVERY_FACTOR * reserveBytes : reserveBytes) ||
+    this.#snapshots = this.#host.snapshots();
+    const isLow =
+      this.#bytesAfterSnapshots < (this.#isLow ? RECOVERY_FACTOR * reserveBytes : reserveBytes) ||
       this.#freeFiles < FILES_MIN || clock.monotonic() < this.#lowUntilMs;
     if (!isLow) this.#isFull = false;
     const wasLow = this.#isLow;
@@ -161,6 +198,7 @@ export class DiskSpace {
       path,
       freeBytes: this.#freeBytes,
       reserveBytes,
+      snapshotBytes: this.#snapshots.reservedBytes,
       ...(this.#freeFiles < FILES_MIN && { freeFiles: this.#freeFiles }),
     };
     if (isLow) this.#host.log.warn("The disk is nearly full", fields);

@@ -5,7 +5,7 @@ import { DiskFullError } from "../../storage/mod.ts";
 import { DISK_CHECK_MS, DiskSpace } from "./disk_space.ts";
 
 /** A disk with `freeBytes` of space, monitored with a reserve of 1,000 bytes. */
-function watch(freeBytes: number) {
+function watch(freeBytes: number, reservedBytes = 0) {
   const { disk } = newDisk();
   const clock = new ManualClock();
   disk.capacityBytes = freeBytes;
@@ -20,6 +20,7 @@ function watch(freeBytes: number) {
     unwrittenBytes: () => 400,
     tenantBytes: () => 0,
     logBytes: () => 0,
+    snapshots: () => ({ reservedBytes, claimedBytes: 0, blockedBytes: 0 }),
     roomChanged: () => {},
     clock,
     log,
@@ -108,4 +109,13 @@ Deno.test("a disk that rejects writes is low, whatever free space it reports, un
   await clock.advance(5 * DISK_CHECK_MS);
   space.check();
   assertEquals(space.isLow, false);
+});
+
+Deno.test("every threshold leaves space for the next snapshots", () => {
+  const { disk, space } = watch(15_000, 10_000);
+  space.check();
+  assertEquals([space.writableBytes, space.isLow], [3_750, false]);
+  disk.capacityBytes = 10_899;
+  space.check();
+  assertEquals([space.isLow, space.isScarce(0)], [true, true]);
 });

@@ -1,18 +1,20 @@
 /**
  * Monitors a node's memory, as `disk_space.ts` does its disk.
  *
- * The state of the shards is estimated, and limited to a budget (`backpressure.ts`). The resident
+ * The state of the shards is estimated, and limited to a budget (`broker/admission/`). The resident
  * size is the second line of defense: near the limit the node collects garbage, and if that does not
- * help, its memory is low and no queue may grow.
+ * help, its memory is low and nothing can be borrowed.
  *
  * @module
  */
 
 import { Tenants } from "../../queue/mod.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
+import { Counts } from "../../queue/structures/counts.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
 import type { Logger } from "./logger.ts";
-import { guaranteedBytes, type MemoryBudgets, memoryBudgets } from "./memory_budgets.ts";
+import { type MemoryBudgets, memoryBudgets, RUNTIME_BYTES } from "./memory_budgets.ts";
+import { type OwnerUsage, Quotas, type Stated, type Usage } from "./shares.ts";
 import { sumOverThreads, threadCountOf } from "./thread_counters.ts";
 
 /** From this fraction of the limit on, the node collects garbage. */
@@ -26,13 +28,22 @@ const RECOVERY_FRACTION = 0.85;
 const COLLECT_PAUSE_FACTOR = 10;
 const COLLECT_PAUSE_MS = 250;
 
+/** The pause shrinks to this fraction if new garbage is about to make the memory low. */
+const URGENT_PAUSE_FRACTION = 1 / 5;
+
 /** Unless memory is low, the next collection also waits for this fraction of the limit to be added. */
 const COLLECT_GROWTH_FRACTION = 0.04;
+
+/** Above the budget, small queues may add this fraction of it. */
+const MARGIN_FRACTION = 1 / 16;
+
+/** For this long after the margin was lent, all growth counts as its use. */
+const LENDING_MS = 2_000;
 
 export interface NodeMemoryHost {
   readonly runtime: Pick<
     NodeRuntime,
-    "clock" | "memoryBytes" | "collectGarbage" | "giveBackMemory"
+    "clock" | "memoryBytes" | "heapBytesMax" | "collectGarbage" | "giveBackMemory"
   >;
   readonly limitBytes: number;
   /** The number of this thread. */
@@ -51,22 +62,34 @@ export interface NodeMemoryHost {
 export class NodeMemory {
   readonly limitBytes: number;
   readonly budgets: MemoryBudgets;
-  /** The memory that the messages in this thread's pending proposals may add. */
-  pendingBytes = 0;
+  /** What this thread has admitted and the state does not show: pending proposals, and waits. */
+  readonly pending: { bytes: number; readonly byTenant: Counts<number> } = {
+    bytes: 0,
+    byTenant: new Counts(),
+  };
   readonly #host: NodeMemoryHost;
   #stateBytes = 0;
   #tenants = new Tenants([]);
-  /** The unused guarantees. Kept until the next check, because measuring them visits all tenants. */
-  #unused: { readonly total: number; readonly byTenant: ReadonlyMap<number, number> } | undefined;
+  /** Kept until the next check, because measuring them visits all tenants. */
+  #quotas: Quotas | undefined;
+  /** The part of the state above the budget that small queues have added. */
+  #marginBytes = 0;
+  #lendsUntilMs = -Infinity;
+  #residentBytes = 0;
   #isLow = false;
-  #collectAtMs = -Infinity;
+  #collectedAtMs = -Infinity;
+  #collectPauseMs = 0;
   /** The lowest resident size since the last collection. */
   #collectedBytes = 0;
 
   constructor(host: NodeMemoryHost) {
     this.#host = host;
     this.limitBytes = host.limitBytes;
-    this.budgets = memoryBudgets(host.limitBytes, threadCountOf(host.counters));
+    this.budgets = memoryBudgets(
+      host.limitBytes,
+      threadCountOf(host.counters),
+      host.runtime.heapBytesMax?.(),
+    );
   }
 
   /** Whether the process is close to its limit, for any reason. */
@@ -86,56 +109,88 @@ export class NodeMemory {
   /** Called with the policies of this node's replica of shard 0, whenever they change. */
   setPolicies(policies: readonly Policy[]): void {
     this.#tenants = new Tenants(policies);
-    this.#unused = undefined;
+    this.#quotas = undefined;
   }
 
   measureState(): number {
-    const { counters, thread } = this.#host;
-    return this.#stateBytes = sumOverThreads(counters, thread, this.#host.stateBytes());
+    const { counters, thread, runtime } = this.#host;
+    const bytes = sumOverThreads(counters, thread, this.#host.stateBytes() + this.pending.bytes);
+    const growth = bytes - this.#stateBytes;
+    if (growth < 0 || runtime.clock.monotonic() < this.#lendsUntilMs) {
+      this.#marginBytes = Math.max(0, this.#marginBytes + growth);
+    }
+    return this.#stateBytes = bytes;
   }
 
   /** The memory of one of the `tenants` in all shards. */
   measureTenant(tenant: number): number {
     const { counters, thread } = this.#host;
-    return sumOverThreads(counters, thread, this.#host.tenantBytes(this.#tenants, tenant), tenant);
+    const bytes = this.#host.tenantBytes(this.#tenants, tenant) + this.pending.byTenant.of(tenant);
+    return sumOverThreads(counters, thread, bytes, tenant);
   }
 
-  /** The memory that is guaranteed to the other tenants, and that they do not use. */
-  reservedForOthers(tenant: number, stateBytesMax: number): number {
-    if (this.#unused === undefined) {
-      const { owners } = this.#tenants;
-      const guarantee = guaranteedBytes(stateBytesMax, owners.length);
-      const byTenant = new Map(
-        owners.map((one) => [one, Math.max(0, guarantee - this.measureTenant(one))]),
-      );
-      this.#unused = { total: byTenant.values().reduce((sum, bytes) => sum + bytes, 0), byTenant };
-    }
-    return this.#unused.total - (this.#unused.byTenant.get(tenant) ?? 0);
+  /** The hot path: default quotas reserve only half of the budget, so the other half needs no check. */
+  isPlentiful(budget: number, addedBytes = 0): boolean {
+    return !this.#tenants.statesMemory &&
+      this.#stateBytes + this.pending.bytes + addedBytes < budget / 2;
   }
 
-  /** Publishes the memory of all tenants, while leaders on other threads may need it. */
-  #publishTenants(stateBytesMax: number): void {
-    const { counters, thread } = this.#host;
-    if (threadCountOf(counters) === 1) return;
-    const isNeeded = this.#stateBytes >= stateBytesMax / 4;
-    for (const tenant of this.#tenants.policies.keys()) {
-      if (isNeeded) this.measureTenant(tenant);
-      else sumOverThreads(counters, thread, 0, tenant);
-    }
+  /** The use of the budget, as seen by a queue that has `own` bytes. */
+  usage(budget: number, tenant: number | undefined, own: number): Usage {
+    return this.#quotasIn(budget).usage(this.measureState(), tenant, own);
+  }
+
+  usageOfUser(budget: number, owner: OwnerUsage): Usage {
+    const reserved = this.#quotasIn(budget).unused;
+    return { capacity: budget, used: this.measureState(), reserved, owner, own: 0 };
   }
 
   /**
-   * Called as often as the disk is checked.
-   *
-   * @param stateBytesMax The budget that applies to the cluster.
+   * Whether a small queue may grow beyond its share. The margin counts only what such queues add, so
+   * it is also available after a start far above the budget.
    */
-  check(stateBytesMax: number): void {
-    const { runtime, limitBytes, log } = this.#host;
+  lendMargin(budget: number, bytes: number): boolean {
+    this.#marginBytes = Math.min(this.#marginBytes, Math.max(0, this.#stateBytes - budget));
+    const freeBytes = Math.max(0, budget - this.#stateBytes) + MARGIN_FRACTION * budget;
+    if (this.#marginBytes + bytes > freeBytes) return false;
+    if (bytes > 0) this.#lendsUntilMs = this.#host.runtime.clock.monotonic() + LENDING_MS;
+    return true;
+  }
+
+  /** Whether connections of this size leave enough for the runtime, the state and all quotas. */
+  hasSpare(connectionBytes: number): boolean {
+    const reservedBytes = 2 * this.#quotasIn(this.budgets.stateBytes).unused;
+    // The resident size lags behind a burst.
+    const usedBytes = Math.max(
+      this.#residentBytes,
+      RUNTIME_BYTES + connectionBytes + 2 * this.#stateBytes,
+    );
+    return usedBytes + reservedBytes < COLLECT_FRACTION * this.limitBytes;
+  }
+
+  #quotasIn(budget: number): Quotas {
+    if (this.#quotas?.capacity === budget) return this.#quotas;
+    const { owners, policies } = this.#tenants;
+    const stated = (
+      at: number,
+    ): Stated => [policies[at]!.memoryQuotaBytes, policies[at]!.maxMemoryBytes];
+    return this.#quotas = new Quotas(
+      budget,
+      owners,
+      stated,
+      (tenant) => this.measureTenant(tenant),
+    );
+  }
+
+  /** Called as often as the disk is checked. */
+  check(): void {
+    const { runtime, limitBytes, log, counters } = this.#host;
     const stateBytes = this.measureState();
-    this.#unused = undefined;
-    this.#publishTenants(stateBytesMax);
+    this.#quotas = undefined;
+    // This publishes the sums for the other threads.
+    if (threadCountOf(counters) > 1) this.#tenants.owners.forEach((one) => this.measureTenant(one));
     if (limitBytes === Infinity) return;
-    const residentBytes = this.#collect(runtime.memoryBytes());
+    const residentBytes = this.#residentBytes = this.#collect(runtime.memoryBytes());
     const isLow = residentBytes >= (this.#isLow ? RECOVERY_FRACTION : LOW_FRACTION) * limitBytes;
     if (isLow === this.#isLow) return;
     this.#isLow = isLow;
@@ -153,12 +208,13 @@ export class NodeMemory {
     const isDue = this.#isLow || residentBytes >= LOW_FRACTION * limitBytes ||
       hasGrown && residentBytes >= COLLECT_FRACTION * limitBytes;
     const startMs = runtime.clock.monotonic();
-    if (!isDue || startMs < this.#collectAtMs) return residentBytes;
+    const isUrgent = hasGrown && residentBytes >= RECOVERY_FRACTION * limitBytes;
+    const pauseMs = this.#collectPauseMs * (isUrgent ? URGENT_PAUSE_FRACTION : 1);
+    if (!isDue || startMs < this.#collectedAtMs + pauseMs) return residentBytes;
     runtime.collectGarbage?.();
     runtime.giveBackMemory?.();
-    const endMs = runtime.clock.monotonic();
-    this.#collectAtMs = endMs +
-      Math.max(COLLECT_PAUSE_MS, COLLECT_PAUSE_FACTOR * (endMs - startMs));
+    const endMs = this.#collectedAtMs = runtime.clock.monotonic();
+    this.#collectPauseMs = Math.max(COLLECT_PAUSE_MS, COLLECT_PAUSE_FACTOR * (endMs - startMs));
     return this.#collectedBytes = runtime.memoryBytes();
   }
 }

@@ -17,6 +17,7 @@ import type {
 } from "../../raft/mod.ts";
 import type { ShardStore, StagedShard } from "../../storage/mod.ts";
 import type { FailedEntry } from "../../wire/mod.ts";
+import type { Demand, Refusal } from "./demand.ts";
 import type { ReplicaId } from "./replica_id.ts";
 import type { ReplicaName } from "./replica_id.ts";
 
@@ -101,8 +102,7 @@ export interface RunningShard extends ReplicaName, LogDates {
 
   // Commands.
 
-  /** Whether the shard is not overloaded, and a partition has disk space and memory for a message. */
-  canPublish(partitionId: number): boolean;
+  readonly admission: { admit(demand: Demand): Refusal | undefined };
   /**
    * Proposes a command.
    *

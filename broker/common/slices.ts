@@ -5,10 +5,16 @@
  */
 
 import type { Clock } from "../../runtime/runtime.ts";
+import { sleep } from "../../runtime/waiting.ts";
 
 /** A slice ends at whichever limit it reaches first. */
 const STEPS_MAX = 32;
 const SLICE_MS_MAX = 4;
+
+const BUSY_TURNS_MAX = 8;
+
+/** An owner never pauses while its steps take less than this fraction of the time between them. */
+const FREE_FRACTION = 1 / 8;
 
 /**
  * By thread: the paused jobs whose last slice ran out of time. Only one resumes in each turn of the
@@ -55,6 +61,62 @@ export class Slices {
 
   get #isTimeUp(): boolean {
     return this.#clock.monotonic() - this.#startedAtMs >= SLICE_MS_MAX;
+  }
+}
+
+/**
+ * The CPU time of one owner, whose steps come from many connections. After a slice, they pause
+ * until the event loop is idle, so the work that they cause later is paced too.
+ */
+export class TimeShare {
+  readonly #clock: Clock;
+  #busyMs = 0;
+  #lastEndMs = 0;
+  #pause: Promise<void> | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** The pause to await before the next step, if any. Ask again afterward. */
+  pause(): Promise<void> | undefined {
+    return this.#busyMs < SLICE_MS_MAX ? undefined : this.#pause ??= this.#whenLoopIdles();
+  }
+
+  /** Runs a step in its turn. Returns a promise if it has to wait. */
+  run(step: () => void): Promise<void> | undefined {
+    if (this.pause() !== undefined) return this.#runLater(step);
+    this.measure(step);
+    return undefined;
+  }
+
+  /** Runs a step now. `laterMs` estimates the time that it causes outside this call. */
+  measure<T>(step: () => T, laterMs = 0): T {
+    const startMs = this.#clock.monotonic();
+    const leftMs = Math.max(0, this.#busyMs - FREE_FRACTION * (startMs - this.#lastEndMs));
+    const result = step();
+    this.#lastEndMs = this.#clock.monotonic();
+    this.#busyMs = leftMs + laterMs + this.#lastEndMs - startMs;
+    return result;
+  }
+
+  async #runLater(step: () => void): Promise<void> {
+    while (this.pause() !== undefined) await this.#pause;
+    this.measure(step);
+  }
+
+  /**
+   * Waits until a timer fires on time, or for a few turns. Deno rarely polls its sockets until it
+   * has nothing else to do, so a mere turn of the event loop would let no other client in.
+   */
+  async #whenLoopIdles(): Promise<void> {
+    for (let turn = 0; turn < BUSY_TURNS_MAX; turn++) {
+      const startMs = this.#clock.monotonic();
+      await sleep(this.#clock, 1);
+      if (this.#clock.monotonic() - startMs < SLICE_MS_MAX) break;
+    }
+    this.#busyMs = 0;
+    this.#pause = undefined;
   }
 }
 

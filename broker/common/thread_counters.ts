@@ -6,8 +6,17 @@
 
 import { POLICIES_MAX } from "../../queue/mod.ts";
 
-/** A thread has a counter for its total, and then one for each tenant. */
-const PER_THREAD = 1 + POLICIES_MAX;
+/** Other amounts that threads share. Each is passed in place of a tenant. */
+export const SLOTS = {
+  reservedBytes: POLICIES_MAX,
+  claimedBytes: POLICIES_MAX + 1,
+  blockedBytes: POLICIES_MAX + 2,
+  loadedShards: POLICIES_MAX + 3,
+  level: POLICIES_MAX + 4,
+} as const;
+
+/** A thread has a counter for its total, and then one for each tenant and slot. */
+const PER_THREAD = 1 + POLICIES_MAX + Object.keys(SLOTS).length;
 
 /** Allocates the counters of one resource, in shared memory if there are several threads. */
 export function threadCounters(threads: number): Float64Array {
@@ -30,4 +39,18 @@ export function sumOverThreads(
   let bytes = 0;
   for (let at = 1 + tenant; at < counters.length; at += PER_THREAD) bytes += counters[at]!;
   return bytes;
+}
+
+/** Publishes a thread's value in a slot, and returns the highest of all threads. */
+export function maxOverThreads(
+  counters: Float64Array,
+  thread: number,
+  own: number,
+  slot: number,
+): number {
+  let max = counters[thread * PER_THREAD + 1 + slot] = own;
+  for (let at = 1 + slot; at < counters.length; at += PER_THREAD) {
+    max = Math.max(max, counters[at]!);
+  }
+  return max;
 }

@@ -19,6 +19,7 @@ import {
   type Welcome,
 } from "../../wire/mod.ts";
 import type { AcceptedStream, Clock, TimerId } from "../../runtime/runtime.ts";
+import { TimeShare } from "../common/slices.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { ANONYMOUS_LIMITS } from "../common/config.ts";
 import type { FrameBudget } from "./frame_budget.ts";
@@ -32,6 +33,8 @@ import type { ClientLogins } from "./logins.ts";
 export interface ConnectionEvents extends RequestRouter {
   /** Backpressure: resolves when the node can accept more requests. Called after each read. */
   backpressure(link: ClientLink): Promise<void> | undefined;
+  /** The CPU time that a token's connections share; `undefined` in a cluster without tenants. */
+  timeShareOf?(tokenHash: string): TimeShare | undefined;
   readonly logins: ClientLogins;
 }
 
@@ -64,6 +67,13 @@ const LINGER_BYTES_MAX = 28 * 1024 * 1024;
 
 /** How often the node signals liveness to a client that is sending a large frame. */
 const PART_INTERVAL_MS = 1_000;
+
+/** About how fast a port turns frames into its own protocol, and how much it gets at once. */
+const PORT_BYTES_PER_MS = 64 * 1024;
+const PORT_WRITE_BYTES_MAX = 256 * 1024;
+
+/** The names under which the commands connect, except those that carry messages. */
+const MANAGEMENT_CLIENT = /^flowmq (?!(pub|sub|bench|demo)\b)/;
 
 export class ClientConnection implements ClientLink {
   readonly name: string;
@@ -103,6 +113,7 @@ export class ClientConnection implements ClientLink {
   #loggingIn: Promise<void> | undefined;
   /** Frames received after the hello, held until the token lookup completes. */
   readonly #early: Frame[] = [];
+  #ownTime: TimeShare | undefined;
   #closed = false;
   /** Closes the connection after the final error has been sent. */
   #lingerTimer: TimerId | undefined;
@@ -135,7 +146,8 @@ export class ClientConnection implements ClientLink {
     }
     this.#activeAtMs = this.#drainedAtMs = clock.monotonic();
     this.#account = account;
-    this.credit = new SendBuffer(stream, account, () => this.close());
+    const sink = via ? stream : { write: (bytes: Uint8Array) => this.#writeToPort(bytes) };
+    this.credit = new SendBuffer(sink, account, () => this.close());
     this.#writer = this.credit.writer;
   }
 
@@ -200,7 +212,9 @@ export class ClientConnection implements ClientLink {
       await readFrames(this.#stream, (frame) => this.#receive(frame), {
         frameBytesMax: this.#welcome.limits.frameBytesMax,
         firstFrameBytesMax: helloBytesMax,
+        clock: this.#clock,
         onChunkEnd: (longFrameBytes) => this.#whenReadable(longFrameBytes),
+        schedule: (parse, isFull) => this.#schedule(parse, isFull),
         onPart: () => this.#sendKeepalive(),
       });
     } catch (error) {
@@ -221,6 +235,26 @@ export class ClientConnection implements ClientLink {
     void this.#sendFinal(encodeError({ code, message, maybeApplied: false }, 0, correlationId));
     await this.#drainInput();
     this.close();
+  }
+
+  get #sharedTime(): TimeShare | undefined {
+    const { tokenHash } = this;
+    return this.#isHandshakeDone && tokenHash ? this.#events.timeShareOf?.(tokenHash) : undefined;
+  }
+
+  /** A client within this process handles its frames on the node's event loop, so they take turns too. */
+  #writeToPort(bytes: Uint8Array): Promise<number> {
+    const time = this.#sharedTime;
+    if (time === undefined) return this.#stream.write(bytes);
+    const part = bytes.subarray(0, PORT_WRITE_BYTES_MAX);
+    return time.pause()?.then(() => this.#writeToPort(bytes)) ??
+      time.measure(() => this.#stream.write(part), part.length / PORT_BYTES_PER_MS);
+  }
+
+  #schedule(parse: () => void, isFull: boolean): Promise<void> | void {
+    const shared = this.#sharedTime;
+    if (shared) return shared.run(parse);
+    return isFull ? (this.#ownTime ??= new TimeShare(this.#clock)).run(parse) : parse();
   }
 
   #receive(frame: Frame): void {
@@ -256,10 +290,12 @@ export class ClientConnection implements ClientLink {
     const user = this.#events.logins.userOf(this.tokenHash);
     const protocol = this.#via?.portName === "http" ? "websocket" : "native";
     const { tokenHash } = this;
-    const message = this.#via?.logIn(user, { protocol, clientName: this.#clientName, tokenHash });
+    const clientName = this.#clientName;
+    const isManagement = MANAGEMENT_CLIENT.test(clientName);
+    const message = this.#via?.logIn(user, { protocol, clientName, tokenHash, isManagement });
     if (message !== undefined) {
       const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
-      return void this.#sendFinal(encodeError(error, 0, 0));
+      return void this.#sendFinal(encodeError({ ...error, resource: "connections" }, 0, 0));
     }
     this.#isHandshakeDone = true;
     this.#account.owner = this.#via?.owner ?? "";

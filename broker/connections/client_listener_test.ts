@@ -13,6 +13,7 @@ import { ANONYMOUS_LIMITS } from "../common/config.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { RefusedStreamError } from "../../runtime/refused_stream.ts";
 import type { AcceptedStream, Listener } from "../../runtime/runtime.ts";
+import { testLedger } from "../listeners/_testing.ts";
 import { Ports } from "../listeners/ports.ts";
 import { silentLogger } from "../common/logger.ts";
 
@@ -30,7 +31,13 @@ function serve(listener: Listener, descriptors: number, warnings: string[] = [])
       limits: defaultLimits,
       shardCount: 1,
     },
-    ports: new Ports({ nodeId: 1, clock, log, descriptors: () => descriptors }),
+    ports: new Ports({
+      nodeId: 1,
+      clock,
+      log,
+      ledger: testLedger(),
+      descriptors: () => descriptors,
+    }),
     bufferBytes: Infinity,
     clock,
     log,

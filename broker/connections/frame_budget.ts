@@ -75,11 +75,16 @@ export class FrameBudget {
 
   #admit(): void {
     const pool = this.#pool;
+    let isFull = false;
     for (const [connection, { bytes, owner, resolve }] of this.#waiting) {
       if (owner !== undefined && pool.bytesOf(owner) > 0 && bytes > pool.availableTo(owner)) {
         continue;
       }
-      if (this.#held.size > 0 && bytes > pool.freeBytes) return;
+      // Borrowers wait in order, or small frames would starve a large one.
+      if (owner === undefined || pool.bytesOf(owner) + bytes > pool.quotaOf(owner)) {
+        isFull ||= this.#held.size > 0 && bytes > pool.freeBytes;
+        if (isFull) continue;
+      }
       const account = pool.open();
       account.owner = owner ?? "";
       account.set(bytes);

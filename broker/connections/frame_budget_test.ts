@@ -45,3 +45,10 @@ Deno.test("a user's further frames wait while it exceeds its share, and others p
   budget.release(first);
   assertEquals(budget.isHeldBy(second), true);
 });
+
+Deno.test("a frame within its user's quota does not wait for those of others", () => {
+  const budget = new FrameBudget(100, Object.assign(new BufferPool(1_000), { userCount: 2 }));
+  budget.reserve({}, 100, "shop");
+  assert(budget.reserve({}, 50, "mail") !== undefined);
+  assertEquals(budget.reserve({}, 10, "bank"), undefined);
+});

@@ -29,7 +29,7 @@ export class SendBuffer implements DeliveryCredit {
   #reservedBytes = 0;
   #hasNewReservation = false;
 
-  constructor(stream: ByteStream, account: BufferAccount, onFailed: () => void) {
+  constructor(stream: Pick<ByteStream, "write">, account: BufferAccount, onFailed: () => void) {
     this.#account = account;
     this.writer = new FrameWriter(stream, onFailed, (bytes) => {
       this.#responseBytes = Math.max(0, this.#responseBytes - bytes);
@@ -75,6 +75,7 @@ export class SendBuffer implements DeliveryCredit {
 
   /** Releases a reservation that has not been used since the last call. */
   check(): void {
+    this.writer.trim();
     if (!this.#hasNewReservation) this.#reservedBytes = 0;
     this.#hasNewReservation = false;
     this.#record();

@@ -13,12 +13,12 @@ import {
   parseConnectionId,
 } from "../../wire/messages/connection_messages.ts";
 import type { Frame, ReplyOf, RequestOf } from "../../wire/mod.ts";
+import { ResponseBudget } from "../clients/response_budget.ts";
 import { rejectRequest, respond } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { NodeConfig } from "../common/config.ts";
 import type { Logins } from "../connections/logins.ts";
 import type { ConnectionRegistry, RegisteredConnection } from "../listeners/connection_registry.ts";
-import { BulkyReads } from "./bulky_reads.ts";
 
 export type ConnectionRequest = RequestOf<"listConnections" | "closeConnection">;
 
@@ -26,7 +26,7 @@ export type ConnectionRequest = RequestOf<"listConnections" | "closeConnection">
 const EXAMINED_MAX = 2_000;
 
 /** The permissions that show the connections of other users. A narrower `monitor` is a tenant's. */
-const SEES_ALL: ReadonlySet<string> = new Set(["admin", "monitor", "monitor=*"]);
+export const SEES_ALL: ReadonlySet<string> = new Set(["admin", "monitor", "monitor=*"]);
 
 export interface ConnectionHandlerHost {
   readonly thread: number;
@@ -38,24 +38,22 @@ export class ConnectionHandler {
   readonly #config: NodeConfig;
   readonly #random: () => number;
   readonly #host: ConnectionHandlerHost;
-  readonly #bulkyReads: BulkyReads;
+  readonly #responses: ResponseBudget;
   #run: string | undefined;
 
   constructor(config: NodeConfig, { clock, random }: NodeRuntime, host: ConnectionHandlerHost) {
     this.#config = config;
     this.#random = random;
     this.#host = host;
-    this.#bulkyReads = new BulkyReads(clock);
+    this.#responses = new ResponseBudget(clock);
   }
 
   serve(link: ClientLink, frame: Frame, request: ConnectionRequest): void {
     if (request.kind === "closeConnection") return this.#close(link, frame, request.id);
-    const isQueued = this.#bulkyReads.add(link, (tracked) => {
-      respond(tracked, frame, this.#list(link, request));
+    this.#responses.whenFits(link, frame, "connectionList", (end) => {
+      this.#responses.send(link, frame, this.#list(link, request));
+      end();
     });
-    if (!isQueued) {
-      rejectRequest(link, frame, "overloaded", "Too many pending read requests on this connection");
-    }
   }
 
   #list(link: ClientLink, request: RequestOf<"listConnections">): ReplyOf<"connectionList"> {

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { type CommandOf, declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
-import type { TransferCommand } from "../../queue/format/commands.ts";
+import { declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
 import { commandPartitionId, decodeCborMap, decodeCommand, type Frame } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
+import { demandOf } from "../admission/commands.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import {
@@ -15,6 +15,7 @@ import {
   encodeCommandReply,
   encodeLastUses,
 } from "../cluster/internal_client.ts";
+import { type Demand, refusalMessage } from "../common/demand.ts";
 import type { Shard } from "../shard/shard.ts";
 
 /** Proposes an internal command in a shard that this node leads. */
@@ -30,28 +31,27 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     );
   }
   if (shard.backups.defer(() => proposeForNode(link, frame, shard))) return;
-  let bytes = 0;
-  // A transfer with the last id 0 only asks for the partition's mark.
-  if (command.kind === "transfer" && command.lastId > 0) {
-    const rejection = transferRejection(shard, command);
-    if (rejection !== undefined) {
-      shard.transit.noteRejected(command.partitionId, command.sourceShard);
-      return link.send(encodeCommandReply(frame.correlationId, rejection));
-    }
-    const { partitionId, count, details } = command;
-    bytes = shard.backpressure.batchBytes(partitionId, count, details?.hasOptions ?? false);
+  const isHashed = command.kind === "inheritTexts" && command.isHashed;
+  if (isHashed && !hasFeature(shard.machine.level, "windowFingerprints")) {
+    const refused = `Shard ${shard.id} has not finished its upgrade`;
+    return link.send(encodeCommandReply(frame.correlationId, { refused }));
   }
-  if (command.kind === "inheritTexts") {
-    const refused = inheritanceProblem(shard, command);
-    if (refused !== undefined) {
-      return link.send(encodeCommandReply(frame.correlationId, { refused }));
+  // From a node, a client's command continues admitted work: it creates a dead-letter queue, for example.
+  const demand = declarationOf(command.kind).from.includes("client")
+    ? undefined
+    : demandOf(command, shard.machine);
+  const rejection = demand && rejectionOf(shard, demand);
+  if (rejection !== undefined) {
+    if (command.kind === "transfer") {
+      shard.transit.noteRejected(command.partitionId, command.sourceShard);
     }
+    return link.send(encodeCommandReply(frame.correlationId, rejection));
   }
   const activates = command.kind === "createPartition" &&
     shard.machine.arrived(command.partitionId).length > 0;
-  shard.backpressure.reserve(bytes);
+  const release = demand && shard.admission.hold(demand);
   shard.propose(frame.payload, (outcome) => {
-    shard.backpressure.reserve(-bytes);
+    release?.();
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     if (command.kind === "transfer" && outcome.reply.kind === "refused") {
       shard.transit.noteRejected(command.partitionId, command.sourceShard);
@@ -85,39 +85,19 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
   });
 }
 
-/** Rejects a transfer that exceeds a limit of the leader, or asks for a smaller one that would not. */
-function transferRejection(
-  { backpressure, machine, reconcilers, transit }: Shard,
-  { partitionId, count, bytes, details }: TransferCommand,
-): CommandResponse | undefined {
-  const refused = reconcilers.copyLimits.rejection(partitionId) ??
-    reconcilers.diskShares.drainShortage(partitionId)?.message;
-  if (refused !== undefined) return { refused };
-  if (transit.overflowRejection(partitionId, count, bytes) !== undefined) {
-    const refused = transit.overflowRejection(partitionId, 1, Math.ceil(bytes / count));
-    return refused === undefined ? { takenId: 0, capacity: 1 } : { refused };
-  }
-  const shortageOf = (some: number) =>
-    backpressure.transferShortage(partitionId, some, details?.hasOptions ?? false);
-  const shortage = shortageOf(count);
-  if (shortage === undefined) return undefined;
+/** Rejects a demand, or asks for a smaller transfer that would be admitted. The sender retries. */
+function rejectionOf({ admission, machine }: Shard, demand: Demand): CommandResponse | undefined {
+  if (admission.preview(demand) === undefined) return undefined;
+  const { source, count = 1, bytes = 0 } = demand;
   // An older reconciler would ignore the capacity.
-  if (hasFeature(machine.level, "exactTransfers")) {
-    for (let capacity = count >>> 1; capacity > 0; capacity >>>= 1) {
-      if (shortageOf(capacity) === undefined) return { takenId: 0, capacity };
-    }
+  const canSplit = source === "transfer" && hasFeature(machine.level, "exactTransfers");
+  let part = demand;
+  for (let capacity = count >>> 1; canSplit && capacity > 0; capacity >>>= 1) {
+    part = { ...demand, count: capacity, bytes: Math.ceil(bytes * capacity / count) };
+    if (admission.preview(part) === undefined) return { takenId: 0, capacity };
   }
-  return { refused: shortage.message };
-}
-
-/** Why a new partition cannot take deduplication windows yet. Their sender retries. */
-function inheritanceProblem(shard: Shard, command: CommandOf<"inheritTexts">): string | undefined {
-  const { partitionId, texts: { texts }, isHashed } = command;
-  if (isHashed && !hasFeature(shard.machine.level, "windowFingerprints")) {
-    return `Shard ${shard.id} has not finished its upgrade`;
-  }
-  if (texts.length === 0) return undefined;
-  return shard.backpressure.inheritanceShortage(partitionId, texts.length)?.message;
+  const refusal = admission.admit(part);
+  return refusal ? { refused: refusalMessage(refusal) } : { takenId: 0, capacity: 1 };
 }
 
 function responseOf(reply: Reply): CommandResponse {

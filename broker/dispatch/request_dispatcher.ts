@@ -1,6 +1,6 @@
 /**
  * Enforces a request's declaration on the leader of its shard, in this order: the permission, the
- * limit on bulky reads, the precheck, and the feature that it needs. Then its handler runs.
+ * precheck, and the feature that it needs. Then its handler runs.
  *
  * @module
  */
@@ -9,6 +9,7 @@ import { topicTarget } from "../../queue/format/topic.ts";
 import { FEATURES, hasFeature } from "../../queue/mod.ts";
 import { type ClientRequest, featureOf, type Frame } from "../../wire/mod.ts";
 import type { Denial } from "../clients/permissions.ts";
+import { ResponseBudget } from "../clients/response_budget.ts";
 import {
   closeOnError,
   rejectNotLeader,
@@ -26,18 +27,17 @@ import {
 import { serveUnchangedTopic } from "../requests/topic_requests.ts";
 import { isForQueue, serveUnchangedQueue } from "../requests/unchanged_queue.ts";
 import type { Shard } from "../shard/shard.ts";
-import { BulkyReads } from "./bulky_reads.ts";
 import { REQUESTS } from "./request_table.ts";
 
 export class RequestDispatcher {
   readonly #host: ServingHost;
-  readonly #bulkyReads: BulkyReads;
+  readonly #responses: ResponseBudget;
   /** The size of the requests that are waiting for a user change to apply. */
   #waitingBytes = 0;
 
   constructor(host: ServingHost) {
     this.#host = host;
-    this.#bulkyReads = new BulkyReads(host.clock);
+    this.#responses = new ResponseBudget(host.clock);
   }
 
   /**
@@ -50,24 +50,10 @@ export class RequestDispatcher {
 
   #serveNow(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
     if (shard.clients.moved.tryForward(link, frame, request)) return;
-    const { permission, isBulky, serveFrame } = REQUESTS[request.kind];
+    const { permission, serveFrame } = REQUESTS[request.kind];
     const denial = shard.authorizer.denial(link, request, permission);
     if (denial !== undefined) return this.#serveDenied(link, frame, shard, request, denial);
-    if (serveFrame !== undefined) serveFrame(link, frame, shard, this.#host);
-    else if (isBulky) this.#serveBulky(link, frame, shard, request);
-    else this.#serveCall(link, frame, shard, request);
-  }
-
-  #serveBulky(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
-    const isQueued = this.#bulkyReads.add(link, (tracked) => {
-      this.#serveCall(tracked, frame, shard, request);
-    });
-    if (!isQueued) {
-      rejectRequest(link, frame, "overloaded", "Too many pending read requests on this connection");
-    }
-  }
-
-  #serveCall(link: ClientLink, frame: Frame, shard: Shard, request: ClientRequest): void {
+    if (serveFrame !== undefined) return serveFrame(link, frame, shard, this.#host);
     const call = this.#admit(link, frame, shard, request);
     if (call !== undefined) REQUESTS[request.kind].serve!(call, withPortTags(call, request));
   }
@@ -80,7 +66,15 @@ export class RequestDispatcher {
     request: ClientRequest,
   ): ShardCall | undefined {
     const { permission, precheck, belowLevel } = REQUESTS[request.kind];
-    const call = new ShardCall(link, frame, shard, this.#host, request, permission);
+    const call = new ShardCall(
+      link,
+      frame,
+      shard,
+      this.#host,
+      request,
+      permission,
+      this.#responses,
+    );
     if (precheck?.(call, request)) return undefined;
     const feature = featureOf(request.kind);
     if (feature === undefined || hasFeature(shard.machine.level, feature)) return call;

@@ -35,10 +35,11 @@ function stepsOf(request: ClientRequest, level: number, { id = 0, hasUsers = fal
   const shard = {
     id,
     term: 1,
+    leading: true,
     hasBegunTerm: true,
     machine,
     clusterFacts: { includes: (wanted: number) => wanted <= level },
-    backpressure: { leasesAllowed: (_: number, count: number) => count },
+    admission: { admit: () => undefined, leasesAllowed: (_: number, count: number) => count },
     access: { isOpen: true, whenOpen: (next: () => void) => next() },
     read(done: (isCurrent: boolean) => void) {
       steps.push("read");
@@ -119,11 +120,14 @@ Deno.test("below its feature level, a request is rejected with the error that it
       "listTopics",
       "promoteMessage",
       "purgeIncoming",
+      "removeProducers",
       "reportProgress",
       "retirePartition",
       "route",
       "sealBatch",
       "setPolicy",
+      "setPolicyWithQuotas",
+      "setUserWithLimits",
       "setUserWithPassword",
       "shortenWindows",
       "startRedrive",

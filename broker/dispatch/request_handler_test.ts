@@ -14,6 +14,9 @@ import { AccessTable } from "../../queue/tables/access.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { Authorizer } from "../clients/authorizer.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
+import { Admission } from "../admission/admission.ts";
+import { shardHost } from "../cluster/_testing.ts";
+import { ClusterCapacity } from "../cluster/cluster_capacity.ts";
 import { RequestHandler, type RequestHost } from "./request_handler.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -34,17 +37,21 @@ function fullQueue(hasBegunTerm: boolean) {
       earlyRejection: () => rejection,
       access: new AccessTable(),
       identity: () => undefined,
+      stats: () => undefined,
+      memory: { isReclaimable: () => false },
     },
     access: { isOpen: true },
-    backpressure: { batchBytes: () => 0, memoryShortage: () => undefined, reserve: () => {} },
+    transit: { rejection: () => undefined },
     reconcilers: {
       copyLimits: { appliesTo: () => false },
-      diskShares: { shortage: () => undefined },
+      diskShares: { excess: () => undefined, hold: () => undefined },
     },
     propose: () => void counts.proposed++,
   } as unknown as Shard;
   const clients = new ShardClients(shard, {} as ShardHost);
-  Object.assign(shard, { clients, authorizer: new Authorizer(shard, { now: () => 0 }) });
+  const memory = { isPlentiful: () => true, tenants: { owners: [] }, pending: { bytes: 0 } };
+  const admission = new Admission(shard, shardHost({ memory, capacity: new ClusterCapacity() }));
+  Object.assign(shard, { admission, clients, authorizer: new Authorizer(shard, { now: () => 0 }) });
   const context = {
     shards: { get: () => shard },
     shardCount: () => 1,
@@ -95,8 +102,12 @@ Deno.test("a consumer is not attached over a connection that is losing its sessi
   const waiting: OutcomeCallback[] = [];
   const shard = {
     leading: true,
-    machine: { access: new AccessTable() },
-    backpressure: { refusalOf: () => undefined, prefetchAllowed: (_: number, n: number) => n },
+    machine: { memory: { sessions: new Map() }, access: new AccessTable() },
+    admission: {
+      admit: () => undefined,
+      hold: () => () => {},
+      prefetchAllowed: (_: number, n: number) => n,
+    },
     access: { isOpen: true },
     proposeCommand({ kind }: EncodableCommand, done: OutcomeCallback) {
       proposed.push(kind);

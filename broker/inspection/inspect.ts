@@ -18,6 +18,7 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { Caller } from "./peek.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
+import { refusalMessage } from "../common/demand.ts";
 import { Slices } from "../common/slices.ts";
 import { deadLetterTargetOf } from "../../queue/routing/dead_letter_route.ts";
 
@@ -27,8 +28,8 @@ const CONSUMERS_MAX = 1_000;
 /** The maximum number of consumers listed per response, so that it fits into a frame. */
 const CONSUMERS_TOTAL_MAX = 65_536;
 
-/** A partition waits for memory if it would reject a batch of this many messages. */
-const TYPICAL_BATCH_COUNT = 1_000;
+/** A partition waits for memory if it would reject 1,000 messages with keys. */
+const TYPICAL_BATCH_BYTES = 300_000;
 
 /** How many keys are counted between two yields. */
 const KEYS_PER_SLICE = 32_768;
@@ -58,41 +59,33 @@ export async function inspectPartitions(
   return found;
 }
 
-/** Adds why publishes to a partition wait for memory, if they do. */
-export function withMemoryShortage(
-  { backpressure, authorizer }: Shard,
+/** Adds why publishes to a partition are refused, if they are. */
+export function withRefusal(
+  { admission, authorizer }: Shard,
   caller: ClientLink,
   found: PartitionInspection,
 ): PartitionInspection {
-  const bytes = backpressure.batchBytes(found.partitionId, TYPICAL_BATCH_COUNT, true);
-  const shortage = backpressure.memoryShortage(found.partitionId, bytes);
-  if (shortage === undefined) return found;
-  const { message } = backpressure.withCulprits(
-    shortage,
-    (name) => authorizer.canSee(caller, name),
-  );
-  return { ...found, memoryShortage: { message } };
-}
-
-/** Adds why publishes to a partition wait for disk space, if they do. */
-export function withDiskShortage(
-  { backpressure, reconcilers: { diskShares }, authorizer }: Shard,
-  caller: ClientLink,
-  found: PartitionInspection,
-): PartitionInspection {
-  const shortage = backpressure.diskShortage ?? diskShares.shortage(found.partitionId);
-  if (shortage === undefined) return found;
-  const { message } = diskShares.withCulprits(shortage, (name) => authorizer.canSee(caller, name));
-  return { ...found, diskShortage: { message } };
+  const { partitionId } = found;
+  const memoryBytes = TYPICAL_BATCH_BYTES;
+  const refused = admission.preview({ source: "publish", partitionId, count: 1, memoryBytes });
+  if (refused === undefined) return found;
+  const refusal = admission.explain(refused, (name) => authorizer.canSee(caller, name));
+  const shortage = { message: refusalMessage(refusal) };
+  return {
+    ...found,
+    refusal,
+    ...refusal.resource === "memory" && { memoryShortage: shortage },
+    ...refusal.resource === "disk" && { diskShortage: shortage },
+  };
 }
 
 /** Adds the shard's memory for job records to the first partition that depends on it. */
 export function withJobMemory(
-  { machine, authorizer, backpressure }: Shard,
+  { machine, authorizer, admission }: Shard,
   caller: ClientLink,
   found: PartitionInspection[],
 ): PartitionInspection[] {
-  const memory = backpressure.jobMemory();
+  const memory = admission.jobMemory();
   if (memory === undefined) return found;
   const first = found.find(({ partitionId }) =>
     machine.partition(partitionId)?.identity.settings.resultTtlMs

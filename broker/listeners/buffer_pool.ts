@@ -1,16 +1,16 @@
 /**
  * The memory for the buffers of connections, which the client, HTTP and AMQP ports share.
  *
- * Each port has a pool within that of the node, and each connection an account. Shares shrink with
- * the free memory: a user may hold three times what is free, so three quarters if it is alone, and a
- * connection gets a fraction of what its user may still add. The connections that hold most
- * therefore wait first, and nothing is taken from them.
+ * Each port has a pool within that of the node, and each connection an account. Users divide a pool
+ * by the rule of `shares.ts`, and a connection gets a fraction of what its user may still add. The
+ * connections that hold most therefore wait first, and nothing is taken from them.
  *
  * @module
  */
 
-import { FairShare, type Holder } from "../../runtime/fair_share.ts";
+import { FairShare, type Holder, RESERVES } from "../../runtime/fair_share.ts";
 import { soon } from "../../runtime/soon.ts";
+import { limitOf } from "../common/shares.ts";
 
 /**
  * A connection may always hold this much, so consumers of small messages never wait for those of
@@ -18,8 +18,14 @@ import { soon } from "../../runtime/soon.ts";
  */
 export const EXEMPT_BYTES: number = 16 * 1024;
 
-/** A user may hold this multiple of the free memory. */
-const OWNER_FACTOR = 3;
+/** The quotas of all users together, as a fraction of a pool. */
+const QUOTAS_FRACTION = 1 / 4;
+
+/** With these shares, a single borrower leaves exactly that fraction. */
+const SHARES = 12 / 128;
+
+/** The quota of each of the `RESERVES`. */
+const RESERVE_FRACTION = 1 / 16;
 
 /** A connection's share is this fraction of what its user may still add. */
 const CONNECTION_FRACTION = 1 / 32;
@@ -37,6 +43,8 @@ interface Waiter {
 }
 
 export class BufferPool implements BufferMeasures {
+  /** The number of users, each of whom has a quota. Nested pools use that of their parent. */
+  userCount = 0;
   #bytesMax: number;
   readonly #parent: BufferPool | undefined;
   readonly #accounts = new FairShare<BufferAccount>();
@@ -79,10 +87,25 @@ export class BufferPool implements BufferMeasures {
     return this.#accounts.totalOf(owner);
   }
 
+  /** What an owner may hold whatever the others do. */
+  quotaOf(owner: string): number {
+    if (owner === RESERVES.operators || owner === RESERVES.files) {
+      return this.#bytesMax * RESERVE_FRACTION;
+    }
+    const { userCount } = this.#parent ?? this;
+    return userCount === 0 ? 0 : this.#bytesMax * QUOTAS_FRACTION / userCount;
+  }
+
+  /** What an owner may hold of a capacity, of which other owners hold `used`. */
+  limitFor(owner: string, used: number, capacity: number): number {
+    const usage = { used: 0, quota: this.quotaOf(owner), max: Infinity };
+    return limitOf({ capacity, used, reserved: 0, owner: usage, own: 0 }, SHARES);
+  }
+
   /** How many bytes an owner may add. */
   availableTo(owner: string): number {
-    const freeBytes = this.#bytesMax - this.bytes;
-    const bytes = (OWNER_FACTOR * freeBytes - this.bytesOf(owner)) / (OWNER_FACTOR + 1);
+    const own = this.bytesOf(owner);
+    const bytes = this.limitFor(owner, this.bytes - own, this.#bytesMax) - own;
     return Math.min(bytes, this.#parent?.availableTo(owner) ?? Infinity);
   }
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { RESERVES } from "../../runtime/fair_share.ts";
 import { type BufferAccount, BufferPool, EXEMPT_BYTES } from "./buffer_pool.ts";
 
 const MIB = 1 << 20;
@@ -58,4 +59,13 @@ Deno.test("an empty pool admits a message that is larger than itself", () => {
   assertEquals(pool.open().capacityFor(4 * MIB, 0), 4 * MIB);
   pool.open().set(1);
   assertEquals(pool.open().capacityFor(4 * MIB, 0), 0);
+});
+
+Deno.test("a user gets its quota, and operators their reserve, whatever others hold", () => {
+  const node = Object.assign(new BufferPool(64 * MIB), { userCount: 8 });
+  const http = node.forPort(64 * MIB);
+  open(node, "shop").set(100 * MIB);
+  assertEquals(open(http, "bank").capacityFor(2 * MIB, 0), 2 * MIB);
+  assertEquals(open(http, "bank").capacityFor(3 * MIB, 0), 0);
+  assertEquals(open(http, RESERVES.operators).capacityFor(4 * MIB, 0), 4 * MIB);
 });

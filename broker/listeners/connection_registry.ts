@@ -13,6 +13,8 @@ import type { CONNECTION_PROTOCOLS } from "../../wire/messages/connection_messag
 export interface ClientDescription {
   readonly protocol: (typeof CONNECTION_PROTOCOLS)[number];
   readonly clientName: string;
+  /** Set for monitoring and administration, for which operators have a reserve. */
+  readonly isManagement?: boolean;
   /** Identifies the user of a client that connected before the node had any users. */
   readonly tokenHash?: string | undefined;
 }

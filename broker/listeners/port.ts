@@ -18,6 +18,7 @@ import { ANONYMOUS_LIMITS, CLIENTS_MAX } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import { acceptAll } from "./accept.ts";
+import { ConnectionCharge, type ConnectionLedger } from "./connection_ledger.ts";
 import {
   cleanClientName,
   type ClientDescription,
@@ -48,6 +49,7 @@ export interface PortConnection {
    * `undefined` until it authenticates.
    */
   readonly owner: string | undefined;
+  readonly charge: ConnectionCharge;
   /** Set by the protocol while the connection is idle, on the monotonic clock: idle connections are evicted first. */
   waitingSinceMs: number | undefined;
   /** Called before the port closes the stream to make space for another connection. */
@@ -64,8 +66,8 @@ export interface PortConnection {
    *
    * @param client Lists the connection for operators. Its name is read only when the user or the
    *   protocol changes, because HTTP logs in with every request.
-   * @returns An error message if the port is at its limit, in which case the connection stays
-   *   anonymous.
+   * @returns An error message if the port or the user is at its limit, in which case the connection
+   *   keeps its owner.
    */
   logIn(user: string | undefined, client?: ClientDescription): string | undefined;
   /** Logs a warning about the client, at most once a minute for each host and message. */
@@ -82,6 +84,7 @@ export interface PortHost {
   /** How many connections the port may have now. */
   capacity(): number;
   readonly registry: ConnectionRegistry;
+  readonly ledger: ConnectionLedger;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -163,6 +166,7 @@ export class Port {
       portName: this.#host.name,
       stream,
       rejection,
+      charge: new ConnectionCharge(this.#host.ledger),
       waitingSinceMs: undefined,
       onEvicted: undefined,
       onCloseRequest: undefined,
@@ -178,7 +182,7 @@ export class Port {
       acceptedAtMs: this.#host.clock.monotonic(),
       hostOwner: `host ${client}`,
       logIn: (user, description) => {
-        const rejection = this.#logIn(connection, user);
+        const rejection = this.#logIn(connection, user, description);
         if (rejection === undefined && description) this.#register(connection, user, description);
         return rejection;
       },
@@ -188,6 +192,7 @@ export class Port {
     this.#anonymous.set(connection, client, 1);
     const failure = await this.protocol(connection);
     this.#forget(connection);
+    connection.charge.release();
     if (failure instanceof TlsError) {
       this.#warn("TLS handshake with a client failed", client, failure.message);
     }
@@ -238,9 +243,19 @@ export class Port {
     }
   }
 
-  #logIn(connection: Connection, user: string | undefined): string | undefined {
+  #logIn(
+    connection: Connection,
+    user: string | undefined,
+    client?: ClientDescription,
+  ): string | undefined {
     const owner = user ?? connection.hostOwner;
-    if (connection.hasEnded || connection.owner === owner) return undefined;
+    if (connection.hasEnded) return undefined;
+    const refusal = connection.charge.logIn(owner, user, client);
+    if (refusal !== undefined) {
+      this.#rejected.loggedIn++;
+      this.#warn("Too many clients", "", refusal);
+    }
+    if (refusal !== undefined || connection.owner === owner) return refusal;
     const { nodeId, clock } = this.#host;
     const limit = loggedInMax(this.#host.capacity());
     if (connection.owner === undefined && this.#loggedIn.total >= limit) {
@@ -249,7 +264,15 @@ export class Port {
       const reason = `Node ${nodeId} has reached its limit of ${limit} client connections`;
       this.#rejected.loggedIn++;
       this.#warn("Too many clients", "", `the limit is ${limit}`);
-      if (victim === undefined) return reason;
+      if (victim === undefined) {
+        connection.charge.release();
+        connection.charge.ledger.record({
+          ...{ resource: "connections", owner: { kind: "user", name: owner } },
+          ...{ used: wanted - 1, limit: wanted - 1, problem: reason },
+          fix: "Close unused ones (flowmq connection ls)",
+        });
+        return `${reason}: close unused ones`;
+      }
       this.#evict(victim, reason);
     }
     this.#anonymous.delete(connection);

@@ -54,11 +54,10 @@ export class Ports {
    * port's limits and metrics.
    */
   open(name: string, listener: Listener, protocol: Protocol): OpenPort {
-    const { nodeId, clock, log } = this.#host;
     const capacity = () => this.#capacityOf(name);
     let port = this.#ports.get(name);
     if (port?.protocol !== protocol) {
-      port = new Port({ name, nodeId, clock, log, capacity, registry: this.registry }, protocol);
+      port = new Port({ ...this.#host, name, capacity, registry: this.registry }, protocol);
       this.#ports.set(name, port);
     }
     const accepting = port.accept(listener);

@@ -1,6 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { AcceptedStream, Clock } from "../../runtime/runtime.ts";
 import { silentLogger } from "../common/logger.ts";
+import { testLedger } from "./_testing.ts";
 import type { PortConnection } from "./port.ts";
 import { Ports } from "./ports.ts";
 
@@ -19,7 +20,13 @@ function rig(descriptors: number) {
     },
     clearTimeout() {},
   };
-  const ports = new Ports({ nodeId: 1, clock, log: silentLogger, descriptors: () => descriptors });
+  const ports = new Ports({
+    nodeId: 1,
+    clock,
+    log: silentLogger,
+    ledger: testLedger(),
+    descriptors: () => descriptors,
+  });
   function open(name: string) {
     let next = Promise.withResolvers<AcceptedStream | null>();
     let accepted = (_: PortConnection) => {};

@@ -88,6 +88,7 @@ export class NodeReport {
     const { stateBytesMax } = capacity.smallestMemory;
     const { nodeId } = config;
     const waitsFor = this.#context.waitsFor();
+    const blocked = [...thread.connections.blocked(), ...threads?.blocked ?? []];
     const endsAtMs = certificateEndsAtMs(config);
     const shards = Array.from({ length: shardCount() }, (_, id) => this.shardStatus(id));
     return {
@@ -103,10 +104,12 @@ export class NodeReport {
       ...(Number.isFinite(stateBytesMax) && { stateBytesMax }),
       diskFreeBytes: Number.isFinite(disk.freeBytes) ? disk.freeBytes : null,
       isDiskLow: disk.isLow,
+      ...(disk.snapshots.blockedBytes > 0 && { blockedSnapshotBytes: disk.snapshots.blockedBytes }),
       clockAheadMs: clusterClock.aheadMs,
       isExposed: logins.isExposed,
       failedLogins: logins.failed + (threads?.failedLogins ?? 0),
       limitedLogins: logins.limited,
+      ...(blocked.length > 0 && { blocked }),
       ...(endsAtMs === undefined ? {} : { certificateEndsAtMs: endsAtMs }),
       ...(waitsFor === undefined ? {} : { waitsFor }),
       featureLevelMax: FEATURE_LEVEL,

@@ -6,6 +6,7 @@
  */
 
 import { visibleTransit } from "../reconcilers/transit_reports.ts";
+import type { ResourceOwner } from "../../queue/format/resources.ts";
 import { visibleJobMemory } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { parseConnectionId } from "../../wire/messages/connection_messages.ts";
@@ -26,6 +27,7 @@ import {
   type ConnectionRequest,
   lastPageOf,
   rejectNoConnection,
+  SEES_ALL,
 } from "../dispatch/connection_handler.ts";
 import { isForNode, isOpenTo, readRequest } from "../dispatch/request_handler.ts";
 import { REQUESTS } from "../dispatch/request_table.ts";
@@ -127,13 +129,24 @@ export class NodeRequests {
     else rejectStarting(link, frame, nodeId, missing);
   }
 
-  /** This node's status, without the names of queues that the client cannot see. */
+  /** This node's status, without the queues, tenants and users that the client cannot see. */
   #statusFor(link: ClientLink): NodeStatus {
     const status = this.report.status(link);
-    const authorizer = this.#host.thread.userShard?.authorizer;
+    const { userShard, logins, memory } = this.#host.thread;
+    const { authorizer, admission } = userShard ?? {};
     const canSee = (queue: string) => authorizer?.canSee(link, queue) === true;
+    const { user, allow } = logins.whoAmI(link.tokenHash);
+    const seesAll = authorizer?.isUnrestricted(link) || allow.some((one) => SEES_ALL.has(one));
+    const tenants = new Set(
+      memory.tenants.policies.filter(({ pattern }) => canSee(pattern)).map(({ name }) => name),
+    );
+    const isVisible = ({ owner: { kind, name } }: { owner: ResourceOwner }): boolean =>
+      seesAll ||
+      { node: true, user: name === user, tenant: tenants.has(name), queue: canSee(name) }[kind];
+    const quotas = admission?.quotas().filter(({ policy }) => tenants.has(policy)) ?? [];
     const shards = status.shards.map((shard) => ({
       ...shard,
+      ...shard.blocked && { blocked: shard.blocked.filter(isVisible) },
       ...shard.jobMemory && { jobMemory: visibleJobMemory(shard.jobMemory, canSee) },
       ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
       ...shard.corruptData &&
@@ -149,7 +162,8 @@ export class NodeRequests {
         },
       },
     }));
-    return { ...status, shards };
+    const blocked = status.blocked?.filter(isVisible);
+    return { ...status, ...blocked && { blocked }, ...quotas.length > 0 && { quotas }, shards };
   }
 
   /** Responds with this node's status, or relays the request to the node that it names. */

@@ -11,6 +11,7 @@
 
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
+import type { Verdict } from "../../queue/format/resources.ts";
 import type { PartitionIdentity, SnapshotPart, Transfer } from "../../queue/mod.ts";
 import { lowestByteLimit } from "../../queue/policies/policies.ts";
 import { estimateLiveBytes } from "../../storage/mod.ts";
@@ -76,7 +77,7 @@ export class CopyLimitReconciler extends Reconciler<number> {
   }
 
   /** Why a partition must reject messages; `undefined` if it is within its limit. */
-  rejection(partitionId: number): string | undefined {
+  rejection(partitionId: number): Omit<Verdict, "resource" | "owner"> | undefined {
     // A partition that is frozen for a move has no counts, and rejects messages anyway.
     const stats = this.appliesTo(partitionId) && this.shard.machine.stats(partitionId);
     if (!stats) return undefined;
@@ -91,12 +92,17 @@ export class CopyLimitReconciler extends Reconciler<number> {
     const bytes = this.#estimate(identity, stats.bytesPublished, bytesMax) +
       (this.#proposed.get(partitionId) ?? 0);
     if (bytes < bytesMax) return undefined;
-    return fullMessage(
-      identity,
-      bytes,
-      bytesMax,
-      fixOf(identity, bytesMax < ownMax ? policy : undefined),
-    );
+    const { queueName, isTopic } = identity;
+    const subject = isTopic ? `Topic "${topicNameOf(queueName)}"` : `Queue "${queueName}"`;
+    const used = Math.round(bytes);
+    return {
+      used,
+      limit: bytesMax,
+      problem: `${subject} is full: copies that wait for full or slow queues keep ` +
+        `${formatBytes(used)} on disk, and the limit is ${formatBytes(bytesMax)}`,
+      fix: `Consume or purge the queues that flowmq explain ${queueName} names, or ` +
+        fixOf(identity, bytesMax < ownMax ? policy : undefined),
+    };
   }
 
   protected override tasks(): Iterable<number> {
@@ -221,16 +227,4 @@ function fixOf({ queueName, isTopic }: PartitionIdentity, policy: Policy | undef
   return isTopic
     ? `raise it with: flowmq topic edit ${topicNameOf(queueName)} --max-pending-bytes SIZE`
     : "free disk space";
-}
-
-function fullMessage(
-  { queueName, isTopic }: PartitionIdentity,
-  bytes: number,
-  max: number,
-  otherFix: string,
-): string {
-  const subject = isTopic ? `Topic "${topicNameOf(queueName)}"` : `Queue "${queueName}"`;
-  return `${subject} is full: copies that wait for full or slow queues keep ` +
-    `${formatBytes(Math.round(bytes))} on disk, and the limit is ${formatBytes(max)}. Consume or ` +
-    `purge the queues that flowmq explain ${queueName} names, or ${otherFix}`;
 }

@@ -4,28 +4,28 @@
  *
  * The state machine does not know the sizes of log entries. Each replica measures what its
  * partitions keep, in the background, and the leader adds what they have stored since. Followers
- * measure too, because a leader needs a tenant's size in all shards. With plenty of space it does
- * nothing.
+ * measure too, because a leader needs a tenant's size in all shards. With plenty of space and no
+ * quotas, it does nothing.
  *
  * @module
  */
 
-import { topicNameOf } from "../../queue/format/topic.ts";
 import type { QueueMemory, Tenants } from "../../queue/mod.ts";
-import { isMajorOwner, retentionAdvice, unchargedCause } from "../../text/memory_use.ts";
-import { formatBytes } from "../../text/sizes.ts";
-import type { Shortage } from "../cluster/backpressure.ts";
+import { Counts } from "../../queue/structures/counts.ts";
+import { isMajorOwner, unchargedCause } from "../../text/memory_use.ts";
+import { blockedSnapshotCause } from "../../text/snapshots.ts";
 import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
 import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import {
-  diskShare,
+  DISK_SHARES,
+  diskCapacity,
   type DiskUse,
   isDiskFilling,
   isDiskTight,
   SMALL_DISK_BYTES,
   smallestShare,
-  tenantDiskShare,
 } from "../common/disk_shares.ts";
+import { headroom, Quotas, type Stated, type Usage } from "../common/shares.ts";
 import { Slices } from "../common/slices.ts";
 import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
 import { Reconciler } from "./reconciler.ts";
@@ -39,6 +39,12 @@ const PAUSES: Record<Round, { readonly factor: number; readonly msMin: number }>
   all: { factor: 100, msMin: 2_000 },
 };
 
+/** How many empty partitions of a tenant may take a transfer beyond its limit. */
+const LOANS_MAX = 8;
+
+/** While the disks are low, tenants within their quotas may add this fraction of the reserve. */
+const LOW_FRACTION = 1 / 4;
+
 interface Counters {
   readonly bytesPublished: number;
   readonly resultBytes: number;
@@ -48,12 +54,6 @@ interface Counters {
 interface Measurement extends Counters {
   readonly bytes: number;
   readonly name: string;
-}
-
-/** The most that a partition may keep, and what its tenant keeps if that is the reason. */
-interface Limit {
-  readonly shareBytes: number;
-  readonly tenant?: { readonly bytes: number; readonly capacityBytes: number };
 }
 
 interface Report {
@@ -72,15 +72,21 @@ export class DiskShareReconciler extends Reconciler<Round> {
   /** The sums of the measurements, by index in `#tenants`. */
   readonly #byTenant = new Map<number, { bytes: number; partitions: number }>();
   #tenants: Tenants | undefined;
+  readonly #pending = new Counts<number>();
+  /** By tenant: the partitions that `lendTo` has chosen. */
+  readonly #loans = new Map<number | undefined, readonly number[]>();
   /** The partitions for the next `large` round. */
   readonly #due = new Set<number>();
   readonly #nextAtMs: Record<Round, number> = { large: 0, all: 0 };
   /** The applied index at the start of the last `all` round. */
   #measuredIndex = 0;
   #updateAtMs = 0;
+  /** The unused quotas before the disks became low. */
+  #unusedBeforeLow = Infinity;
   #isFilling = false;
-  /** `undefined` while no partition can have reached its share. */
-  #use: DiskUse | undefined;
+  #isTight = false;
+  /** `undefined` while nothing is measured. */
+  #shares: { readonly use: DiskUse; readonly quotas: Quotas } | undefined;
   #report: { readonly value: Report; readonly atMs: number } | undefined;
 
   protected override get isActive(): boolean {
@@ -89,7 +95,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
 
   /** Whether partitions may wait for their share of this node's disk, or of a majority's disks. */
   get isTight(): boolean {
-    return this.#use !== undefined || this.host.disk.isTight;
+    return this.#isTight || this.host.disk.isTight;
   }
 
   /** `undefined` while there is plenty of space, or there is nothing to report. */
@@ -99,8 +105,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (this.#report === undefined || atMs - this.#report.atMs >= RANKING_CACHE_MS) {
       const uses = Array.from(this.#measurements, ([id, last]) => this.#describe(id, last));
       const largestQueues = largestOwners(uses, this.host.memory.tenants, SMALL_DISK_BYTES);
-      const isAnyWaiting = this.#use !== undefined &&
-        uses.some(({ name, bytes }) => bytes > 0 && bytes >= this.#limit(name, 0, 1).shareBytes);
+      const isAnyWaiting = this.#isTight &&
+        uses.some(({ name, bytes }) => bytes > 0 && this.#headroom(name, bytes, 0, 1) <= 0);
       const restBytes = uses.reduce((rest, { bytes }) => rest - bytes, this.shard.store.logBytes);
       const unchargedBytes = this.#nextAtMs.all > 0 ? Math.max(0, restBytes) : 0;
       this.#report = { value: { largestQueues, isAnyWaiting, unchargedBytes }, atMs };
@@ -116,33 +122,105 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return this.#sums().get(tenant)?.bytes ?? 0;
   }
 
-  /** Set if a partition has reached its share, so that its publishers must wait. */
-  shortage(partitionId: number, addedBytes = 0): Shortage | undefined {
-    return this.#use && this.#shortage(partitionId, addedBytes, 1);
+  /** The use of the disks, as seen by a partition that keeps `own` bytes. */
+  usageOf(tenant: number | undefined, own: number): Usage | undefined {
+    return this.#shares?.quotas.usage(this.#shares.use.logBytes, tenant, own);
   }
 
   /**
-   * The same for transfers and results. They may fill twice the share, so that publishers wait
-   * first, and the backlog can drain.
+   * Set if a partition has reached that many shares.
+   *
+   * @param memoryBytes Given if only this memory grows, which takes disk space in snapshots.
    */
-  drainShortage(partitionId: number): Shortage | undefined {
-    return this.#use && this.#shortage(partitionId, 0, 2);
+  excess(
+    id: number,
+    addedBytes: number,
+    shares: number,
+    memoryBytes?: number,
+  ): { readonly usage: Usage; readonly use: QueueMemory } | undefined {
+    const { tenants } = this.host.memory;
+    const measurement = this.#refresh(id);
+    if (measurement === undefined) return undefined;
+    const { name, bytes } = measurement;
+    const tenant = tenants.of(name);
+    const isNegligible = memoryBytes !== undefined &&
+      (!this.#isTight || memoryBytes <= this.#smallBytes(tenant));
+    if (isNegligible) return undefined;
+    const left = memoryBytes === undefined
+      ? this.#headroom(name, bytes, addedBytes, shares)
+      : headroom(this.usageOf(tenant, bytes)!, DISK_SHARES * shares);
+    // Only a measurement shows what has been acked, purged or evicted since the last one.
+    if (left <= bytes) this.#due.add(id);
+    if (left > 0) return undefined;
+    return {
+      usage: this.usageOf(tenant, bytes)!,
+      use: this.#describe(id, measurement),
+    };
+  }
+
+  /** Whether a write may use the reserve, because the estimate for snapshots has taken its quota. */
+  honorsQuota(queue: string, bytes: number): boolean {
+    const { disk: { freeBytes, reserveBytes }, memory: { tenants } } = this.host;
+    const owner = this.usageOf(tenants.of(queue), 0)?.owner;
+    if (!owner || owner.used + bytes >= owner.quota || freeBytes < reserveBytes) return false;
+    const addedBytes = this.#unusedBeforeLow - this.#shares!.quotas.unused + this.#pending.total;
+    return addedBytes + bytes < LOW_FRACTION * reserveBytes;
+  }
+
+  /** Counts a proposal until the returned function is called, or each of many queues could add one. */
+  hold(id: number, bytes: number): (() => void) | undefined {
+    if (this.#shares === undefined || bytes === 0) return undefined;
+    const add = (change: number): void => {
+      this.#pending.add(id, change);
+      this.#refresh(id);
+    };
+    add(bytes);
+    return () => add(-bytes);
+  }
+
+  /** Adds what a partition has stored since its measurement. `undefined` if no limit is near. */
+  #refresh(id: number): Measurement | undefined {
+    const now = (this.#isTight || this.host.memory.tenants.statesDisk) && this.#shares &&
+      this.#countersOf(id);
+    if (!now) return undefined;
+    const last = this.#measurements.get(id) ?? { ...now, bytes: 0 };
+    if (!this.#measurements.has(id)) this.#due.add(id);
+    const bytesPublished = now.bytesPublished + this.#pending.of(id);
+    const bytes = last.bytes + bytesPublished - last.bytesPublished +
+      Math.max(0, now.resultBytes - last.resultBytes);
+    const measurement = { ...now, bytesPublished, bytes };
+    this.#record(id, measurement);
+    return measurement;
+  }
+
+  /** Whether a partition may take a transfer of any size, so that a pipeline of large messages drains. */
+  lendTo(id: number): boolean {
+    const { name, bytes } = this.#measurements.get(id)!;
+    const tenant = this.host.memory.tenants.of(name);
+    const others = this.#loans.get(tenant)?.filter((one) => this.#measurements.get(one)?.bytes) ??
+      [];
+    if (bytes > 0 || others.length >= LOANS_MAX) return false;
+    this.#loans.set(tenant, [...others, id]);
+    return true;
   }
 
   /** Adds the owners of the disk space to the message for a user. */
-  withCulprits(shortage: Shortage, canSee: (queue: string) => boolean): Shortage {
-    const { disk, memory: { tenants } } = this.host;
+  withCulprits(message: string, canSee: (queue: string) => boolean): string {
+    const { disk, nodeId, memory: { tenants } } = this.host;
+    const { blockedBytes } = disk.snapshots;
+    if (blockedBytes > 0) {
+      return `${message}. ${blockedSnapshotCause(nodeId, blockedBytes, disk.freeBytes)}`;
+    }
     // Other programs have filled the disk.
-    if (!this.#isFilling) return shortage;
+    if (!this.#isFilling) return message;
     const uncharged = this.#unchargedCause();
-    if (uncharged) return { ...shortage, message: `${shortage.message}. ${uncharged}` };
-    const message = withVisibleOwners(shortage.message, {
+    if (uncharged) return `${message}. ${uncharged}`;
+    return withVisibleOwners(message, {
       largest: this.report?.largestQueues ?? [],
       totalBytes: disk.logBytes,
       tenants,
       tenantBytes: (tenant) => disk.measureTenant(tenant),
     }, canSee);
-    return { ...shortage, message };
   }
 
   protected override tasks(): Iterable<Round> {
@@ -151,7 +229,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
       this.#update();
       this.#updateAtMs = nowMs + DISK_CHECK_MS / 2;
     }
-    if (!this.#isFilling) return [];
+    if (this.#shares === undefined) return [];
+    if (!this.#isFilling && this.#measuredIndex === this.shard.machine.appliedIndex) return [];
     // A purge may be the last turn before the node becomes idle, and reports must show it.
     const waitMs = this.#nextAtMs.all - nowMs;
     if (this.leading && waitMs > 0 && this.#measuredIndex !== this.shard.machine.appliedIndex) {
@@ -171,9 +250,10 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const slices = new Slices(clock);
     for (const id of ids) {
       const measurement = await this.#measure(id, slices);
-      if (!this.isActive || !this.#isFilling) return;
+      if (!this.isActive || this.#shares === undefined) return;
       this.#due.delete(id);
       this.#record(id, measurement);
+      if (this.#pending.of(id) > 0) this.#refresh(id);
       await slices.step();
     }
     if (round === "all") this.#report = undefined;
@@ -185,10 +265,21 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const { capacity, disk, nodeId } = this.host;
     const roomBytes = capacity.majorityRoom(this.shard.configuration, nodeId, disk.writableBytes);
     const use = { roomBytes, logBytes: disk.logBytes, reserveBytes: disk.reserveBytes };
-    this.#use = isDiskTight(use) ? use : undefined;
-    const wasFilling = this.#isFilling;
+    const { owners, policies, statesDisk } = this.host.memory.tenants;
     this.#isFilling = isDiskFilling(use);
-    if (this.#isFilling || !wasFilling) return;
+    if (this.#isFilling || statesDisk) {
+      const stated = (
+        at: number,
+      ): Stated => [policies[at]!.diskQuotaBytes ?? 0, policies[at]!.maxDiskBytes];
+      const quotas = new Quotas(diskCapacity(use), owners, stated, (at) => disk.measureTenant(at));
+      this.#shares = { use, quotas };
+      if (roomBytes > 0) this.#unusedBeforeLow = quotas.unused;
+      this.#isTight = isDiskTight({ ...use, roomBytes: roomBytes - quotas.unused });
+      return;
+    }
+    if (this.#shares === undefined) return;
+    this.#shares = undefined;
+    this.#isTight = false;
     this.#nextAtMs.all = 0;
     this.#report = undefined;
     this.#measurements.clear();
@@ -262,47 +353,26 @@ export class DiskShareReconciler extends Reconciler<Round> {
       resultBytes,
       resultCount: partition.results?.recordCount ?? 0,
       historyBytes: Math.floor(restBytes * acked / (count || 1)),
+      leaseBytes: Math.floor(restBytes * leased / (count || 1)),
       copyBytes: Math.floor(restBytes * copies / (count || 1)),
     };
   }
 
-  #limit(name: string, addedBytes: number, shares: number): Limit {
-    const { disk, memory } = this.host;
-    const own = { shareBytes: shares * diskShare(this.#use!) };
-    const tenant = memory.tenants.of(name);
-    if (tenant === undefined) return own;
-    const bytes = disk.measureTenant(tenant);
-    if (bytes < shares * smallestShare(this.#use!)) return own;
-    const { capacityBytes, shareBytes: part } = tenantDiskShare(this.#use!, bytes, shares);
-    // Its small partitions divide what one owner may always keep, so that a pipeline can drain.
-    const partitions = (1 + (this.#sums().get(tenant)?.partitions ?? 0)) * this.host.shardCount();
-    const shareBytes = Math.max(0, part, shares * SMALL_DISK_BYTES / partitions - addedBytes);
-    return shareBytes < own.shareBytes ? { shareBytes, tenant: { bytes, capacityBytes } } : own;
+  #headroom(name: string, bytes: number, addedBytes: number, shares: number): number {
+    const tenant = this.host.memory.tenants.of(name);
+    const usage = this.usageOf(tenant, bytes)!;
+    const { used = bytes, max = Infinity } = usage.owner ?? {};
+    return Math.max(
+      headroom(usage, DISK_SHARES * shares),
+      Math.min(max / 2, shares * smallestShare(this.#shares!.use)) - used,
+      shares * this.#smallBytes(tenant) - addedBytes - bytes,
+    );
   }
 
-  #shortage(id: number, addedBytes: number, shares: number): Shortage | undefined {
-    const now = this.#countersOf(id);
-    if (now === undefined) return undefined;
-    const last = this.#measurements.get(id);
-    const bytes = last === undefined ? 0 : last.bytes + now.bytesPublished - last.bytesPublished +
-      Math.max(0, now.resultBytes - last.resultBytes);
-    const measurement = { ...now, bytes };
-    this.#record(id, measurement);
-    const { shareBytes, tenant } = this.#limit(now.name, addedBytes, shares);
-    // Only a measurement shows what has been acked, purged or evicted since the last one.
-    if (last === undefined || 2 * shares * bytes >= shareBytes) this.#due.add(id);
-    if (bytes < shareBytes) return undefined;
-    const use = `it keeps ${formatBytes(bytes)}, and ${
-      tenant === undefined
-        ? `the share is ${formatBytes(shareBytes / shares)}`
-        : `the queues of its policy keep ${formatBytes(tenant.bytes)} of the ${
-          formatBytes(tenant.capacityBytes)
-        } that they share`
-    }`;
-    const message = `${
-      this.#problem(id, measurement, use)
-    }. Existing messages can still be consumed`;
-    return { reason: "diskFull", message };
+  /** A tenant's small partitions divide what one owner may always keep, so that a pipeline can drain. */
+  #smallBytes(tenant = -1): number {
+    const siblings = 1 + (this.#sums().get(tenant)?.partitions ?? 0);
+    return SMALL_DISK_BYTES / siblings / this.host.shardCount();
   }
 
   /** Set if no queue is to blame for most of this shard's log, and that log is not a minor one. */
@@ -310,27 +380,5 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const { logBytes } = this.shard.store;
     if (!isMajorOwner(logBytes, this.host.disk.logBytes)) return undefined;
     return unchargedCause(this.report?.unchargedBytes ?? 0, logBytes);
-  }
-
-  /** Advises deleting a queue's data only if that would help. */
-  #problem(id: number, measurement: Measurement, use: string): string {
-    const { disk, memory } = this.host;
-    const { name, bytes } = measurement;
-    const topic = topicNameOf(name);
-    const subject = topic === undefined ? `Queue "${name}"` : `Topic "${topic}"`;
-    const queueBytes = bytes * this.shard.machine.identity(id)!.settings.partitions;
-    const tenant = memory.tenants.of(name);
-    const ownerBytes = tenant === undefined ? queueBytes : disk.measureTenant(tenant);
-    if (!isMajorOwner(ownerBytes, disk.logBytes)) {
-      if (this.#unchargedCause()) return `${subject} waits for disk space: ${use}`;
-      return `${subject} waits for disk space that other queues have: ${use}. Wait until they ` +
-        "free some, or enlarge the disks";
-    }
-    const advice = queueBytes < ownerBytes / 2
-      ? undefined
-      : retentionAdvice(this.#describe(id, measurement));
-    return `${subject} has reached its share of the disks, which are nearly full: ${use}. ${
-      advice ?? "Free space in the largest queues, or enlarge the disks"
-    }`;
   }
 }

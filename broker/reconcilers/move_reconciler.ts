@@ -34,7 +34,7 @@ import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { Reconciler } from "./reconciler.ts";
 import { packMessages, packResults, packState } from "./packed_partition.ts";
-import { arrivalRefusal } from "../cluster/backpressure.ts";
+import { refusalMessage } from "../common/demand.ts";
 
 /** The maximum number of messages per round of copying. */
 const ROUND_COUNT_MAX = 4_096;
@@ -114,8 +114,8 @@ export class MoveReconciler extends Reconciler<number> {
       memoryBytes += this.shard.machine.memory.bytesOf(id) - copiedMemoryBytes;
       if (id === partitionId) break;
     }
-    const refusal = arrivalRefusal(this.host, memoryBytes);
-    if (refusal !== undefined) throw new Error(refusal);
+    const refusal = this.shard.admission.admit({ source: "arrival", memoryBytes });
+    if (refusal !== undefined) throw new Error(refusalMessage(refusal));
     const { nodeId, disk, capacity } = this.host;
     const full = [
       ...disk.writableBytes < bytes ? [nodeId] : [],

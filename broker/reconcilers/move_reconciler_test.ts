@@ -91,6 +91,7 @@ class Rig {
     this.reconciler?.setLeading(false);
     const source = runningShard({
       id: OLD,
+      admission: { admit: () => undefined },
       machine: this.machine,
       entry: (index: number) => this.#entries.get(index)!,
       dateOf: (logMs: number) => logMs,

@@ -40,8 +40,9 @@ import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import { LaneScheduler } from "./lane_scheduler.ts";
-import { Reconciler } from "./reconciler.ts";
+import { CostlyFailure, Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
+import { TimeShare } from "../common/slices.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { type Diversion, diversionOf, mayBeDiverted } from "./routed_dead_letters.ts";
 import { addTransferred, isReturn } from "./transferred_message.ts";
@@ -64,8 +65,15 @@ interface PartitionLocation {
 const BATCH_COUNT_MAX = 2_048;
 const BATCH_BYTES_MAX = 1 << 20;
 
+/** A transfer is in memory several times, so a tenant starts no more to a shard beyond this size. */
+const SENT_BYTES_MAX = 4 << 20;
+
 /** The most log entries read for one transfer. Each may block the event loop for a disk read. */
 const BATCH_READS_MAX = 256;
+
+/** A tenant's failed transfers of the first size or more are retried at the second, per millisecond. */
+const LARGE_BYTES = 32 << 10;
+const RETRY_BYTES_PER_MS = 16 << 10;
 
 const BEHIND_MISROUTED =
   "Partitions were added to the queue; waiting for earlier messages to its older partitions";
@@ -96,7 +104,16 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
   readonly #countsMax = new WeakMap<TransferLane, number>();
 
+  /** By tenant: when its last large retry is due. */
+  readonly #retriesUntilMs = new Map<number | undefined, number>();
+
+  /** By tenant. */
+  readonly #timeShares = new Map<number, TimeShare>();
+
   readonly #inFlight = new Set<TransferTarget>();
+  /** The large ones among those transfers. */
+  readonly #sent = new Map<TransferTarget, { readonly shard: number; readonly bytes: number }>();
+  #nextEnd: PromiseWithResolvers<void> | undefined;
   readonly #suspensions = new Set<{ readonly queue: string; readonly promise: Promise<void> }>();
 
   readonly #scheduler = new LaneScheduler((target) => this.#localPlace(target)?.shard ?? -1);
@@ -166,15 +183,40 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
 
   protected override execute(target: TransferTarget, term: AbortSignal): Promise<void> {
     // A suspended lane gives up its turn, because other queues need its slot.
-    for (const { queue, promise } of this.#suspensions) if (queue === target.queue) return promise;
-    return this.#scheduler.run(target, async () => {
+    return this.#suspensionOf(target) ?? this.#scheduler.run(target, async () => {
       this.#inFlight.add(target);
       try {
         await this.#moveBatch(target, term);
       } finally {
         this.#inFlight.delete(target);
+        if (this.#sent.delete(target)) {
+          this.#nextEnd?.resolve();
+          this.#nextEnd = undefined;
+        }
       }
     });
+  }
+
+  #suspensionOf(target: TransferTarget): Promise<void> | undefined {
+    return this.#suspensions.values().find(({ queue }) => queue === target.queue)?.promise;
+  }
+
+  /** A loop of dead letters needs no request, so nothing else would pace it. */
+  #timeShareOf({ queue }: TransferTarget): TimeShare | undefined {
+    const tenant = this.host.memory.tenants.of(queue);
+    if (tenant === undefined) return undefined;
+    if (!this.#timeShares.has(tenant)) this.#timeShares.set(tenant, new TimeShare(this.host.clock));
+    return this.#timeShares.get(tenant);
+  }
+
+  #pauseBefore(target: TransferTarget, place: PartitionLocation): Promise<void> | undefined {
+    const { tenants } = this.host.memory;
+    let sum = 0;
+    for (const [{ queue }, { shard, bytes }] of this.#sent) {
+      if (shard === place.shard && tenants.of(queue) === tenants.of(target.queue)) sum += bytes;
+    }
+    if (sum < SENT_BYTES_MAX) return this.#timeShareOf(target)?.pause();
+    return (this.#nextEnd ??= Promise.withResolvers()).promise;
   }
 
   async #moveBatch(target: TransferTarget, term: AbortSignal): Promise<void> {
@@ -185,6 +227,10 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     if (this.failureTo(target) !== undefined) this.#queues.delete(target.queue);
     const { newestId: knownId } = this.shard.machine.outbox;
     const place = this.#localPlace(target) ?? await this.#locate(target);
+    for (let pause; place && (pause = this.#pauseBefore(target, place));) {
+      await pause;
+      if (term.aborted || this.#suspensionOf(target) !== undefined) return;
+    }
     const lane = this.shard.machine.outbox.lane(target);
     if (term.aborted || lane === undefined) return;
     const { transfers } = lane;
@@ -213,8 +259,15 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const batch = first.filter(({ id }) => id <= lastId);
     if (batch.length === 0) throw new Error(BEHIND_MISROUTED);
     const { newestId } = this.shard.machine.outbox;
-    const { ids, replyQueues, command } = this.#read(batch, place);
-    const { takenId, grownTo, capacity } = await client.transfer(place.shard, command);
+    const read = () => this.#read(batch, place);
+    const { ids, replyQueues, command } = this.#timeShareOf(target)?.measure(read) ?? read();
+    const { length } = command;
+    if (length >= LARGE_BYTES) this.#sent.set(target, { shard: place.shard, bytes: length });
+    const sent = client.transfer(place.shard, command);
+    const { takenId, grownTo, capacity } =
+      await (length < LARGE_BYTES
+        ? sent
+        : sent.catch((error) => this.#failSlowly(error, target, length)));
     if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
     if (takenId < ids[0]! || this.#countsMax.has(lane)) {
       const { smallTransferCountMax } = COMMAND_BOUNDS;
@@ -227,6 +280,18 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     await Promise.all(replies.map(([id, queue]) => {
       return client.submit(this.shard.id, { kind: "answerRequest", id, queue });
     }));
+  }
+
+  /** With only a backoff per lane, hundreds of blocked lanes would take all CPU time. */
+  async #failSlowly(error: unknown, { queue }: TransferTarget, bytes: number): Promise<never> {
+    const { clock, memory } = this.host;
+    // A local refusal arrives within the same turn.
+    await sleep(clock, 0);
+    const [tenant, nowMs] = [memory.tenants.of(queue), clock.monotonic()];
+    const dueMs = Math.max(nowMs, this.#retriesUntilMs.get(tenant) ?? 0) +
+      bytes / RETRY_BYTES_PER_MS;
+    this.#retriesUntilMs.set(tenant, dueMs);
+    throw new CostlyFailure(error, Math.ceil(dueMs - nowMs));
   }
 
   /**

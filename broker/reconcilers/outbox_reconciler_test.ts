@@ -42,6 +42,8 @@ class Rig {
   readonly requestLog: string[] = [];
   /** How many more requests the target applies with the response lost. */
   answersLost = 0;
+  padding = "";
+  readonly attemptsAtMs: number[] = [];
   existing = new Set(["next"]);
   partitions = [{ id: 9, number: 0, shard: 0 }];
   bodies: string[] = [];
@@ -78,7 +80,7 @@ class Rig {
       kind: EntryKind.command,
       data: encodePublishCommand({ partitionId: 1, sessionId: 1, baseSequence: 0 }, [
         { body: `${index}/0`, key: "k" },
-        { body: `${index}/1`, headers },
+        { body: `${index}/1${this.padding}`, headers },
       ]),
     });
     const client: Partial<ClusterClient> = {
@@ -87,7 +89,10 @@ class Rig {
       transfer: (shard, command) => this.#transfer(shard, command),
     };
     const { clock } = denoNodeRuntime();
-    const host = shardHost({ shardCount: () => 2, clock }, client);
+    const host = shardHost(
+      { shardCount: () => 2, clock, memory: { tenants: { of: () => 0 } } },
+      client,
+    );
     const store = { borrowEntry: entry };
     const running = runningShard({ id: 1, machine: this.machine, entry, store, ...source });
     this.reconciler = new OutboxReconciler(running, host);
@@ -140,6 +145,7 @@ class Rig {
       this.notes.push(parseDeadLetterHeaders(message.headers));
       this.requests.push(message.headers["flowmq-request-id"]);
     }
+    this.attemptsAtMs.push(performance.now());
     if (this.answersLost-- > 0) return Promise.reject(new Error("The connection was lost"));
     return Promise.resolve(reply);
   }
@@ -403,4 +409,18 @@ Deno.test("a target stores a large transfer only if it fits, and then gets small
   await rig.finish();
   assertEquals(transfersOf(rig), ["1 to 512", "513 to 1000", "513 to 768", "769 to 1000"]);
   assertEquals(rig.bodies.length, 1_000);
+});
+
+Deno.test("a large transfer that failed is retried after a pause in proportion to its size", async () => {
+  const rig = new Rig([{
+    id: 1,
+    target: { queue: "next", partition: 0 },
+    entryIndex: 7,
+    position: 1,
+  }]);
+  rig.padding = "a".repeat(8 << 20);
+  rig.answersLost = 1;
+  await rig.finish();
+  assertEquals(rig.attemptsAtMs.length, 2);
+  assertEquals(rig.attemptsAtMs[1]! - rig.attemptsAtMs[0]! >= 500, true);
 });

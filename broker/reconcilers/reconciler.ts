@@ -24,6 +24,13 @@ import type { RunningShard } from "../common/running_shard.ts";
 /** Called with `true` when the condition holds, or `false` if this node loses leadership first. */
 export type Waiter = (isDone: boolean) => void;
 
+/** A failure whose retry waits at least `pauseMs`, because the attempt was expensive. */
+export class CostlyFailure extends Error {
+  constructor(cause: unknown, readonly pauseMs: number) {
+    super(messageOf(cause), { cause });
+  }
+}
+
 /** The failure state of a task. */
 interface TaskFailure {
   readonly backoff: Backoff | undefined;
@@ -197,7 +204,10 @@ export abstract class Reconciler<T> {
     } catch (error) {
       this.#running--;
       if (!term.aborted) {
-        const pauseMs = this.#recordFailure(task, key, messageOf(error));
+        const pauseMs = Math.max(
+          this.#recordFailure(task, key, messageOf(error)),
+          error instanceof CostlyFailure ? error.pauseMs : 0,
+        );
         // Another task can run during the delay.
         this.check();
         await sleep(this.host.clock, pauseMs, term).catch(() => {});

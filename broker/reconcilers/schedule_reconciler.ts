@@ -57,7 +57,9 @@ export class ScheduleReconciler extends Reconciler<"fire"> {
   #firable(): IteratorObject<Schedule, undefined> {
     const { machine, calendarMs } = this.shard;
     return machine.schedules.dueBy(calendarMs)
-      .filter(({ partitionId }) => this.shard.canPublish(partitionId));
+      .filter(({ partitionId }) =>
+        !this.shard.admission.admit({ source: "firing", partitionId, count: 1, hasOptions: true })
+      );
   }
 
   /** Fires or replans a schedule. Returns the reason if that fails. */

@@ -23,6 +23,7 @@ class FakeShard {
   readonly proposals: { readonly command: Uint8Array; readonly done: OutcomeCallback }[] = [];
   readonly reconciler: ScheduleReconciler;
   canPublish = () => true;
+  readonly admission = { admit: () => this.canPublish() ? undefined : { resource: "disk" } };
   #index = 0;
   #timers = new Map<number, { readonly atMs: number; readonly callback: () => void }>();
   #timerId = 0;

@@ -156,7 +156,12 @@ export function requestsOf(
       policy: { name: "all", pattern: "*", defaults: {}, limits: {}, maxQueues: 0 },
     },
     listConnections: { kind: "listConnections", nodeId: 1, limit: 1 },
+    removeProducers: { kind: "removeProducers", user: "ann" },
     closeConnection: { kind: "closeConnection", id: "1-0-a-1" },
+    setPolicyWithQuotas: {
+      kind: "setPolicyWithQuotas",
+      policy: { name: "a", pattern: "a*", defaults: {}, limits: {}, maxQueues: 0, maxDiskBytes: 9 },
+    },
     deletePolicy: { kind: "deletePolicy", name: "all" },
     listPolicies: { kind: "listPolicies", queue: name },
     createTopic: { kind: "createTopic", topic: name, options: {}, ifExists: "reject" },
@@ -191,6 +196,7 @@ export function requestsOf(
     purgeIncoming: { kind: "purgeIncoming", queue: name },
     incoming: { kind: "incoming", queue: name, fromId: 0, count: 1 },
     setUser: { kind: "setUser", name: "eve", create: true },
+    setUserWithLimits: { kind: "setUserWithLimits", name: "eve", create: true, maxChannels: 1 },
     setUserWithPassword: {
       kind: "setUserWithPassword",
       name: "eve",

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { passwordsProblem } from "../../queue/tables/access.ts";
+import { newerFieldsProblem } from "../../queue/tables/access.ts";
 import { hashToken, type RequestOf } from "../../wire/mod.ts";
 import type { accessRequests } from "../../wire/messages/access_messages.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
@@ -26,13 +26,19 @@ export const accessDeclarations: Declarations<keyof typeof accessRequests> = {
     belowLevel: "unknown",
     serve: setUser,
   },
+  setUserWithLimits: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: setUserWithKey,
+  },
   removeUser: { permission: ["cluster", "admin"], isAudited: true, serve: changeUsers },
-  listUsers: { permission: ["cluster", "admin"], isBulky: true, serve: listUsers },
+  listUsers: { permission: ["cluster", "admin"], serve: listUsers },
 };
 
 function setUser(
   call: ShardCall,
-  request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword">,
+  request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword" | "setUserWithLimits">,
 ): void {
   if (call.shard.clusterFacts.lacksAdmin) return rejectUntilAdmin(call);
   call.propose({ ...request, kind: "setUser" }, ({ reply }) => {
@@ -41,9 +47,12 @@ function setUser(
   });
 }
 
-function setUserWithKey(call: ShardCall, request: RequestOf<"setUserWithKey">): void {
-  const { hash, secret } = request.addToken;
-  if (hashToken(secret) !== hash) {
+function setUserWithKey(
+  call: ShardCall,
+  request: RequestOf<"setUserWithKey" | "setUserWithLimits">,
+): void {
+  const { hash, secret } = request.addToken ?? {};
+  if (secret !== undefined && hashToken(secret) !== hash) {
     return call.reject("invalidArgument", "The access key's hash does not match its secret");
   }
   setUser(call, request);
@@ -53,9 +62,9 @@ export function changeUsers(
   call: ShardCall,
   request: RequestOf<"removeUser" | "restoreUsers">,
 ): void {
-  // An older replica would ignore the password and accept the users, so it must not reach the log.
+  // An older replica would ignore these fields and accept the users, so they must not reach the log.
   const problem = ("users" in request ? request.users : [])
-    .map((user) => passwordsProblem(user, call.shard.machine.level)).find(Boolean);
+    .map((user) => newerFieldsProblem(user, call.shard.machine.level)).find(Boolean);
   if (problem !== undefined) return call.reject("invalidArgument", problem);
   call.propose(request, (done) => whenCopied(call, () => call.respondDone(done)));
 }

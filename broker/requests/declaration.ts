@@ -46,8 +46,6 @@ export interface Members<Request = ClientRequest> {
   readonly permission: Permission<Request>;
   /** For a write: whether it is an administrative action, which the audit log records. */
   readonly isAudited: boolean;
-  /** For a read: whether its response may be large and slow to build (`bulky_reads.ts`). */
-  readonly isBulky: boolean;
   readonly belowLevel: BelowLevel;
   /** A check that precedes the feature check. Returns whether it rejected the request. */
   precheck?(call: ShardCall, request: Request): boolean;
@@ -68,7 +66,6 @@ type With<K extends Kind, Name extends keyof Members> = Pick<Members<RequestOf<K
 
 type OnLeader<K extends Kind> =
   & With<K, "precheck" | "serve">
-  & ("reads" extends Note<K> ? With<K, "isBulky"> : unknown)
   & ([Exclude<Note<K>, "reads">] extends [never] ? unknown : With<K, "belowLevel">);
 
 export type Declaration<K extends Kind> =

@@ -15,9 +15,8 @@ import { listIncoming } from "../inspection/incoming.ts";
 import {
   inspectPartitions,
   messageHistory,
-  withDiskShortage,
   withJobMemory,
-  withMemoryShortage,
+  withRefusal,
 } from "../inspection/inspect.ts";
 import { findMessage, peek } from "../inspection/peek.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -31,13 +30,13 @@ type Kind = keyof (typeof inspectRequests & typeof incomingRequests & typeof tre
 const PURGED_AT_ONCE_MAX = 2_048;
 
 export const inspectionDeclarations: Declarations<Kind> = {
-  peek: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
-  findMessage: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
-  messageHistory: { permission: ["partition", "consume"], isBulky: true, serve: serveInspection },
-  findDedupWindow: { permission: ["partition", "publish"], isBulky: false, serve: serveInspection },
-  inspect: { permission: ["login"], isBulky: true, serve: inspect },
-  incoming: { permission: ["queue", "consume"], isBulky: true, serve: incoming },
-  transit: { permission: ["login"], isBulky: true, serve: transit },
+  peek: { permission: ["partition", "consume"], serve: serveInspection },
+  findMessage: { permission: ["partition", "consume"], serve: serveInspection },
+  messageHistory: { permission: ["partition", "consume"], serve: serveInspection },
+  findDedupWindow: { permission: ["partition", "publish"], serve: serveInspection },
+  inspect: { permission: ["login"], serve: inspect },
+  incoming: { permission: ["queue", "consume"], serve: incoming },
+  transit: { permission: ["login"], serve: transit },
   purgeIncoming: {
     permission: ["queue", "manage"],
     isAudited: true,
@@ -47,7 +46,7 @@ export const inspectionDeclarations: Declarations<Kind> = {
         ? call.read(() => purgeCorrupt(call, queue))
         : void purgeIncoming(call, { kind, queue }),
   },
-  trend: { permission: ["login"], isBulky: true, serve: serveTrend },
+  trend: { permission: ["login"], serve: serveTrend },
 };
 
 function inspect(call: ShardCall, request: RequestOf<"inspect">): void {
@@ -57,7 +56,7 @@ function inspect(call: ShardCall, request: RequestOf<"inspect">): void {
 }
 
 function incoming(call: ShardCall, request: RequestOf<"incoming">): void {
-  call.readAsync(async () => {
+  call.read(async () => {
     const page = await listIncoming(call.shard, request, call.host.clock);
     call.respond({ kind: "incomingReply", ...page });
   });
@@ -99,7 +98,7 @@ function purgeCorrupt(call: ShardCall, queue: string, count = 0): void {
 
 /** Serves a peek or inspect request, limited to the partitions that are visible to the client. */
 function serveInspection(call: ShardCall, request: InspectRequest): void {
-  call.readAsync(async () => {
+  call.read(async () => {
     const visible = request.kind === "inspect"
       ? { ...request, partitionIds: call.visible(request.partitionIds) }
       : request;
@@ -146,7 +145,7 @@ async function responseOf(
         nowMs,
         index,
         partitions: withJobMemory(shard, caller, partitions).map((one) =>
-          withDiskShortage(shard, caller, withMemoryShortage(shard, caller, one))
+          withRefusal(shard, caller, one)
         ),
       };
     }

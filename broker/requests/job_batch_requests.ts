@@ -19,7 +19,7 @@ import {
   utf8Length,
 } from "../../wire/mod.ts";
 import type { jobBatchRequests } from "../../wire/messages/job_batch_messages.ts";
-import { type Applied, rejectOutcome, rejectShortage } from "../clients/responses.ts";
+import { type Applied, rejectOutcome } from "../clients/responses.ts";
 import { PAGE_BYTES_SOFT, PAGE_COUNT_MAX } from "../inspection/incoming.ts";
 import { JobReader } from "./job_requests.ts";
 import type { Declarations } from "./declaration.ts";
@@ -52,25 +52,21 @@ export const jobBatchDeclarations: Declarations<keyof typeof jobBatchRequests> =
   },
   findBatch: {
     permission: ["partition", ...VERBS],
-    isBulky: false,
     belowLevel: "unknown",
     serve: findBatch,
   },
   listBatches: {
     permission: ["partition", ...VERBS],
-    isBulky: true,
     belowLevel: "unknown",
     serve: listBatches,
   },
   listMemberPlaces: {
     permission: ["partition", "publish", "consume"],
-    isBulky: true,
     belowLevel: "unknown",
     serve: listMemberPlaces,
   },
   listBatchMembers: {
     permission: ["partition", "publish", "consume"],
-    isBulky: true,
     belowLevel: "unknown",
     serve: listBatchMembers,
   },
@@ -105,16 +101,18 @@ function createBatch(call: ShardCall, request: RequestOf<"createBatch">): void {
     const message = `The completion job can have at most ${bytesMax} bytes: it has ${bytes}`;
     return call.reject("messageTooLarge", message);
   }
-  const { backpressure } = shard;
-  const shortage = backpressure.diskShortage ??
-    backpressure.memoryShortage(request.partitionId, ROW_BYTES.jobBatch);
-  if (shortage !== undefined) return rejectShortage(link, frame, shortage);
-  const refusal = backpressure.tableRefusal(
-    shard.machine.memory.jobBatchUseOf(request.partitionId),
-  );
-  if (refusal !== undefined) return call.reject("limitReached", refusal);
-  if (shard.full) return call.reject("overloaded", "Too many requests are pending");
+  const table = () => shard.machine.memory.rows.jobBatches(partitionId);
+  const demand = {
+    source: "batch",
+    partitionId,
+    bytes,
+    memoryBytes: ROW_BYTES.jobBatch,
+    table,
+  } as const;
+  if (!call.admit(demand)) return;
+  const release = shard.admission.hold(demand);
   shard.propose(encodeCreateBatch(request, body, headers), (outcome) => {
+    release();
     if (outcome.kind === "applied") respondWithBatch(call, outcome);
     else rejectOutcome(link, frame, outcome);
   });

@@ -13,6 +13,7 @@ import {
 import { COMMAND_BOUNDS, type RequestOf, utf8Length } from "../../wire/mod.ts";
 import type { jobRequests } from "../../wire/messages/job_messages.ts";
 import type { Entry } from "../../raft/mod.ts";
+import { CHARGED_BYTES_MIN } from "../clients/response_budget.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
@@ -20,13 +21,11 @@ import type { ShardCall } from "./shard_call.ts";
 export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
   findJob: {
     permission: ["partition", "publish", "consume"],
-    isBulky: false,
     belowLevel: "served",
     serve: findJob,
   },
   findCustomJob: {
     permission: ["partition", "publish", "consume"],
-    isBulky: false,
     belowLevel: "unknown",
     serve: findJob,
   },
@@ -52,20 +51,25 @@ function findJob(call: ShardCall, request: RequestOf<"findJob" | "findCustomJob"
     const mustWait = job !== undefined && isPendingJob(job.state) && job.resultTtlMs > 0;
     if (!mustWait || waitMs === 0 || link.closed) return respond(call, partitionId, job);
     const { jobWaiters } = shard.clients;
-    if (!jobWaiters.hasCapacityFor(partitionId)) {
-      return call.reject(
-        "overloaded",
-        `Queue "${shard.machine.identity(partitionId)!.queueName}" has reached its share of the ` +
-          "shard's waits for jobs. Wait for fewer jobs at a time",
-      );
-    }
+    const demand = call.waitIn(jobWaiters, "waits for jobs", partitionId);
+    if (!call.admit(demand)) return;
     const wake = (isLeader: boolean): void => {
       if (!isLeader) return call.rejectNotLeader();
       const denial = call.denial();
-      if (denial === undefined) call.readLog(() => respond(call, partitionId, find()));
-      else call.reject(denial.name, denial.message);
+      if (denial !== undefined) return call.reject(denial.name, denial.message);
+      const ended = find();
+      if (ended?.storedResult === undefined || ended.storedResult.length < CHARGED_BYTES_MIN) {
+        return call.readLog(() => respond(call, partitionId, ended));
+      }
+      call.whenResponseFits(() => {
+        // Meanwhile, the result may have expired, or a newer job may have taken the custom id.
+        const { storedResult } =
+          shard.machine.partition(partitionId)?.messageStatus(ended.offset) ?? {};
+        respond(call, partitionId, storedResult ? { ...ended, storedResult } : find());
+      });
     };
-    jobWaiters.add({ link, partitionId, offset: job.offset, wake }, waitMs);
+    const release = shard.admission.hold(demand);
+    jobWaiters.add({ link, partitionId, offset: job.offset, wake, release }, waitMs);
   });
 }
 
@@ -121,6 +125,10 @@ function reportProgress(call: ShardCall, request: RequestOf<"reportProgress">): 
     const message = `Progress must be JSON of up to ${COMMAND_BOUNDS.progressBytesMax} bytes`;
     return call.reject("invalidArgument", message);
   }
+  const { machine, reconcilers: { throttles } } = call.shard;
+  const { partitionId } = request;
+  const demand = machine.throttles.has(partitionId) && throttles.recordDemand(partitionId);
+  if (demand && !call.admit(demand)) return;
   call.propose(request, ({ reply, term, index }) => {
     if (reply.kind !== "settled") return call.rejectWithReply(reply);
     call.respond({ kind: "progressReported", statuses: reply.statuses, term, index });

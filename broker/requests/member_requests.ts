@@ -38,7 +38,6 @@ export const memberDeclarations: Declarations<keyof typeof memberRequests> = {
   },
   listMembers: {
     permission: ["cluster", "monitor"],
-    isBulky: false,
     belowLevel: "served",
     serve: listMembers,
   },

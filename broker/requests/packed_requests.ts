@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Feature, FEATURES, hasFeature, type Reply } from "../../queue/mod.ts";
+import { type Feature, FEATURES, hasFeature, type Reply, ROW_BYTES } from "../../queue/mod.ts";
 import {
   checkPublishCommand,
   checkSettleAndPublish,
@@ -24,32 +24,27 @@ import {
   hasHighPriority,
   hasResults,
   isReturn,
-  publishBaseSequence,
   publishCount,
   publishDetails,
   publishedWith,
   publishesWithResults,
-  publishPartitionCount,
   publishSessionId,
   type SettleCommand,
   SettleOperation,
   type WireLimits,
 } from "../../wire/mod.ts";
-import type { PendingPublish } from "../../queue/machine/admission.ts";
-import { BatchMemberLabels } from "../../wire/commands/message_labels.ts";
 import {
   rejectOutcome,
   rejectOverloaded,
   rejectRequest,
-  rejectShortage,
   rejectWithReply,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations, PackedKind } from "./declaration.ts";
 import { limitsAtLevel, rejectOversized } from "./large_messages.ts";
-import { featureLevelMessage, rejectUnsupported, type ServingHost } from "./shard_call.ts";
-import type { Shortage } from "../cluster/backpressure.ts";
+import { featureLevelMessage, refuse, rejectUnsupported, type ServingHost } from "./shard_call.ts";
+import type { Demand } from "../common/demand.ts";
 
 export const packedDeclarations: Declarations<PackedKind> = {
   publish: { permission: ["partition", "publish"], isAudited: false, serveFrame: publish },
@@ -62,7 +57,6 @@ export const packedDeclarations: Declarations<PackedKind> = {
 };
 
 function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
-  if (rejectWithoutCapacity(link, frame, shard)) return;
   const partitionId = commandPartitionId(frame.payload);
   const limits = limitsFor(shard, partitionId, limitsAtLevel(shard, host.limits));
   const tooLarge = checkPublishCommand(frame.payload, limits);
@@ -73,42 +67,19 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   const feature = missingForPublish(frame.payload, shard.machine.level);
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
   if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
-  const rejection = earlyRejection(frame.payload, shard);
-  if (rejection !== undefined) return rejectPublish(link, frame, shard, rejection);
-  const { backpressure } = shard;
-  const hasOptions = publishDetails(frame.payload)?.hasOptions ?? false;
-  const bytes = backpressure.batchBytes(partitionId, publishCount(frame.payload), hasOptions);
-  const shortage = backpressure.memoryShortage(partitionId, bytes) ??
-    shard.reconcilers.diskShares.shortage(partitionId, frame.payload.length);
-  if (shortage !== undefined) {
-    advanceLogTime(shard, partitionId);
-    return rejectForShortage(link, frame, shard, shortage);
-  }
-  const blocked = shard.hasBegunTerm
-    ? shard.transit.publishRejection(partitionId, publishCount(frame.payload), frame.payload.length)
-    : undefined;
-  if (blocked !== undefined && shard.machine.isNewBatch(pendingPublish(frame.payload))) {
-    return rejectPublish(link, frame, shard, {
-      kind: "refused",
-      reason: "queueFull",
-      message: blocked,
-    });
-  }
-  const { copyLimits } = shard.reconcilers;
-  const copiedBytes = copyLimits.appliesTo(partitionId) ? frame.payload.length : 0;
-  if (copiedBytes > 0) {
-    const message = shard.hasBegunTerm ? copyLimits.rejection(partitionId) : undefined;
-    // A retry of a stored batch gets its original response.
-    if (message !== undefined && shard.machine.isNewBatch(pendingPublish(frame.payload))) {
-      return rejectPublish(link, frame, shard, { kind: "refused", reason: "queueFull", message });
-    }
-    copyLimits.reserve(partitionId, copiedBytes);
-  }
+  const demand: Demand = {
+    source: "publish",
+    partitionId,
+    count: publishCount(frame.payload),
+    bytes: frame.payload.length,
+    hasOptions: publishDetails(frame.payload)?.hasOptions ?? false,
+    command: frame.payload,
+  };
+  if (!admit(link, frame, shard, demand)) return advanceLogTime(shard, partitionId);
   const startMs = shard.coarseMs;
-  backpressure.reserve(bytes);
+  const release = shard.admission.hold(demand);
   shard.propose(frame.payload, (outcome) => {
-    backpressure.reserve(-bytes);
-    if (copiedBytes > 0) copyLimits.reserve(partitionId, -copiedBytes);
+    release();
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     const { reply } = outcome;
     if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
@@ -132,6 +103,8 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     link.send(encodePublished(published, frame.shard, frame.correlationId));
   });
 }
+
+/** A refused demand is kept, so this closure must not share a scope with the frame. */
 
 const LOG_TIME_LAG_MS = 1_000;
 
@@ -181,28 +154,6 @@ function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits):
   return isSmaller ? { ...limits, messageBytesMax } : limits;
 }
 
-/**
- * A rejection that the state machine can give without going through the log. Skipped until the term
- * has begun, because the state may be stale.
- */
-function earlyRejection(command: Uint8Array, { hasBegunTerm, machine }: Shard): Reply | undefined {
-  return hasBegunTerm ? machine.earlyRejection(pendingPublish(command)) : undefined;
-}
-
-function pendingPublish(command: Uint8Array): PendingPublish {
-  const publish = {
-    sessionId: publishSessionId(command),
-    partitionId: commandPartitionId(command),
-    baseSequence: publishBaseSequence(command),
-    count: publishCount(command),
-    partitionCount: publishPartitionCount(command),
-    details: publishDetails(command),
-    failsWhenFull: failsWhenFull(command),
-  };
-  if (!hasBatchMembers(command)) return publish;
-  return { ...publish, batchMembers: new BatchMemberLabels(command) };
-}
-
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (shard.full) return rejectOverloaded(link, frame);
   checkSettleCommand(frame.payload);
@@ -227,7 +178,6 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
 }
 
 function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost): void {
-  if (rejectWithoutCapacity(link, frame, shard)) return;
   const limits = limitsAtLevel(shard, host.limits);
   const tooLarge = checkSettleAndPublish(frame.payload, limits);
   if (tooLarge >= 0) return rejectOversized(link, frame, shard, tooLarge, limits);
@@ -235,16 +185,15 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (feature !== undefined) return rejectUnsupported(link, frame, shard, feature);
   const hasAnyResult = publishesWithResults(frame.payload);
   if (hasAnyResult && rejectResults(link, frame, shard, decodeSettleAndPublish)) return;
-  const shortage = shard.backpressure.transitShortage(() =>
-    decodeSettleAndPublish(frame.payload).targets
-  );
-  if (shortage !== undefined) return rejectForShortage(link, frame, shard, shortage);
-  const { transit } = shard;
-  const rejection = shard.hasBegunTerm ? transit.ackRejection(frame.payload) : undefined;
-  if (rejection === undefined) return proposeSettle(link, frame, shard, transit);
-  transit.noteAck(frame.payload);
-  rejectWithReply(link, frame, rejection);
+  const memoryBytes = publishCount(publishedWith(frame.payload)) * ROW_BYTES.transfer;
+  const targets = () => decodeSettleAndPublish(frame.payload).targets;
+  const demand = { source: "forward", memoryBytes, targets, command: frame.payload } as const;
+  if (admit(link, frame, shard, demand)) proposeSettle(link, frame, shard, shard.transit);
+  else shard.transit.noteAck(frame.payload);
 }
+
+/** A result of this size takes about as much of the log as an ack without one. */
+const SMALL_RESULT_BYTES = 128;
 
 /**
  * Rejects acks whose results must wait for disk space, and returns whether it did. Their leases are
@@ -256,10 +205,17 @@ function rejectResults(
   shard: Shard,
   decode: (command: Uint8Array) => Omit<SettleCommand, "kind" | "operation">,
 ): boolean {
-  const { backpressure, reconcilers: { diskShares } } = shard;
+  const { admission, machine } = shard;
   const partitionId = commandPartitionId(frame.payload);
-  if (!(backpressure.diskShortage ?? diskShares.drainShortage(partitionId))) return false;
+  const refusal = admission.preview({ source: "result", partitionId });
+  const partition = refusal && machine.partition(partitionId);
+  if (!refusal || !partition?.results || !hasFeature(machine.level, "storedResults")) return false;
   const { sessionId, consumerId, offsets, deliveryCounts, results = [] } = decode(frame.payload);
+  const { published, bytesPublished } = partition.stats();
+  const freedBytes = Math.max(SMALL_RESULT_BYTES, bytesPublished / Math.max(1, published));
+  if (results.reduce((sum, { length }) => sum + length, 0) <= results.length * freedBytes) {
+    return false;
+  }
   const leases = {
     kind: "settle",
     sessionId,
@@ -268,14 +224,13 @@ function rejectResults(
     offsets,
     deliveryCounts,
   } as const;
-  const message = backpressure.resultsRejection({
-    ...leases,
-    operation: SettleOperation.ack,
-    results,
-  });
-  if (message === undefined) return false;
   shard.propose(encodeSettle({ ...leases, operation: SettleOperation.extend }));
-  rejectRequest(link, frame, "jobRecordsFull", message);
+  refuse(link, frame, shard, {
+    ...refusal,
+    problem:
+      `The disks cannot store the results of queue "${partition.identity.queueName}". ${refusal.problem}`,
+    fix: "Free disk space, or lower its resultTtlMs or maxResults",
+  });
   return true;
 }
 
@@ -294,27 +249,16 @@ function missingForSettleAndPublish(command: Uint8Array, level: number): Feature
   return undefined;
 }
 
-/** Rejects a publish if the shard is overloaded or disks are full. Returns whether it did. */
-function rejectWithoutCapacity(
-  link: ClientLink,
-  frame: Frame,
-  shard: Shard,
-): boolean {
-  if (shard.full) {
-    shard.counters.publishRejected("overloaded");
-    rejectOverloaded(link, frame);
-    return true;
+/** Returns whether new messages are admitted, and otherwise rejects them. */
+function admit(link: ClientLink, frame: Frame, shard: Shard, demand: Demand): boolean {
+  const refusal = shard.admission.admit(demand);
+  if (refusal === undefined) return true;
+  // An ack that waits for its target has an alert of its own.
+  if (demand.source === "publish" || refusal.resource !== "transit") {
+    shard.counters.publishRejected(refusal.resource === "memory" ? "memoryFull" : refusal.code);
   }
-  const { diskShortage } = shard.backpressure;
-  if (diskShortage !== undefined) rejectForShortage(link, frame, shard, diskShortage);
-  return diskShortage !== undefined;
-}
-
-function rejectForShortage(link: ClientLink, frame: Frame, shard: Shard, shortage: Shortage): void {
-  shard.counters.publishRejected(shortage.reason);
-  const canSee = (name: string): boolean => shard.authorizer.canSee(link, name);
-  const shares = shortage.reason === "diskFull" ? shard.reconcilers.diskShares : shard.backpressure;
-  rejectShortage(link, frame, shares.withCulprits(shortage, canSee));
+  refuse(link, frame, shard, refusal);
+  return false;
 }
 
 /** Proposes the validated settle command in a frame. `transit` is given for an ack with messages. */

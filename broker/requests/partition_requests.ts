@@ -29,8 +29,8 @@ export type PartitionKind = Extract<
 >["kind"];
 
 export const partitionDeclarations: Declarations<PartitionKind> = {
-  queueStats: { permission: ["login"], isBulky: false, serve: serveQueueStats },
-  queueStorage: { permission: ["login"], isBulky: true, serve: queueStorage },
+  queueStats: { permission: ["login"], serve: serveQueueStats },
+  queueStorage: { permission: ["login"], serve: queueStorage },
   purgePartition: {
     permission: ["partition", "manage"],
     isAudited: true,
@@ -89,17 +89,18 @@ function queueStorage(call: ShardCall, { partitionIds }: RequestOf<"queueStorage
   if (partitionIds.length > STATS_COUNT_MAX) {
     return rejectTooMany(link, frame, partitionIds.length);
   }
-  call.readAsync(async () => {
+  call.read(async () => {
     const partitions = await partitionStorage(shard, call.visible(partitionIds), clock, link);
     call.respond({ kind: "queueStorageReply", nodeId, partitions });
   });
 }
 
 function purge(call: ShardCall, command: CommandOf<"purgePartition">): void {
+  const ended = call.shard.reconcilers.throttles.beforePurge(command.partitionId);
   call.propose(command, ({ reply, term, index }) => {
     if (reply.kind !== "purged") return call.rejectWithReply(reply);
     call.respond({ ...reply, term, index });
-  });
+  }, ended);
 }
 
 function retirePartition(call: ShardCall, request: RequestOf<"retirePartition">): void {
@@ -155,8 +156,7 @@ function replyQueueOf(shard: Shard, partitionId: number, offset: number): string
 function shortenWindows(call: ShardCall, request: RequestOf<"shortenWindows">): void {
   const { keys } = request;
   if (keys.length <= shortenedKeysMax && keys.every(({ length }) => length <= uniqueBytesMax)) {
-    const shortage = call.shard.backpressure.shorteningShortage(request.partitionId);
-    return shortage ? call.reject("limitReached", shortage.message) : call.propose(request);
+    return call.propose(request);
   }
   call.reject(
     "invalidArgument",

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasQuotas } from "../../queue/format/queue_info.ts";
 import type { PolicyInfo } from "../../queue/mod.ts";
 import { policyProblem } from "../../queue/policies/policy_rules.ts";
 import type { RequestOf } from "../../wire/mod.ts";
@@ -17,21 +18,23 @@ const NAMES_MAX = 100;
 
 const inCatalog = { precheck: rejectOutsideCatalog, belowLevel: "unknown" } as const;
 
+const change = { permission: ["cluster", "admin"], isAudited: true, ...inCatalog } as const;
+
 export const policyDeclarations: Declarations<keyof typeof policyRequests> = {
-  setPolicy: { permission: ["cluster", "admin"], isAudited: true, ...inCatalog, serve: setPolicy },
-  deletePolicy: {
-    permission: ["cluster", "admin"],
-    isAudited: true,
-    ...inCatalog,
-    serve: deletePolicy,
-  },
-  listPolicies: { permission: ["login"], isBulky: true, ...inCatalog, serve: listPolicies },
+  setPolicy: { ...change, serve: setPolicy },
+  setPolicyWithQuotas: { ...change, serve: setPolicy },
+  deletePolicy: { ...change, serve: deletePolicy },
+  listPolicies: { permission: ["login"], ...inCatalog, serve: listPolicies },
 };
 
-function setPolicy(call: ShardCall, request: RequestOf<"setPolicy">): void {
+function setPolicy(call: ShardCall, request: RequestOf<"setPolicy" | "setPolicyWithQuotas">): void {
+  // Only the other request waits for the feature level. Older replicas would drop the quotas.
+  if (request.kind === "setPolicy" && hasQuotas(request.policy)) {
+    return call.reject("invalidArgument", "setPolicy cannot have quotas. Use setPolicyWithQuotas");
+  }
   const problem = policyProblem(request.policy);
   if (problem !== undefined) return call.reject("settingsInvalid", problem);
-  call.propose(request, ({ reply }) => {
+  call.propose({ ...request, kind: "setPolicy" }, ({ reply }) => {
     if (reply.kind !== "policy") return call.rejectWithReply(reply);
     // A later command may have deleted it already.
     const policy = describe(call, request.policy.name) ??
@@ -62,7 +65,23 @@ function listPolicies(call: ShardCall, { name, queue }: RequestOf<"listPolicies"
         exceedingQueues: table.exceeding(one).has(queue) ? [queue] : [],
       };
     });
-    call.respond({ kind: "policyList", policies });
+    call.respond({
+      kind: "policyList",
+      policies: queue === undefined ? withUsage(call, policies) : policies,
+    });
+  });
+}
+
+/** Only for a user who sees the whole pattern, because verdicts name queues. */
+function withUsage({ shard: { admission } }: ShardCall, policies: PolicyInfo[]): PolicyInfo[] {
+  const uses = Map.groupBy(admission.quotas(), ({ policy }) => policy);
+  const verdicts = Map.groupBy(
+    admission.blocked(),
+    ({ owner }) => owner.kind === "tenant" && owner.name,
+  );
+  return policies.map((policy) => {
+    const [usage, blocked] = [uses.get(policy.name), verdicts.get(policy.name)];
+    return { ...policy, ...usage && { usage }, ...blocked && { blocked } };
   });
 }
 

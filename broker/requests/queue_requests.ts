@@ -36,8 +36,8 @@ export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests,
   moveQueue: { permission: ["queue", "manage"], isAudited: true, serve: moveQueue },
   cancelMove: { permission: ["queue", "manage"], isAudited: true, serve: cancelMove },
   deleteQueue: { permission: ["queue", "manage"], isAudited: true, serve: deleteQueue },
-  findQueue: { permission: ["queue", ...VERBS], isBulky: false, serve: findQueue },
-  listQueues: { permission: ["login"], isBulky: true, serve: listQueues },
+  findQueue: { permission: ["queue", ...VERBS], serve: findQueue },
+  listQueues: { permission: ["login"], serve: listQueues },
 };
 
 function createQueue(call: ShardCall, request: RequestOf<"createQueue">): void {

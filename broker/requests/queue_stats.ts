@@ -42,7 +42,7 @@ export function serveQueueStats(
     });
   };
   if (oldest || changedAfter !== undefined) {
-    return call.readAsync(async () => {
+    return call.read(async () => {
       const { flow, machine } = shard;
       const changes = changedAfter === undefined
         ? undefined

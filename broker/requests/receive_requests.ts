@@ -7,18 +7,27 @@
  * @module
  */
 
-import { hasFeature, jobSettingsOf, type Reply, SettleOperation } from "../../queue/mod.ts";
+import {
+  hasFeature,
+  jobSettingsOf,
+  type Reply,
+  ROW_BYTES,
+  SettleOperation,
+} from "../../queue/mod.ts";
 import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../wire/mod.ts";
 import type { receiveRequests } from "../../wire/messages/receive_messages.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
 import { describeUnreadable, frameBytesMaxOf } from "../clients/responses.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Declarations } from "./declaration.ts";
-import type { ShardCall } from "./shard_call.ts";
+import { refuse, type ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
 
 /** No more messages are added once a response reaches this size. */
 const RECEIVED_BYTES_SOFT = 4 << 20;
+
+/** A smaller receive never waits behind large ones. */
+const SMALL_BYTES = 64 << 10;
 
 /** More than the fields of a response beside its messages. */
 const OTHER_FIELDS_BYTES = 64 << 10;
@@ -35,11 +44,10 @@ export const receiveDeclarations: Declarations<keyof typeof receiveRequests> = {
   },
   awaitMessages: {
     permission: ["partition", "consume"],
-    isBulky: false,
     belowLevel: "served",
     serve: awaitMessages,
   },
-  endWait: { permission: ["login"], isBulky: false, belowLevel: "served", serve: endWait },
+  endWait: { permission: ["login"], belowLevel: "served", serve: endWait },
 };
 
 /** Leases messages that are ready, and sends them. */
@@ -51,9 +59,8 @@ function receive(call: ShardCall, request: RequestOf<"receive">): void {
   if (shard.hasBegunTerm && waits.hasUnclaimed(partitionId)) return lease(call, request);
   call.read(() => {
     const { machine } = shard;
-    if (waits.hasUnclaimed(partitionId) || !hasFeature(machine.level, "sessionlessLeases")) {
-      return lease(call, request);
-    }
+    if (!hasFeature(machine.level, "sessionlessLeases")) return leaseNow(call, request);
+    if (waits.hasUnclaimed(partitionId)) return lease(call, request);
     if (machine.stats(partitionId) === undefined) return rejectGone(call);
     waits.claim(partitionId)();
     sendReceived(call, partitionId, { kind: "received", messages: [], endsAtMs: shard.nowMs });
@@ -61,22 +68,52 @@ function receive(call: ShardCall, request: RequestOf<"receive">): void {
 }
 
 function lease(call: ShardCall, request: RequestOf<"receive">): void {
+  const bytes = likelyBytes(call.shard, request);
+  if (bytes < SMALL_BYTES) return leaseNow(call, request);
+  call.whenResponseFits(() => {
+    const { longPolls } = call.shard.clients;
+    if (!longPolls.hasUnclaimed(request.partitionId)) return receive(call, request);
+    return new Promise<void>((ended) => leaseNow(call, request, ended));
+  }, bytes);
+}
+
+function leaseNow(call: ShardCall, request: RequestOf<"receive">, ended?: () => void): void {
   const { shard } = call;
   const { partitionId } = request;
   const { longPolls: waits } = shard.clients;
   const wanted = Math.min(request.countMax, likelyCount(shard, partitionId));
-  const countMax = shard.backpressure.leasesAllowed(partitionId, wanted);
+  const countMax = shard.admission.leasesAllowed(partitionId, wanted);
   if (countMax === 0 && wanted > 0) {
-    return call.reject(
-      "overloaded",
-      "The queue has no memory for more leases: settle received messages first",
-    );
+    const refusal = shard.admission.admit({
+      source: "lease",
+      partitionId,
+      memoryBytes: wanted * ROW_BYTES.lease,
+    });
+    const fix = `Settle received messages first. ${refusal?.fix}`;
+    if (refusal !== undefined) {
+      ended?.();
+      return refuse(call.link, call.frame, shard, { ...refusal, fix });
+    }
   }
-  call.propose({ ...request, countMax }, ({ reply }) => {
+  const endClaim = waits.claim(partitionId);
+  call.propose({ ...request, countMax: countMax || wanted }, ({ reply }) => {
     if (reply.kind !== "received") return call.rejectWithReply(reply);
     waits.taken(partitionId, reply.messages.length);
     sendReceived(call, partitionId, reply);
-  }, waits.claim(partitionId));
+  }, () => {
+    endClaim();
+    ended?.();
+  });
+}
+
+/** The estimated size of a receive's response. */
+function likelyBytes(
+  { machine }: Shard,
+  { partitionId, countMax }: RequestOf<"receive">,
+): number {
+  const { ready = 0, published = 0, bytesPublished = 0 } = machine.stats(partitionId) ?? {};
+  const each = bytesPublished / Math.max(1, published);
+  return Math.min(Math.min(ready, countMax) * each, Math.max(each, RECEIVED_BYTES_SOFT));
 }
 
 /** Estimates how many of a partition's messages fit into a response. */
@@ -171,18 +208,16 @@ function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): vo
   call.read(() => {
     if (partitions.some((id) => shard.machine.stats(id) === undefined)) return rejectGone(call);
     // Checked here, because any number of polls can wait for the same read.
-    const full = partitions.find((id) => !waits.hasCapacityFor(id));
-    if (full !== undefined) {
-      return call.reject(
-        "overloaded",
-        `Queue "${shard.machine.identity(full)!.queueName}" has reached its share of the shard's ` +
-          "long polls. Use fewer receivers",
-      );
-    }
+    const demands = (partitions.length > 0 ? partitions : [0]).map((id) =>
+      call.waitIn(waits, "long polls", id)
+    );
+    if (!demands.every((demand) => call.admit(demand))) return;
+    const demand = demands[0]!;
     waits.add({
       link,
       waitId,
       partitions,
+      hold: () => shard.admission.hold(demand),
       respond: (partitions) => call.respond({ kind: "messagesAwaited", partitions }),
       reject: (why) => why === "gone" ? rejectGone(call) : call.rejectNotLeader(),
     }, waitMs);

@@ -48,8 +48,9 @@ class Rig {
       leading: true,
       hasBegunTerm: true,
       full: false,
-      backpressure: {
-        refusalOf: () => undefined,
+      admission: {
+        admit: () => undefined,
+        hold: () => () => {},
         leasesAllowed: (_partitionId: number, count: number) => count,
       },
       reportDamage: () => false,

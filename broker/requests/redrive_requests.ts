@@ -36,7 +36,6 @@ export const redriveDeclarations: Declarations<keyof typeof redriveRequests> = {
   },
   listRedrives: {
     permission: ["partition", "consume", "manage"],
-    isBulky: false,
     belowLevel: "served",
     serve: listRedrives,
   },

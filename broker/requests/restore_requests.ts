@@ -81,13 +81,11 @@ export const restoreDeclarations: Declarations<keyof typeof restoreRequests> = {
   },
   listRestorations: {
     permission: ["cluster", "admin"],
-    isBulky: false,
     belowLevel: "served",
     serve: listRestorations,
   },
   countInTransit: {
     permission: ["cluster", "admin"],
-    isBulky: false,
     belowLevel: "served",
     serve: countInTransit,
   },
@@ -202,8 +200,7 @@ function restorePartition(
     const { reply } = outcome;
     if (reply.kind !== "arriving") return call.rejectWithReply(reply);
     // The size of a part in memory is known only now. The client aborts the restore, which frees it.
-    const refusal = shard.backpressure.restoreRefusal();
-    if (refusal !== undefined) return call.reject("limitReached", refusal);
+    if (!call.admit({ source: "arrival" })) return;
     if (reply.isThere) shard.flow.arrived(shard.machine, commandPartitionId(arrival));
     const { copiedTo, parts, isThere } = reply;
     call.respond({ kind: "arrivingReply", copiedTo, parts, isThere });

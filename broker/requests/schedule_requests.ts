@@ -61,10 +61,9 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
     isAudited: true,
     serve: resumeSchedule,
   },
-  listSchedules: { permission: ["partition", ...VERBS], isBulky: true, serve: listSchedules },
+  listSchedules: { permission: ["partition", ...VERBS], serve: listSchedules },
   exportSchedules: {
     permission: ["login"],
-    isBulky: true,
     belowLevel: "unknown",
     serve: exportSchedules,
   },

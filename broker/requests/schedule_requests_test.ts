@@ -15,15 +15,26 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
   const commands: CommandOf<"addSchedule">[] = [];
   const shard = {
     calendarMs: Date.UTC(2027, 0),
-    machine: { identity: () => undefined, schedules: { find: () => there && { timing: there } } },
-    backpressure: { refusalOf: () => undefined },
+    machine: {
+      identity: () => undefined,
+      schedules: { find: () => there && { timing: there, message } },
+    },
+    admission: { admit: () => undefined, hold: () => () => {} },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),
   };
   const message = { headers: {}, body: new Uint8Array() };
   const request = { kind: "addSchedule", partitionId: 1, id: "weekly", timing, message } as const;
   const stub = shard as unknown as Shard;
   addSchedule(
-    new ShardCall({} as ClientLink, {} as Frame, stub, {} as ServingHost, request, ["login"]),
+    new ShardCall(
+      {} as ClientLink,
+      {} as Frame,
+      stub,
+      {} as ServingHost,
+      request,
+      ["login"],
+      {} as never,
+    ),
     request,
   );
   return commands[0]!;
@@ -68,7 +79,7 @@ Deno.test("schedule fields that older nodes would ignore are rejected until all 
     access: { isOpen: true },
     authorizer: { denial: () => undefined },
     clients: { moved: { tryForward: () => false } },
-    backpressure: { refusalOf: () => undefined },
+    admission: { admit: () => undefined, hold: () => () => {} },
     proposeCommand: (command: CommandOf<"addSchedule">) => commands.push(command),
   } as unknown as Shard;
   const ask = (request: RequestOf<"addSchedule" | "ensureSchedule">) => {

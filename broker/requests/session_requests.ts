@@ -8,7 +8,13 @@ import { type CommandOf, hasFeature } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import type { sessionRequests } from "../../wire/messages/session_messages.ts";
 import { messageOf } from "../../runtime/thrown.ts";
-import { type Applied, rejectConflict, rejectOutcome } from "../clients/responses.ts";
+import {
+  type Applied,
+  rejectConflict,
+  rejectOutcome,
+  rejectRefused,
+} from "../clients/responses.ts";
+import { demandOf } from "../admission/commands.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { rejectTopicAsQueue } from "./topic_requests.ts";
@@ -17,6 +23,12 @@ export const sessionDeclarations: Declarations<keyof typeof sessionRequests> = {
   openSession: { permission: ["login"], isAudited: false, serve: openSession },
   attachSession: { permission: ["login"], isAudited: false, serve: attachSession },
   closeSession: { permission: ["login"], isAudited: false, serve: closeSession },
+  removeProducers: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: removeProducers,
+  },
   attachConsumer: {
     permission: ["partition", "consume"],
     isAudited: false,
@@ -98,6 +110,13 @@ async function openInNewShard(
   }
 }
 
+function removeProducers(call: ShardCall, request: RequestOf<"removeProducers">): void {
+  call.propose(request, ({ reply, term, index }) => {
+    if (reply.kind !== "purged") return call.rejectWithReply(reply);
+    call.respond({ ...reply, term, index });
+  });
+}
+
 function attachSession(
   call: ShardCall,
   { confirmed, ...request }: RequestOf<"attachSession">,
@@ -143,9 +162,12 @@ function proposeAttach(
   if (!clients.bindings.isServedBy(sessionId, link)) {
     return rejectConflict(link, frame, sessionId);
   }
+  const user = demandOf(command, call.shard.machine)?.user;
+  const overLimit = user && call.host.admitConsumer(user);
+  if (overLimit) return rejectRefused(link, frame, { ...overLimit, code: "limitReached" });
   const unreadable = clients.deliveries.outdated.takeError(link, command);
   if (unreadable !== undefined) return call.reject("messageTooLarge", unreadable);
-  const prefetch = call.shard.backpressure.prefetchAllowed(partitionId, command.prefetch);
+  const prefetch = call.shard.admission.prefetchAllowed(partitionId, command.prefetch);
   call.propose({ ...command, prefetch }, (done) => {
     if (clients.bindings.link(sessionId) !== link) return rejectConflict(link, frame, sessionId);
     respond(done);

@@ -11,7 +11,9 @@ import {
   FEATURES,
   LEVEL_VERSIONS,
   type Reply,
+  ROW_BYTES,
 } from "../../queue/mod.ts";
+import type { Verdict } from "../../queue/format/resources.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import {
@@ -20,21 +22,27 @@ import {
   ErrorCode,
   type ErrorName,
   type Frame,
+  isReadOnly,
+  replyKindOf,
+  type RequestKind,
   type ServerReply,
   type WireLimits,
 } from "../../wire/mod.ts";
+import { demandOf } from "../admission/commands.ts";
 import type { Denial, Permission } from "../clients/permissions.ts";
+import type { ResponseBudget } from "../clients/response_budget.ts";
 import {
   type Applied,
   rejectNotLeader,
   rejectOutcome,
+  rejectRefused,
   rejectRequest,
   rejectWithReply,
-  respond,
   respondDone,
 } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { KnownCluster } from "../cluster/cluster_identity.ts";
+import type { Demand, Refusal } from "../common/demand.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -52,14 +60,16 @@ export interface ServingHost {
   readonly limits: WireLimits;
   /** Whether publishing to a missing queue creates it. */
   readonly autoCreate: boolean;
+  /** Refuses if the user has reached its `maxConsumers`. */
+  admitConsumer(user: string): Verdict | undefined;
 }
 
 /** The error message for a request that needs a higher feature level. */
 export function featureLevelMessage(level: number, { clusterFacts: agreements }: Shard): string {
   const version = LEVEL_VERSIONS[level];
   if (agreements.isUpgradeHeld) {
-    return `This needs FlowMQ ${version}, but a node defers the upgrade (--hold-upgrade). ` +
-      "Finalize it with: flowmq cluster upgrade finish";
+    return `This needs FlowMQ ${version}, but a node defers the upgrade (--hold-upgrade), ` +
+      "or lacks memory for it. Finalize it with: flowmq cluster upgrade finish";
   }
   return `This requires all nodes to be up and running FlowMQ ${version} or later`;
 }
@@ -87,6 +97,15 @@ export function rejectUnsupported(
   link.send(encodeError(error, frame.shard, frame.correlationId));
 }
 
+/** Sends a refusal, with the largest owners that the client may see. */
+export function refuse(link: ClientLink, frame: Frame, shard: Shard, refusal: Refusal): void {
+  const { fix } = shard.admission.explain(refusal, (name) => shard.authorizer.canSee(link, name));
+  rejectRefused(link, frame, { ...refusal, fix });
+}
+
+/** A step of a handler. Its failure is treated as log corruption. */
+type Serve = () => void | Promise<void>;
+
 /** A request that is awaiting its single response. */
 export class ShardCall {
   readonly link: ClientLink;
@@ -95,6 +114,8 @@ export class ShardCall {
   readonly host: ServingHost;
   readonly #request: ClientRequest;
   readonly #permission: Permission;
+  readonly #responses: ResponseBudget;
+  readonly #term: number;
 
   constructor(
     link: ClientLink,
@@ -103,6 +124,7 @@ export class ShardCall {
     host: ServingHost,
     request: ClientRequest,
     permission: Permission,
+    responses: ResponseBudget,
   ) {
     this.link = link;
     this.frame = frame;
@@ -110,6 +132,8 @@ export class ShardCall {
     this.host = host;
     this.#request = request;
     this.#permission = permission;
+    this.#responses = responses;
+    this.#term = shard.term;
   }
 
   /** Authorizes the request again, because the client's permissions may change while it waits. */
@@ -138,7 +162,7 @@ export class ShardCall {
   }
 
   respond(reply: ServerReply): void {
-    respond(this.link, this.frame, reply);
+    this.#responses.send(this.link, this.frame, reply);
   }
 
   /** Responds that the command was applied. */
@@ -175,14 +199,11 @@ export class ShardCall {
       ended?.();
       return this.reject("overloaded", featureLevelMessage(level, this.shard));
     }
-    const { backpressure, authorizer } = this.shard;
-    const refusal = backpressure.refusalOf(command, (name) => authorizer.canSee(this.link, name));
-    if (refusal !== undefined) {
-      ended?.();
-      this.#warnOfLimit(refusal);
-      return this.reject("limitReached", refusal);
-    }
+    const demand = demandOf(command, this.shard.machine);
+    if (demand !== undefined && !this.admit(demand)) return ended?.();
+    const release = demand && this.shard.admission.hold(demand);
     this.shard.proposeCommand(command, (outcome) => {
+      release?.();
       ended?.();
       if (outcome.kind !== "applied") return rejectOutcome(this.link, this.frame, outcome);
       if (outcome.reply.kind !== "refused") return applied(outcome);
@@ -192,6 +213,34 @@ export class ShardCall {
     });
   }
 
+  /** Returns whether a demand is admitted, and otherwise rejects the request. */
+  admit(demand: Demand): boolean {
+    const refusal = this.shard.admission.admit(demand);
+    if (refusal === undefined) return true;
+    if (refusal.code === "limitReached") this.#warnOfLimit(refusal.problem);
+    refuse(this.link, this.frame, this.shard, refusal);
+    return false;
+  }
+
+  /** The demand of this request while it waits in one of the leader's tables. */
+  waitIn(
+    waits: Shard["clients"]["longPolls" | "jobWaiters"],
+    rows: string,
+    partitionId: number,
+  ): Demand {
+    const { shard } = this;
+    const table = () =>
+      shard.machine.memory.rows.ofPartition(
+        partitionId,
+        "waits",
+        rows,
+        waits.countOf(partitionId),
+        waits.use,
+      );
+    const user = shard.authorizer.userOf(this.link) ?? "";
+    return { source: "wait", partitionId, user, memoryBytes: ROW_BYTES.wait, table };
+  }
+
   #warnOfLimit(message: string): void {
     // The numbers in a message vary, and must not defeat the throttle.
     if (!this.host.throttle.allows(message.replaceAll(/[\d.]+/g, ""))) return;
@@ -199,17 +248,44 @@ export class ShardCall {
   }
 
   /** Runs `serve` as a linearizable read, after rechecking the client's permissions. */
-  read(serve: () => void): void {
-    const { link, frame, shard } = this;
-    shard.read((current) => {
-      if (!current) return rejectNotLeader(link, frame, shard.leader);
-      // Wait for pending user changes, because `serve` may propose a command that would follow them
-      // in the log.
-      shard.access.whenOpen(() => {
+  read(serve: Serve): void {
+    this.shard.read((current) => {
+      if (!current) this.rejectNotLeader();
+      else if (isReadOnly(this.#kind)) this.whenResponseFits(serve);
+      // A write keeps its place among the client's other writes.
+      else this.#resume(serve, () => {});
+    });
+  }
+
+  /** Runs `serve` once the client may take the memory for a response of about `bytes`. */
+  whenResponseFits(serve: Serve, bytes?: number): void {
+    const build = (end: () => void): void => this.#resume(serve, end);
+    this.#responses.whenFits(this.link, this.frame, replyKindOf(this.#kind), build, bytes);
+  }
+
+  /** Packed requests have no call. */
+  get #kind(): RequestKind {
+    return this.#request.kind as RequestKind;
+  }
+
+  /** Continues after a wait, if the leader and the permissions still allow it. Then calls `end`. */
+  #resume(serve: Serve, end: () => void): void {
+    const { shard } = this;
+    // `serve` may propose a command that would follow pending user changes in the log.
+    shard.access.whenOpen(async () => {
+      try {
+        if (!shard.leading || shard.isClosed || shard.term !== this.#term) {
+          return this.rejectNotLeader();
+        }
         const denial = this.denial();
         if (denial !== undefined) return this.reject(denial.name, denial.message);
-        this.readLog(serve);
-      });
+        const pending = serve();
+        if (pending !== undefined) await pending;
+      } catch (error) {
+        if (!this.#rejectIfDamaged(error)) shard.failOnCorruption(error);
+      } finally {
+        end();
+      }
     });
   }
 
@@ -220,15 +296,6 @@ export class ShardCall {
     } catch (error) {
       if (!this.#rejectIfDamaged(error)) throw error;
     }
-  }
-
-  /** Like `read`, for an asynchronous handler. A failure of `find` is treated as log corruption. */
-  readAsync(find: () => Promise<void>): void {
-    this.read(() => {
-      find().catch((error) => {
-        if (!this.#rejectIfDamaged(error)) this.shard.failOnCorruption(error);
-      });
-    });
   }
 
   /** Rejects the request if it failed on a segment that awaits repair. Returns whether it did. */

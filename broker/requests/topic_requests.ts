@@ -26,6 +26,7 @@ import type { topicRequests } from "../../wire/messages/topic_messages.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { rejectCatalogMoved } from "../clients/responses.ts";
 import { protectReservedTags } from "../clients/tag_edits.ts";
+import { refusalMessage } from "../common/demand.ts";
 import type { Declarations } from "./declaration.ts";
 import type { ShardCall } from "./shard_call.ts";
 import { routeMessages } from "./topic_routes.ts";
@@ -48,7 +49,6 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
   },
   findTopic: {
     permission: ["topic", ...VERBS],
-    isBulky: false,
     precheck: rejectOutsideCatalog,
     belowLevel: "unknown",
     serve: findTopic,
@@ -62,7 +62,6 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
   },
   listTopics: {
     permission: ["login"],
-    isBulky: true,
     precheck: rejectOutsideCatalog,
     belowLevel: "unknown",
     serve: listTopics,
@@ -83,14 +82,12 @@ export const topicDeclarations: Declarations<keyof typeof topicRequests> = {
   },
   listSubscriptions: {
     permission: ["login"],
-    isBulky: true,
     precheck: rejectOutsideCatalog,
     belowLevel: "unknown",
     serve: listSubscriptions,
   },
   route: {
     permission: ["topic", "publish"],
-    isBulky: false,
     precheck: rejectOutsideCatalog,
     belowLevel: "unknown",
     serve: route,
@@ -160,11 +157,11 @@ function findTopic(call: ShardCall, { topic }: RequestOf<"findTopic">): void {
   readTopic(call, topic, (entry) => {
     const info = reportedTopic(call, entry);
     const blocked = blockedQueues(call, info);
-    const backpressure = call.shard.reconcilers.copyLimits.rejection(entry.partitions[0]!.id);
+    const full = call.shard.reconcilers.copyLimits.rejection(entry.partitions[0]!.id);
     const report = {
       ...info,
       ...blocked.length > 0 && { blocked },
-      ...backpressure !== undefined && { backpressure },
+      ...full !== undefined && { backpressure: refusalMessage(full) },
     };
     call.respond({ kind: "topicReply", topic: report, created: false });
   });

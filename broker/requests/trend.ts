@@ -14,7 +14,7 @@ import type { ShardCall } from "./shard_call.ts";
 export function serveTrend(call: ShardCall, { partitions }: RequestOf<"trend">): void {
   const { length } = partitions ?? [];
   if (length > STATS_COUNT_MAX) return rejectTooMany(call.link, call.frame, length);
-  call.readAsync(async () => {
+  call.read(async () => {
     const { shard: { flow: { flows, trend }, machine }, host: { clock } } = call;
     // Reply queues and topics are omitted, as in the queue list.
     const all = partitions ?? [...flows.keys()].filter((id) => {

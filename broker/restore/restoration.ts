@@ -19,6 +19,7 @@ import type {
 } from "../../queue/mod.ts";
 import { BACKUP_HOME } from "../../queue/tables/foreign_ids.ts";
 import { restoredParts } from "../../queue/moves/restored_parts.ts";
+import { forEachConcurrently } from "../../runtime/waiting.ts";
 import { partitionIdsOf } from "../../wire/mod.ts";
 import { packMessages, packResults, packState } from "../reconcilers/packed_partition.ts";
 import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
@@ -127,6 +128,7 @@ export class Restorer {
    */
   async run(cluster: RestoringCluster, restoration: string): Promise<void> {
     await forEachConcurrently(
+      CONCURRENT_MAX,
       this.plan.queues,
       async ({ saved, name, settings, paused, topic }) => {
         const { growingFrom } = saved;
@@ -165,15 +167,23 @@ export class Restorer {
       const restores = [...ids].flatMap((id) => this.#partitions[shard]!.get(id) ?? []);
       const lastIndex = entries.at(-1)?.index ?? 0;
       // Memory use stays bounded: together, these partitions send at most one block of messages.
-      await forEachConcurrently(restores, async (progress) => {
+      await forEachConcurrently(CONCURRENT_MAX, restores, async (progress) => {
         await this.#sendMessages(cluster, progress, lastIndex);
         await this.#sendResults(cluster, progress, lastIndex);
       });
     }
     this.#completeTransfers(scope);
     const all = this.#partitions.flatMap((restores) => [...restores.values()]);
-    await forEachConcurrently(all, (progress) => this.#sendMessages(cluster, progress, Infinity));
-    await forEachConcurrently(all, (progress) => this.#sendState(cluster, progress));
+    await forEachConcurrently(
+      CONCURRENT_MAX,
+      all,
+      (progress) => this.#sendMessages(cluster, progress, Infinity),
+    );
+    await forEachConcurrently(
+      CONCURRENT_MAX,
+      all,
+      (progress) => this.#sendState(cluster, progress),
+    );
     await cluster.endRestoration(restoration);
   }
 
@@ -300,16 +310,4 @@ class InterruptedError extends Error {
   constructor(queue: string) {
     super(`Queue ${JSON.stringify(queue)} was deleted while it was being restored`);
   }
-}
-
-/** Runs `work` for each item, with bounded concurrency. Rejects at the first error. */
-async function forEachConcurrently<T>(
-  all: readonly T[],
-  work: (one: T) => Promise<void>,
-): Promise<void> {
-  const rest = all.values();
-  const workers = Array.from({ length: Math.min(CONCURRENT_MAX, all.length) }, async () => {
-    for (const one of rest) await work(one);
-  });
-  await Promise.all(workers);
 }

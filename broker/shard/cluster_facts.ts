@@ -9,15 +9,26 @@ import { FEATURE_LEVEL, hasFeature } from "../../queue/mod.ts";
 import { CLOCK_TOLERANCE_MS } from "../cluster/cluster_clock.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
+import { isServed } from "./readiness.ts";
 
 /** Keeps those facts current in one shard. Only the leader proposes. */
 export class ClusterFacts {
   readonly #shard: RunningShard;
   readonly #host: ShardHost;
+  /** The last index of the log when the replica was opened; 0 for a new one. */
+  readonly #openedIndex: number;
 
   constructor(shard: RunningShard, host: ShardHost) {
     this.#shard = shard;
     this.#host = host;
+    this.#openedIndex = shard.store.lastIndex();
+  }
+
+  /** Whether the replica has replayed its log and caught up, or has halted. */
+  get isLoaded(): boolean {
+    const shard = this.#shard;
+    return shard.isClosed || isServed(shard) &&
+        shard.status().appliedIndex >= Math.min(this.#openedIndex, shard.store.lastIndex());
   }
 
   /** Proposes a command for each fact that is out of date in this shard. */
@@ -29,10 +40,20 @@ export class ClusterFacts {
 
   /** Raises the shard to the feature level that all nodes accept. */
   raiseLevel(): void {
-    const { common: level } = this.#host.levels;
-    if (!this.#shard.hasBegunTerm || this.#shard.machine.level >= level) return;
-    this.#shard.proposeOwn({ kind: "raiseLevel", level });
+    if (!this.#shard.hasBegunTerm || this.#shard.machine.level >= FEATURE_LEVEL) return;
+    this.#host.upgradeGate.check();
+    this.#proposeLevel();
   }
+
+  readonly #proposeLevel = (): void => {
+    const { levels: { common: level }, upgradeGate } = this.#host;
+    const { hasBegunTerm, machine } = this.#shard;
+    if (!hasBegunTerm || machine.level >= level) return;
+    // A new shard must not serve its first requests at level 0.
+    const isNew = this.#openedIndex === 0 && machine.level === 0;
+    if (!isNew && upgradeGate.delays(level, this.#proposeLevel)) return;
+    this.#shard.proposeOwn({ kind: "raiseLevel", level });
+  };
 
   /** Whether all nodes accept a level. If so, the shard is at that level or about to be. */
   includes(level: number): boolean {

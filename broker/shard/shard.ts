@@ -89,13 +89,14 @@ import { SnapshotInstaller } from "./snapshot_installer.ts";
 import { ReplicaRepair, type SetAsideReplica } from "../snapshots/replica_repair.ts";
 import { Scrubber } from "../snapshots/scrubber.ts";
 import { SegmentRepair } from "../snapshots/segment_repair.ts";
-import { SnapshotManager } from "../snapshots/snapshot_manager.ts";
+import { SnapshotSpace } from "../snapshots/snapshot_space.ts";
+import { type SnapshotEvents, SnapshotManager } from "../snapshots/snapshot_manager.ts";
 import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
 import { applyCommand, ApplyError, decodeEntry } from "../snapshots/apply_failure.ts";
 import { haltedState } from "../replication/halted_state.ts";
-import { Backpressure } from "../cluster/backpressure.ts";
+import { Admission } from "../admission/admission.ts";
 import { TransitBackpressure } from "../cluster/transit_backpressure.ts";
 
 /** A turn yields after applying this many commands, or after this long. */
@@ -124,7 +125,7 @@ export class Shard implements RunningShard {
   readonly flow: FlowMeter;
   /** Publish latency, rejected publishes and leader changes, for metrics. */
   readonly counters = new ShardCounters();
-  readonly backpressure: Backpressure;
+  readonly admission: Admission;
   readonly transit: TransitBackpressure;
   readonly writer: ReadyWriter;
   /** Hashes the state at marks (tick commands with an ID) in the log, to compare replicas. */
@@ -144,6 +145,7 @@ export class Shard implements RunningShard {
   readonly #host: ShardHost;
   #machine: ShardMachine;
   readonly #raft: Raft;
+  readonly snapshotSpace: SnapshotSpace;
   readonly #snapshots: SnapshotManager;
   readonly #time: LogTime;
   readonly #proposals: Proposals;
@@ -193,13 +195,34 @@ export class Shard implements RunningShard {
       this.repair.exchange.readSetAside = (index) => this.replicaRepair?.entry(index);
     }
     store.onDamage = (error) => this.reportDamage(error);
-    this.#snapshots = new SnapshotManager(store, this.#raft, clock, limits.snapshotBytes, {
+    const space = this.snapshotSpace = new SnapshotSpace({
+      disk: host.disk,
+      memoryBytes: () => this.#machine.memory.bytes,
+      freedBytes: () => store.freedBytes,
+      deadBytes: () => this.reconcilers.diskShares.report?.unchargedBytes ?? 0,
+    }, store.storedSnapshot?.bytes ?? 0);
+    const events: SnapshotEvents = {
       taken: (index) => observer?.snapshotTaken?.(this, index),
       compacted: (firstIndex) => observer?.compacted?.(this, firstIndex),
       rewritten: (done) => observer?.rewritten?.(this, done),
+      blocked: () =>
+        host.log.error(
+          "A snapshot does not fit on the disk, so the log cannot be compacted. Free space on the " +
+            "disk, or purge the queues that use the most memory",
+          { shard: id, snapshotBytes: space.bytes, freeBytes: host.disk.freeBytes },
+        ),
       failed: fail,
-    }, this.repair);
-    this.backpressure = new Backpressure(this, host);
+    };
+    this.#snapshots = new SnapshotManager(
+      store,
+      this.#raft,
+      clock,
+      limits.snapshotBytes,
+      events,
+      space,
+      this.repair,
+    );
+    this.admission = new Admission(this, host);
     this.transit = new TransitBackpressure(this, host.clock);
     this.hashes = new StateHashes(clock);
     this.backups = new ShardBackups(this, host, () => this.#reclaim());
@@ -325,16 +348,6 @@ export class Shard implements RunningShard {
    */
   get full(): boolean {
     return this.#proposals.isFull;
-  }
-
-  canPublish(partitionId: number): boolean {
-    const { backpressure } = this;
-    const bytes = backpressure.batchBytes(partitionId, 1, true);
-    return !this.full &&
-      (backpressure.diskShortage ?? this.reconcilers.diskShares.shortage(partitionId) ??
-          backpressure.memoryShortage(partitionId, bytes) ??
-          this.transit.publishRejection(partitionId, 1, 0) ??
-          this.reconcilers.copyLimits.rejection(partitionId)) === undefined;
   }
 
   /** Resolves when proposals are accepted again. */
@@ -713,6 +726,7 @@ export class Shard implements RunningShard {
     const { index } = entries.at(-1)!;
     this.#raft.applied(index);
     this.#snapshots.applied(commands, bytes);
+    this.#host.disk.stored(bytes);
     // A follower does not read applied entries again. Cached, they would be promoted to old space.
     if (!this.#leading) this.store.evictThrough(index);
     return commands;

@@ -7,7 +7,6 @@
 import type { NodeId } from "../../raft/mod.ts";
 import type { ErrorName } from "../../wire/mod.ts";
 import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
-import type { Shortage } from "../cluster/backpressure.ts";
 
 /**
  * The errors that count as a rejected publish. Others, such as `notLeader` and `sequenceGap`, are steps of the protocol
@@ -20,7 +19,7 @@ const REJECTION_REASONS = [
   "overloaded",
   "messageTooLarge",
   "permissionDenied",
-] as const satisfies readonly (ErrorName | Shortage["reason"])[];
+] as const satisfies readonly (ErrorName | "memoryFull")[];
 
 export type RejectionReason = typeof REJECTION_REASONS[number];
 
@@ -40,7 +39,7 @@ export class ShardCounters {
   #leaderChanges = 0;
   #lastLeader: NodeId = 0;
 
-  publishRejected(error: ErrorName | Shortage["reason"]): void {
+  publishRejected(error: ErrorName | "memoryFull"): void {
     const reason = REJECTION_REASONS.find((one) => one === error);
     if (reason !== undefined) this.#rejections.set(reason, this.#rejections.get(reason)! + 1);
   }

@@ -23,6 +23,7 @@ import { CopyLimitReconciler } from "../reconcilers/copy_limit_reconciler.ts";
 import { DiskShareReconciler } from "../reconcilers/disk_share_reconciler.ts";
 import { TransitReports } from "../reconcilers/transit_reports.ts";
 import { ShardCountReconciler } from "../reconcilers/shard_count_reconciler.ts";
+import { ThrottleReconciler } from "../reconcilers/throttle_reconciler.ts";
 import { UnusedQueueReconciler } from "../reconcilers/unused_queue_reconciler.ts";
 
 export class ShardReconcilers {
@@ -30,6 +31,7 @@ export class ShardReconcilers {
   readonly outbox: OutboxReconciler;
   readonly copyLimits: CopyLimitReconciler;
   readonly diskShares: DiskShareReconciler;
+  readonly throttles: ThrottleReconciler;
   readonly transit: TransitReports;
   readonly moves: MoveReconciler;
   readonly retirements: RetirementReconciler;
@@ -51,6 +53,7 @@ export class ShardReconcilers {
     this.outbox = new OutboxReconciler(shard, host);
     this.copyLimits = new CopyLimitReconciler(shard, host);
     this.diskShares = new DiskShareReconciler(shard, host);
+    this.throttles = new ThrottleReconciler(shard, host, shard.admission);
     this.transit = new TransitReports(shard, this.outbox, host.clock);
     this.moves = new MoveReconciler(shard, host);
     this.members = new MemberReconciler(shard, host);
@@ -67,6 +70,7 @@ export class ShardReconcilers {
       this.outbox,
       this.copyLimits,
       this.diskShares,
+      this.throttles,
       new JobBatchReconciler(shard, host),
       new GrowthReconciler(shard, host),
       this.retirements,

@@ -28,10 +28,11 @@ export const UNOPENED: Omit<ShardStatus, "id"> = {
 /** The status of a shard that runs in this thread. */
 export function statusOf(
   shard: Shard,
-  jobMemory: JobMemory | undefined = shard.backpressure.jobMemory(),
+  jobMemory: JobMemory | undefined = shard.admission.jobMemory(),
 ): ShardStatus {
   const status = shard.status();
-  const { largestQueues } = shard.backpressure;
+  const { largestQueues } = shard.admission;
+  const blocked = shard.admission.blocked();
   const diskUse = shard.leading ? shard.reconcilers.diskShares.report : undefined;
   const transit = shard.failedEntry === undefined ? shard.reconcilers.transit.status : undefined;
   const { damagedFiles, corruptData } = damageOf(shard);
@@ -59,6 +60,7 @@ export function statusOf(
     ...(jobMemory && { jobMemory }),
     ...(transit && { transit }),
     ...(largestQueues.length > 0 && { largestQueues }),
+    ...(blocked.length > 0 && { blocked }),
     ...(diskUse && { diskUse }),
     ...(damagedFiles.length > 0 && { damagedFiles }),
     ...(corruptData && { corruptData }),

@@ -10,7 +10,8 @@
  * are three exceptions. While the disk is low, snapshots are taken early, to reclaim acked messages
  * before acks use up the remaining space. The same applies while a follower drops entries for lack
  * of space, since a newer snapshot may fit on its disk. And the first snapshot is taken as soon as
- * a new replica needs it.
+ * a new replica needs it. A snapshot that may not fit is first encoded without being written, to
+ * learn its size.
  *
  * An entry is no longer needed if it holds no message of the snapshot, and no follower is about to
  * request it. A follower that is slightly behind gets entries, which is far cheaper than a
@@ -37,6 +38,8 @@ import { concatBytes } from "../../wire/mod.ts";
 import { LiveSetBuilder } from "./live_set.ts";
 import { encodeMachine } from "./machine_codec.ts";
 import type { SegmentRepair } from "./segment_repair.ts";
+import type { SnapshotSpace } from "./snapshot_space.ts";
+import { DISK_CHECK_MS } from "../common/disk_space.ts";
 import { Slices } from "../common/slices.ts";
 
 export interface SnapshotEvents {
@@ -46,6 +49,8 @@ export interface SnapshotEvents {
   compacted(firstIndex: number): void;
   /** Segments were rewritten with only their live entries. */
   rewritten(done: RewriteSummary): void;
+  /** A snapshot does not fit on the disk. Not repeated until one has been stored. */
+  blocked(): void;
   failed(error: unknown): void;
 }
 
@@ -89,6 +94,12 @@ const STATE_BYTES_PER_MS_WHEN_LOW = 1_000;
  */
 const PAUSE_WHEN_LOW_MS = 2_000;
 
+/** The pause doubles up to this limit while snapshots fail despite free space, as under a quota. */
+const FAILURE_PAUSE_MS_MAX = 60_000;
+
+/** Measurements, and early snapshots for a gain in space, take at most this fraction of the time. */
+const TIME_FRACTION_MAX = 1 / 4;
+
 /**
  * While space is short, the tail that is kept for absent followers is at most this fraction of the
  * log. A large log keeps its tail, because its snapshot might not fit on their disks.
@@ -107,6 +118,7 @@ export class SnapshotManager {
   readonly #clock: Clock;
   readonly #intervalBytes: number;
   readonly #events: SnapshotEvents;
+  readonly #space: SnapshotSpace;
   readonly #repair: SegmentRepair | undefined;
   /** The snapshot at the last update of the index files; `undefined` if segments changed since. */
   #indexedAt: StoredSnapshot | undefined;
@@ -130,6 +142,11 @@ export class SnapshotManager {
   #begunMs = 0;
   /** The earliest time for the next snapshot, because the disk is low or was full; 0 if there is none. */
   #pauseEndMs = 0;
+  #failurePauseMs = PAUSE_WHEN_LOW_MS;
+  /** The earliest time for the work that `TIME_FRACTION_MAX` limits. */
+  #extraAtMs = 0;
+  #measuredIndex = 0;
+  #isBlocked = false;
 
   /**
    * @param intervalBytes The applied bytes between two snapshots, while the state is small.
@@ -141,8 +158,10 @@ export class SnapshotManager {
     clock: Clock,
     intervalBytes: number,
     events: SnapshotEvents,
+    space: SnapshotSpace,
     repair?: SegmentRepair,
   ) {
+    this.#space = space;
     this.#repair = repair;
     this.#store = store;
     this.#raft = raft;
@@ -160,6 +179,7 @@ export class SnapshotManager {
 
   /** Resets the count after another node's snapshot was installed. */
   restored(): void {
+    this.#space.loaded(this.#stateBytes);
     this.#bytesApplied = this.#bytesCaptured = 0;
   }
 
@@ -191,6 +211,7 @@ export class SnapshotManager {
     if (this.#pauseEndMs > 0 && this.#clock.monotonic() < this.#pauseEndMs) return;
     const index = this.#raft.appliedIndex;
     if (index <= (this.#store.storedSnapshot?.index ?? 0)) return;
+    if (!this.#space.fits()) return this.#measure(machine, index);
     this.#bytesCaptured = this.#bytesApplied;
     this.#bytesApplied = 0;
     this.#begunMs = this.#clock.monotonic();
@@ -207,8 +228,29 @@ export class SnapshotManager {
       return failed(error);
     }
     const capture = machine.capture();
+    this.#space.captured(true);
     this.#events.taken(index);
     this.#write(writer, capture).catch(failed);
+  }
+
+  /** Replaces the estimate with the exact size. The snapshot stays due. */
+  #measure(machine: ShardMachine, index: number): void {
+    const nowMs = this.#clock.monotonic();
+    this.#bytesApplied = Infinity;
+    this.#pauseEndMs = nowMs + DISK_CHECK_MS;
+    if (index === this.#measuredIndex || nowMs < this.#extraAtMs) return;
+    this.#measuredIndex = index;
+    this.#busy = true;
+    this.#space.captured(false);
+    this.#encode(machine.capture()).then(() => {
+      this.#busy = false;
+      if (this.#space.needs.blockedBytes > 0) this.#reportBlocked();
+    }).catch((error) => this.#events.failed(error));
+  }
+
+  #reportBlocked(): void {
+    if (!this.#isBlocked) this.#events.blocked();
+    this.#isBlocked = true;
   }
 
   /**
@@ -223,7 +265,13 @@ export class SnapshotManager {
       return this.#events.failed(failure);
     }
     this.#busy = false;
-    this.#pauseEndMs = this.#clock.monotonic() + PAUSE_WHEN_LOW_MS;
+    this.#space.released(this.#stateBytes);
+    this.#reportBlocked();
+    this.#measuredIndex = 0;
+    this.#pauseEndMs = this.#clock.monotonic() + this.#failurePauseMs;
+    if (writer !== undefined) {
+      this.#failurePauseMs = Math.min(2 * this.#failurePauseMs, FAILURE_PAUSE_MS_MAX);
+    }
     this.#bytesApplied = Infinity;
   }
 
@@ -232,8 +280,11 @@ export class SnapshotManager {
     const intervalBytes = isDiskLow
       ? LOG_PER_STATE_WHEN_LOW * stateBytes
       : Math.max(this.#interval, this.#intervalForParts);
-    return this.#bytesApplied >= intervalBytes || usesTime &&
-        this.#clock.monotonic() - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW;
+    if (this.#bytesApplied >= intervalBytes) return true;
+    if (!usesTime) return this.#space.isEstimateLarge && this.#clock.monotonic() >= this.#extraAtMs;
+    const nowMs = this.#clock.monotonic();
+    return nowMs - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW ||
+      this.#space.isWorthwhile && nowMs >= this.#extraAtMs;
   }
 
   /** The applied bytes between two snapshots, unless the disk is low or they have many parts. */
@@ -251,7 +302,9 @@ export class SnapshotManager {
     return this.#store.storedSnapshot?.bytes ?? 0;
   }
 
-  async #write(writer: SnapshotInProgress, capture: MachineCapture): Promise<void> {
+  /** Without a writer, only measures the size. */
+  async #encode(capture: MachineCapture, writer?: SnapshotInProgress): Promise<LiveSetBuilder> {
+    const startMs = this.#clock.monotonic();
     const slices = new Slices(this.#clock);
     await slices.pause();
     const live = new LiveSetBuilder();
@@ -259,16 +312,22 @@ export class SnapshotManager {
     let bytes = 0;
     let stepBytes = 0;
     let parts = 0;
+    let totalBytes = 0;
+    const flush = (): void => {
+      if (writer !== undefined) {
+        writer.write(concatBytes(pieces));
+        this.#space.wrote(bytes);
+      }
+      totalBytes += bytes;
+      pieces = [];
+      bytes = 0;
+    };
     for (const piece of encodeMachine(live.watch(capture.parts()))) {
       pieces.push(piece);
       parts++;
       bytes += piece.length;
       stepBytes += piece.length;
-      if (bytes >= PIECE_BYTES) {
-        writer.write(concatBytes(pieces));
-        pieces = [];
-        bytes = 0;
-      }
+      if (bytes >= PIECE_BYTES) flush();
       if (stepBytes >= STEP_BYTES) {
         stepBytes = 0;
         await slices.step();
@@ -276,14 +335,28 @@ export class SnapshotManager {
       while (live.step()) await slices.step();
     }
     this.#parts = parts;
-    writer.write(concatBytes(pieces));
+    flush();
+    this.#space.encoded(totalBytes);
+    const spentMs = this.#clock.monotonic() - startMs;
+    this.#extraAtMs = startMs + Math.max(PAUSE_WHEN_LOW_MS, spentMs / TIME_FRACTION_MAX);
+    return live;
+  }
+
+  async #write(writer: SnapshotInProgress, capture: MachineCapture): Promise<void> {
+    const live = await this.#encode(capture, writer);
+    const slices = new Slices(this.#clock);
     const kept = await writer.finish(live.set, () => slices.pause());
     this.#busy = false;
-    // This snapshot was abandoned for another node's, which may never complete, so make it due
-    // again.
-    if (!kept) this.#bytesApplied += this.#bytesCaptured;
+    this.#measuredIndex = 0;
+    if (!kept) {
+      // It was abandoned for another node's, which may never complete, so make it due again.
+      this.#bytesApplied += this.#bytesCaptured;
+      return this.#space.released(this.#stateBytes);
+    }
+    this.#isBlocked = false;
+    this.#failurePauseMs = PAUSE_WHEN_LOW_MS;
     // Not awaited: a later failure is not a failure of the snapshot.
-    else this.reclaim().catch((error) => this.#events.failed(error));
+    this.reclaim().catch((error) => this.#events.failed(error));
   }
 
   /** Reclaims the space of unneeded entries: deletes leading segments, then rewrites others. */
@@ -300,6 +373,7 @@ export class SnapshotManager {
         this.#retryAtMs = this.#clock.monotonic() + PAUSE_WHEN_LOW_MS;
       }
       await this.#store.compact(lastUnneeded);
+      if (!this.#busy) this.#space.released(this.#stateBytes);
       if (this.#repair?.isDue) await this.#repairSegments(this.#repair);
       try {
         await this.#rewrite();

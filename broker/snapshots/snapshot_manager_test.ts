@@ -4,11 +4,21 @@ import type { ProgressStatus, Raft } from "../../raft/mod.ts";
 import type { ShardStore } from "../../storage/mod.ts";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { SnapshotManager } from "./snapshot_manager.ts";
+import { SnapshotSpace } from "./snapshot_space.ts";
 import { until } from "../../tests/waiting.ts";
 
 const lastIndex = 200;
 
 const eagerClock = { ...denoClock, setTimeout: (run: () => void) => (queueMicrotask(run), 0) };
+
+function ampleSpace(): SnapshotSpace {
+  const snapshots = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
+  const disk = { check() {}, freeBytes: Infinity, writableBytes: Infinity, snapshots };
+  return new SnapshotSpace(
+    { disk, memoryBytes: () => 0, freedBytes: () => 0, deadBytes: () => 0 },
+    0,
+  );
+}
 
 /** A leader with 20 intervals of log, 100 bytes per entry, and one follower. */
 class Rig {
@@ -31,8 +41,14 @@ class Rig {
     const status = () => ({ progress });
     const raft = { id: 1, role: "leader", appliedIndex: lastIndex, status } as unknown as Raft;
     const ignore = () => {};
-    const events = { taken: ignore, compacted: ignore, rewritten: ignore, failed: ignore };
-    this.manager = new SnapshotManager(store, raft, denoClock, 1_000, events);
+    const events = {
+      taken: ignore,
+      blocked: ignore,
+      compacted: ignore,
+      rewritten: ignore,
+      failed: ignore,
+    };
+    this.manager = new SnapshotManager(store, raft, denoClock, 1_000, events, ampleSpace());
   }
 }
 
@@ -76,13 +92,14 @@ Deno.test("a snapshot that is abandoned for another node's is due again immediat
   const raft = { appliedIndex: lastIndex, configuration: {} } as unknown as Raft;
   const events = {
     taken() {},
+    blocked() {},
     compacted() {},
     rewritten() {},
     failed(error: unknown) {
       throw error;
     },
   };
-  const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events);
+  const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events, ampleSpace());
   manager.applied(1, 1_000);
   const machine = new ShardMachine({ shard: 0 });
   await until("a third snapshot is begun", () => {
@@ -103,8 +120,8 @@ async function isDueAfter(parts: number, entries: number, bytes: number): Promis
     rewriteSegments: () => {},
   } as unknown as ShardStore;
   const raft = { appliedIndex: lastIndex, configuration: {} } as unknown as Raft;
-  const events = { taken() {}, compacted() {}, rewritten() {}, failed() {} };
-  const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events);
+  const events = { taken() {}, blocked() {}, compacted() {}, rewritten() {}, failed() {} };
+  const manager = new SnapshotManager(store, raft, eagerClock, 1_000, events, ampleSpace());
   const machine = {
     lowestLiveEntryIndex: () => undefined,
     capture: () => ({ parts: () => new Array(begun === 1 ? parts : 0).fill({ kind: "outbox" }) }),
@@ -124,4 +141,33 @@ Deno.test("snapshots with many parts are taken less often, within limits", async
   assertEquals(await isDueAfter(40_000, 0, 3_900), false);
   assertEquals(await isDueAfter(40_000, 0, 4_000), true);
   assertEquals(await isDueAfter(40_000, 1 << 20, 0), true);
+});
+
+Deno.test("a tight disk gets a large snapshot as soon as much of the log is dead", () => {
+  let [begun, deadBytes, nowMs] = [0, 0, 3_000];
+  const store = {
+    storedSnapshot: { index: 1, bytes: 200e6 },
+    term: () => 1,
+    firstIndex: () => 1,
+    compact: () => new Promise(() => {}),
+    beginSnapshot: () => begun++,
+  } as unknown as ShardStore;
+  const snapshots = { reservedBytes: 0, claimedBytes: 0, blockedBytes: 0 };
+  const disk = { check() {}, freeBytes: 350e6, writableBytes: 70e6, snapshots };
+  const space = new SnapshotSpace(
+    { disk, memoryBytes: () => 0, freedBytes: () => 0, deadBytes: () => deadBytes },
+    200e6,
+  );
+  const clock = { ...denoClock, monotonic: () => nowMs, setTimeout: () => 0 };
+  const raft = { appliedIndex: lastIndex, configuration: {} } as unknown as Raft;
+  const events = { taken() {}, blocked() {}, compacted() {}, rewritten() {}, failed() {} };
+  const manager = new SnapshotManager(store, raft, clock, 1_000, events, space);
+  const machine = new ShardMachine({ shard: 0 });
+  manager.check(machine, false, true);
+  assertEquals(begun, 0);
+  [deadBytes, nowMs] = [100e6, 3_100];
+  manager.check(machine, false, true);
+  assertEquals([begun, space.needs.claimedBytes], [1, 200e6]);
+  snapshots.claimedBytes = 200e6;
+  assertEquals(space.fits(), false);
 });

@@ -22,14 +22,21 @@ import {
   memoryLimitOf,
   type NodeConfig,
 } from "../common/config.ts";
-import { DISK_CHECK_MS, DISK_IDLE_CHECK_MS, DiskSpace } from "../common/disk_space.ts";
+import {
+  DISK_CHECK_MS,
+  DISK_IDLE_CHECK_MS,
+  DiskSpace,
+  type SnapshotNeeds,
+} from "../common/disk_space.ts";
 import { peerLoginOf } from "../common/peer_login.ts";
 import type { BufferMeasures } from "../listeners/buffer_pool.ts";
+import { ConnectionLedger } from "../listeners/connection_ledger.ts";
 import { Ports } from "../listeners/ports.ts";
 import type { LatencyCounts } from "../common/latency_histogram.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
-import { silentLogger } from "../common/logger.ts";
+import { type Logger, silentLogger } from "../common/logger.ts";
 import { idleMsMax, Rounds } from "../common/rounds.ts";
+import { TimeShare } from "../common/slices.ts";
 import { version } from "../common/version.ts";
 import { AuditLog } from "../connections/audit_log.ts";
 import { ClientListener } from "../connections/client_listener.ts";
@@ -45,13 +52,18 @@ import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
 import { NodeMemory } from "../common/node_memory.ts";
-import { sumOverThreads, threadCountOf } from "../common/thread_counters.ts";
+import { UpgradeGate } from "../cluster/upgrade_gate.ts";
+import { maxOverThreads, SLOTS, sumOverThreads, threadCountOf } from "../common/thread_counters.ts";
 
 /** How often connections are checked for timeouts and invalid tokens. */
 const CONNECTION_CHECK_MS = 400;
 
 /** A thread's buffers hold at least this many messages of the maximum size. */
 const BUFFERED_MESSAGES_MIN = 4;
+
+/** The memory for connections, channels and consumers: a fraction of the limit, and its minimum. */
+const CONNECTIONS_FRACTION = 1 / 3;
+const CONNECTION_BYTES_MIN = 8 << 20;
 
 /** The parts that differ between threads. */
 export interface ThreadHost extends
@@ -99,6 +111,7 @@ export interface ThreadMeasures {
   /** The number of client connections. */
   readonly clients: number;
   readonly buffers: BufferMeasures;
+  readonly connectionBytes: number;
   readonly shards: readonly ShardMeasures[];
 }
 
@@ -111,15 +124,19 @@ export class NodeThread {
   readonly announcer: NodeStateAnnouncer;
   readonly runner: ShardRunner;
   readonly ports: Ports;
+  readonly connections: ConnectionLedger;
   readonly clients: ClientListener;
   readonly logins: Logins;
   /** The node as a client of its own cluster. */
   readonly internal: InternalClient;
   readonly #host: ThreadHost;
   readonly #router: RequestRouter;
+  readonly #upgradeGate: UpgradeGate;
   readonly #audit: AuditLog;
   readonly #relayHost: Pick<RelayHost, "random" | "log">;
   readonly #relays: Relays[] = [];
+  /** By token, for those that have sent a request since the last check. */
+  readonly #timeShares = new Map<string, TimeShare>();
 
   constructor(config: NodeConfig, runtime: NodeRuntime, host: ThreadHost) {
     const { nodeId, threads = 1, observer, adminTokenHash, autoCreate = true } = config;
@@ -134,7 +151,9 @@ export class NodeThread {
     // All threads see the same events, so only thread 0 logs them.
     const eventLog = thread === 0 ? log : silentLogger;
     const isConnected = (node: NodeId) => peers.connected(node);
-    this.clusterView = new ClusterView(nodeId, members, clock, eventLog, isConnected, host.level);
+    const upgradeGate = this.#upgradeGate = this.#newUpgradeGate(eventLog);
+    const level = (): number => Math.min(host.level(), upgradeGate.levelMax);
+    this.clusterView = new ClusterView(nodeId, members, clock, eventLog, isConnected, level);
     const { clusterClock, levels, capacity } = this.clusterView;
     const disk = new DiskSpace({
       files: runtime.files,
@@ -153,6 +172,7 @@ export class NodeThread {
         }
         return sumOverThreads(host.logCounters, thread, bytes, tenant);
       },
+      snapshots: () => this.#snapshotNeeds(),
       roomChanged: () => host.capacityChanged?.(),
       clock,
       log: eventLog,
@@ -212,6 +232,7 @@ export class NodeThread {
       peerLogin,
       clusterClock,
       levels,
+      upgradeGate,
       capacity,
       disk,
       memory,
@@ -220,6 +241,16 @@ export class NodeThread {
       busy: () => this.rounds.wake(),
     });
     const clusterUid = (): string => rootOf(members.list?.uid ?? "");
+    // The first thread has the node's addresses and its HTTP port, so it gets half of the
+    // descriptors and of the memory for ports.
+    const share = threads === 1 ? 1 : thread === 0 ? 0.5 : 0.5 / (threads - 1);
+    this.connections = new ConnectionLedger({
+      nodeId,
+      bytesMax: Math.max(CONNECTION_BYTES_MIN, memory.limitBytes * CONNECTIONS_FRACTION * share),
+      clock,
+      findUser: (name) => this.userShard?.machine.access.find(name),
+      canBorrow: (bytes) => memory.hasSpare(bytes),
+    });
     const requests = new RequestHandler({
       nodeId,
       cluster: host.cluster,
@@ -230,6 +261,12 @@ export class NodeThread {
       throttle: new LogThrottle(clock),
       limits,
       autoCreate,
+      admitConsumer: (user) =>
+        this.connections.admit(() => {
+          let count = 0;
+          for (const { machine } of this.runner.list()) count += machine.consumersOf(user);
+          return this.connections.checkCount(user, "consumers", 1, count);
+        }),
       shards: this.runner,
       connectedPeers: () => members.others.filter(isConnected),
       clientAddressOf: (node) => peers.clientAddress?.(node),
@@ -256,11 +293,8 @@ export class NodeThread {
       queueOf: (shard, partitionId) => this.#queueOf(shard, partitionId),
     });
     this.#audit = audit;
-    // The first thread has the node's addresses and its HTTP port, so it gets half of the
-    // descriptors and buffers.
-    const share = threads === 1 ? 1 : thread === 0 ? 0.5 : 0.5 / (threads - 1);
     const descriptors = () => Math.ceil(connectionsMax(shardCount(), openFilesMax) * share);
-    this.ports = new Ports({ nodeId, clock, log, descriptors });
+    this.ports = new Ports({ nodeId, clock, log, descriptors, ledger: this.connections });
     const bufferBytes = Math.max(
       Math.floor(memory.budgets.portBytes * share),
       BUFFERED_MESSAGES_MIN * messageBytesMax,
@@ -268,6 +302,11 @@ export class NodeThread {
     this.clients = new ClientListener({
       request: (link, frame) => audit.request(link, frame),
       closed: (link) => audit.closed(link),
+      timeShareOf: (tokenHash) => {
+        if (memory.tenants.owners.length === 0) return undefined;
+        if (!this.#timeShares.has(tokenHash)) this.#timeShares.set(tokenHash, new TimeShare(clock));
+        return this.#timeShares.get(tokenHash);
+      },
       get welcome() {
         const { clusterId, isNew } = host.cluster.hello;
         return {
@@ -320,7 +359,12 @@ export class NodeThread {
   watchConnections(first: () => void): void {
     this.rounds.every(CONNECTION_CHECK_MS, () => {
       first();
+      const userCount = this.userShard?.machine.access.size ?? 0;
+      this.connections.pool.userCount = this.clients.buffers.userCount = userCount;
       this.clients.check();
+      for (const [token, time] of this.#timeShares) {
+        if (!time.pause()) this.#timeShares.delete(token);
+      }
       for (const { clients } of this.runner.list()) {
         clients.checkLogins();
         clients.deliveries.extendWithheld();
@@ -334,6 +378,7 @@ export class NodeThread {
     let policies: readonly Policy[] | undefined;
     const check = (): void => {
       this.disk.check();
+      this.#upgradeGate.check();
       for (const { machine, reconcilers } of this.runner.list()) {
         machine.memory.reclaim();
         // A quiesced shard has no turns, but its data counts toward its tenants.
@@ -344,7 +389,7 @@ export class NodeThread {
         this.memory.setPolicies(policies = current);
         this.#host.policiesChanged?.(current);
       }
-      this.memory.check(this.clusterView.capacity.smallestMemory.stateBytesMax);
+      this.memory.check();
       if (threadCountOf(this.#host.logCounters) === 1) return;
       // This publishes the sums for the leaders on other threads.
       for (const tenant of this.memory.tenants.policies.keys()) this.disk.measureTenant(tenant);
@@ -366,6 +411,7 @@ export class NodeThread {
       eventLoopDelay: this.rounds.delays.report,
       clients: this.clients.count,
       buffers: this.clients.measureBuffers(),
+      connectionBytes: this.connections.pool.bytes,
       shards,
     };
   }
@@ -385,6 +431,40 @@ export class NodeThread {
     this.internal.close();
     this.#audit.close();
     await Promise.all(closed);
+  }
+
+  #snapshotNeeds(): SnapshotNeeds {
+    const { logCounters, thread } = this.#host;
+    const needs = Array.from(this.runner.list(), ({ snapshotSpace }) => snapshotSpace.needs);
+    const sum = (name: keyof SnapshotNeeds): number => {
+      const bytes = needs.reduce((total, one) => total + one[name], 0);
+      return sumOverThreads(logCounters, thread, bytes, SLOTS[name]);
+    };
+    return {
+      reservedBytes: sum("reservedBytes"),
+      claimedBytes: sum("claimedBytes"),
+      blockedBytes: sum("blockedBytes"),
+    };
+  }
+
+  #newUpgradeGate(log: Logger): UpgradeGate {
+    const { stateCounters, thread, shardCount } = this.#host;
+    return new UpgradeGate({
+      highestLevel: () => {
+        const levels = Array.from(this.runner.list(), ({ machine }) => machine.level);
+        return maxOverThreads(stateCounters, thread, Math.max(0, ...levels), SLOTS.level);
+      },
+      isLoaded: () => {
+        // Other threads must see the size of these shards before they see them as loaded.
+        this.memory.measureState();
+        const { length } = [...this.runner.list()]
+          .filter(({ id, clusterFacts }) => id < shardCount() && clusterFacts.isLoaded);
+        return sumOverThreads(stateCounters, thread, length, SLOTS.loadedShards) >= shardCount();
+      },
+      stateBytes: () => this.memory.measureState(),
+      stateBytesMax: () => this.clusterView.capacity.smallestMemory.stateBytesMax,
+      log,
+    });
   }
 
   /** How long the thread can stay idle unless a request arrives. */

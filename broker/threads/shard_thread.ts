@@ -123,7 +123,7 @@ class ShardThread {
   readonly #metaWaiters: (() => void)[] = [];
   /** By shard: the last reported state. */
   readonly #reported = new Map<number, string>();
-  #reportedPorts: Ports = { clientPort: 0, peerPort: 0, failedLogins: 0 };
+  #reportedPorts: Ports = { clientPort: 0, peerPort: 0, failedLogins: 0, blocked: [] };
 
   constructor(
     port: ThreadPort,
@@ -349,7 +349,8 @@ class ShardThread {
     });
     if (shards.length > 0) this.#post({ kind: "shardUpdates", shards });
     const { failed: failedLogins } = this.#thread.logins;
-    const ports = { clientPort: this.#clientPort, peerPort: this.#peerPort, failedLogins };
+    const blocked = this.#thread.connections.blocked();
+    const ports = { clientPort: this.#clientPort, peerPort: this.#peerPort, failedLogins, blocked };
     if (JSON.stringify(ports) === JSON.stringify(this.#reportedPorts)) return;
     this.#reportedPorts = ports;
     this.#post({ kind: "ports", ...ports });
@@ -359,7 +360,7 @@ class ShardThread {
     const atMs = this.#runtime.clock.monotonic();
     const last = this.#jobMemories.get(shard);
     if (last !== undefined && atMs - last.atMs < JOB_MEMORY_MS) return last.memory;
-    const memory = shard.backpressure.jobMemory();
+    const memory = shard.admission.jobMemory();
     if (memory !== undefined) this.#jobMemories.set(shard, { memory, atMs });
     return memory;
   }

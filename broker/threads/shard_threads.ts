@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Verdict } from "../../queue/format/resources.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { NodeRuntime, ThreadPort } from "../../runtime/runtime.ts";
@@ -142,6 +143,7 @@ class Thread {
   clientPort = 0;
   peerPort = 0;
   failedLogins = 0;
+  blocked: readonly Verdict[] = [];
   /** The shard count in the last `serve` message. */
   #servedShards = 0;
 
@@ -236,6 +238,7 @@ class Thread {
         this.clientPort = message.clientPort;
         this.peerPort = message.peerPort;
         this.failedLogins = message.failedLogins;
+        this.blocked = message.blocked;
         if (clientPort !== this.clientPort || peerPort !== this.peerPort) host.portsChanged();
         return;
       }
@@ -338,6 +341,11 @@ export class ShardThreads {
       clientPorts: threads.map((thread) => thread?.clientPort ?? 0),
       peerPorts: threads.map((thread) => thread?.peerPort ?? 0),
     };
+  }
+
+  /** The users that these threads refuse. */
+  get blocked(): Verdict[] {
+    return [...this.#threads.values()].flatMap(({ blocked }) => blocked);
   }
 
   /** Failed logins across these threads. */

@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Verdict } from "../../queue/format/resources.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
@@ -121,6 +122,7 @@ export type MessageFromShards =
     readonly clientPort: number;
     readonly peerPort: number;
     readonly failedLogins: number;
+    readonly blocked: readonly Verdict[];
   }
   /** Requests an update of the data directory's meta file; answered by `noted`. */
   | { readonly kind: "newestReplica"; readonly replica: ReplicaId }

@@ -74,6 +74,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],
   "connection ls": ["monitor"],
+  "producer rm --user gone": [],
   "cluster edit --shards 1": [],
   // Node 2 was already removed, so the command changes nothing.
   "cluster remove 2": [],

@@ -181,6 +181,7 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tellBoth("cluster status");
       await tellBoth("connection ls");
       await tellBoth("connection close", nasty);
+      await tellBoth("producer rm", "--user", nasty);
       await tellBoth("cluster upgrade check");
       await tellBoth("cluster upgrade finish");
       await tellBoth("ping");

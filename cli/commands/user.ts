@@ -6,7 +6,13 @@
 
 import { tokenHashOf } from "../../client/internal.ts";
 import { tokenId, tokenJson, userJson } from "../../http/common/json_forms.ts";
-import { isPassword, passwordOf } from "../../queue/format/users.ts";
+import {
+  hasLimits,
+  isPassword,
+  limitsOf,
+  passwordOf,
+  USER_LIMITS,
+} from "../../queue/format/users.ts";
 import type { TokenRecord, UserRecord, Users, UserWithToken } from "../../mod.ts";
 import { adminLockoutWarning, patternWarnings } from "../messages/access_warnings.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";
@@ -15,6 +21,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import {
   expiryFlag,
+  integerFlag,
   omitUndefined,
   permissionsFlag,
   switchFlag,
@@ -29,6 +36,23 @@ const allow = permissionsFlag({
   help: "All permissions of the user: admin, backup, or any of publish, consume, cancel, manage " +
     "and monitor. Add =QUEUE to limit one to a queue, where * matches any characters.",
 });
+
+const limitRange = { minimum: 0, maximum: 1_000_000_000 } as const;
+
+const limitFlags = {
+  maxConnections: integerFlag({
+    help: "The most connections to each node. 0 means no limit.",
+    ...limitRange,
+  }),
+  maxChannels: integerFlag({
+    help: "The most AMQP channels on each node. 0 means no limit.",
+    ...limitRange,
+  }),
+  maxConsumers: integerFlag({
+    help: "The most consumers, each counted once per partition. 0 means no limit.",
+    ...limitRange,
+  }),
+};
 
 const tokenFlags = {
   label: textFlag({ help: "A note on where the token is used." }),
@@ -59,7 +83,7 @@ const userAdd = clusterCommand({
     "the admin permission. The token cannot be shown again.",
   ],
   positionals: [userArgument],
-  flags: { allow, ...tokenFlags },
+  flags: { allow, ...tokenFlags, ...limitFlags },
   examples: {
     "flowmq user add shop --allow publish=orders.*,consume=orders.*":
       "Allow access to all queues whose names match orders.*.",
@@ -67,13 +91,18 @@ const userAdd = clusterCommand({
       "Write the token to a file that only its owner can read.",
   },
 
-  async answer({ flags: { allow, label, ends, sqs }, positionals: [name] }, withCluster) {
+  async answer({ flags: { allow, label, ends, sqs, ...rest }, positionals: [name] }, withCluster) {
     if (allow === undefined) {
       throw new UsageError("--allow is missing: a user needs at least one permission");
     }
     const [created, before] = await changeUsers(
       withCluster,
-      (users) => users.add(name!, allow, omitUndefined({ label, endsAt: ends, sqs })),
+      (users) =>
+        users.add(
+          name!,
+          allow,
+          omitUndefined({ label, endsAt: ends, sqs, ...limitsOf(omitUndefined(rest)) }),
+        ),
     );
     return showToken(created, [
       ...patternWarnings(allow),
@@ -84,27 +113,33 @@ const userAdd = clusterCommand({
 
 const userEdit = clusterCommand({
   name: "user edit",
-  summary: "Change a user's permissions",
+  summary: "Change a user's permissions or limits",
   synonyms: ["user set", "user update", "user grant", "user allow"],
   description: [permissionsNote, "The change applies immediately, even to connected clients."],
   positionals: [userArgument],
-  flags: { allow },
+  flags: { allow, ...limitFlags },
   examples: {
     "flowmq user edit shop --allow publish=orders.*": "Replace all permissions with this one.",
   },
 
   async answer({ flags, positionals: [name] }, withCluster) {
-    if (flags.allow === undefined) {
-      throw new UsageError("--allow is missing: list all permissions of the user");
+    const { allow } = flags;
+    const limits = limitsOf(omitUndefined(flags), true);
+    if (allow === undefined && !hasLimits(limits)) {
+      throw new UsageError("--allow is missing: list all permissions of the user, or pass a limit");
     }
     const [user, before] = await changeUsers(
       withCluster,
-      (users) => users.edit(name!, flags.allow!),
+      async (users) => {
+        const limited = hasLimits(limits) ? await users.setLimits(name!, limits) : undefined;
+        return allow === undefined ? limited! : await users.edit(name!, allow);
+      },
     );
     return {
       json: userJson(user),
-      text: `${user.name} now has permissions: ${user.allow.join(", ")}`,
-      notes: [...patternWarnings(flags.allow), adminLockoutWarning(withUser(before, user))],
+      text: `${user.name} now has permissions: ${user.allow.join(", ")}` +
+        (hasLimits(limits) ? `; limits: ${formatLimits(user) || "none"}` : ""),
+      notes: [...patternWarnings(allow ?? []), adminLockoutWarning(withUser(before, user))],
     };
   },
 });
@@ -123,12 +158,14 @@ const userLs = clusterCommand({
     const users = await withCluster((client) => client.users.list());
     const hasKeys = users.some((user) => accessKeyIds(user).length > 0);
     const hasPasswords = users.some((user) => passwordOf(user) !== undefined);
+    const showsLimits = users.some(hasLimits);
     const rows = users.map((user) => [
       user.name,
       user.allow.join(","),
       `${user.tokens.filter((token) => !isPassword(token)).length}`,
       ...(hasPasswords ? [passwordOf(user) === undefined ? "no" : "yes"] : []),
       ...(hasKeys ? [accessKeyIds(user).join(",") || "-"] : []),
+      ...(showsLimits ? [formatLimits(user) || "-"] : []),
     ]);
     const titles = [
       "name",
@@ -136,6 +173,7 @@ const userLs = clusterCommand({
       "tokens",
       ...(hasPasswords ? ["password"] : []),
       ...(hasKeys ? ["SQS keys"] : []),
+      ...(showsLimits ? ["limits"] : []),
     ];
     const table = formatTable(titles, rows, stdout.paint.dim);
     return {
@@ -280,6 +318,12 @@ function withUser(users: readonly UserRecord[], user: UserRecord): readonly User
 }
 
 /** Returns the access key IDs of a user's SQS tokens. */
+function formatLimits(user: UserRecord): string {
+  return Object.entries(USER_LIMITS).flatMap(([resource, field]) =>
+    user[field] ? `${resource}=${user[field]}` : []
+  ).join(",");
+}
+
 function accessKeyIds({ tokens }: UserRecord): string[] {
   return tokens.flatMap(({ accessKeyId = [] }) => accessKeyId);
 }

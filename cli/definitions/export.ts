@@ -6,7 +6,6 @@
  */
 
 import { Buffer, isUtf8 } from "node:buffer";
-import type { QueueInfo } from "../../queue/format/queue_info.ts";
 import {
   normalSubscription,
   ROUTING_KEY_HEADER,
@@ -16,10 +15,12 @@ import {
 } from "../../queue/format/topic.ts";
 import {
   isPassword,
+  limitsOf,
   passwordOf,
   type TokenRecord,
   type UserRecord,
 } from "../../queue/format/users.ts";
+import { type QueueInfo, statedQuotas } from "../../queue/format/queue_info.ts";
 import type { Policies } from "../../queue/policies/policies.ts";
 import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -77,7 +78,11 @@ export function exportDefinitions(state: ClusterState): Readonly<Record<string, 
     schedules: sorted(state.schedules, ({ queue, id }) => `${queue}\0${id}`)
       .filter(({ queue }) => names.has(queue)).map(exportSchedule),
     ...(state.isAdmin && {
-      policies: policies.list().map((policy) => withoutEmpty({ ...policy })),
+      // A quota of 0 differs from the default quota.
+      policies: policies.list().map((one) => ({
+        ...withoutEmpty({ ...one }),
+        ...statedQuotas(one),
+      })),
       users: state.users.filter((user) => !isJoinUser(user)).map(exportUser),
     }),
   };
@@ -121,10 +126,11 @@ function exportSchedule(schedule: StoredSchedule): Mapping {
   return { queue, id, ...timing, ...options, routingKey, ...withoutEmpty({ ...content, headers }) };
 }
 
-function exportUser({ name, allow, tokens }: UserRecord): Mapping {
+function exportUser({ name, allow, tokens, ...rest }: UserRecord): Mapping {
   return {
     name,
     allow,
+    ...limitsOf(rest),
     tokens: sorted(tokens.filter((one) => !isPassword(one)), ({ hash }) => hash).map(exportToken),
     passwordHash: passwordOf({ tokens })?.passwordHash,
   };

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { userLimits } from "../../wire/messages/access_messages.ts";
 import {
   annotate,
   boolean,
@@ -103,6 +104,7 @@ const file = {
   "users?": [{
     name: text,
     allow: annotate([text], "Permissions, such as publish=orders.* or monitor."),
+    ...userLimits,
     "tokens?": [token],
     "password?": secret("A password for AMQP clients."),
     "passwordHash?": annotate(

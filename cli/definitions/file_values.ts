@@ -10,7 +10,7 @@
 import { closestWord } from "../../text/edit_distance.ts";
 import { parseRate, writeRate } from "../../text/rates.ts";
 import { parseDuration, writeDuration } from "../../text/times.ts";
-import { parseSize, writeSize } from "../flags/flag_values.ts";
+import { parseSize, writeSize } from "../../text/sizes.ts";
 import type { Finding, Path } from "./model.ts";
 
 /** The keywords that the schema of a definitions file uses. */

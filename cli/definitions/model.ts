@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { UserLimits } from "../../queue/format/users.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import type { ScheduledMessage, ScheduleTiming } from "../../queue/format/schedule.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
@@ -72,7 +73,7 @@ export interface TokenDefinition
   readonly secretProblem?: string;
 }
 
-export interface UserDefinition extends Located {
+export interface UserDefinition extends Located, UserLimits {
   readonly name: string;
   readonly allow: readonly string[];
   /** If absent, pruning leaves the user's tokens and password alone. */

@@ -11,6 +11,7 @@
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { topicTarget } from "../../queue/format/topic.ts";
 import { normalPolicy, policyProblem } from "../../queue/policies/policy_rules.ts";
+import { setPolicyRequest } from "../../wire/messages/policy_messages.ts";
 import { isDeletedExchange } from "../../queue/topics/topics.ts";
 import type { ClusterState } from "./cluster_state.ts";
 import type { Mapping } from "./file_values.ts";
@@ -117,7 +118,7 @@ function policyStep(definition: PolicyDefinition, current: Policy | undefined): 
   if (fields.length === 0) return undefined;
   return {
     change: { action: current ? "update" : "create", kind: "policy", name: policy.name, fields },
-    request: { kind: "setPolicy", policy },
+    request: setPolicyRequest(policy),
     path: definition.path,
   };
 }

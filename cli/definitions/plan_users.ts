@@ -8,9 +8,11 @@
 import { randomHex } from "../../client/internal.ts";
 import {
   isPassword,
+  limitsOf,
   PASSWORD_SALT_BYTES,
   passwordOf,
   type TokenRecord,
+  type UserLimits,
 } from "../../queue/format/users.ts";
 import { hashPassword, matchesPassword } from "../../wire/format/password_hash.ts";
 import { isJoinUser } from "./cluster_state.ts";
@@ -62,6 +64,7 @@ export function planUsers(planner: Planner, prune: boolean): void {
     users,
     (user) => passwordStep(user, passwordOf(current.get(user.name))),
   );
+  planner.phase(users, (user) => limitsStep(user, current.get(user.name) ?? {}));
   for (const user of users) warnOfUnusablePassword(planner, user);
   if (prune) pruneUsers(planner, users);
 }
@@ -129,6 +132,19 @@ function userStep(
   return {
     change: { action: current ? "update" : "create", kind: "user", name, fields },
     request: { kind: "setUser", name, create: current === undefined, allow },
+    path,
+  };
+}
+
+/** An absent limit stays unchanged, so that an older file or an import lifts none. 0 removes one. */
+function limitsStep(user: UserDefinition, current: UserLimits): Step | undefined {
+  const { name, path } = user;
+  const limits = limitsOf(user, true);
+  const fields = fieldChanges({ ...limitsOf(current) }, { ...limitsOf({ ...current, ...limits }) });
+  if (fields.length === 0) return undefined;
+  return {
+    change: { action: "update", kind: "user", name, fields },
+    request: { kind: "setUserWithLimits", name, create: false, ...limits },
     path,
   };
 }

@@ -67,7 +67,10 @@ export class Rehearsal {
         return { ...request, shardCount };
       case "ensureSchedule":
         return { ...request, kind: "addSchedule", nextMs: NEVER_MS };
+      case "setPolicyWithQuotas":
+        return { ...request, kind: "setPolicy" };
       case "setUserWithKey":
+      case "setUserWithLimits":
       case "setUserWithPassword":
         return { ...request, kind: "setUser" };
       default:

@@ -39,6 +39,7 @@ export interface FieldChange {
 
 export type StepRequest = RequestOf<
   | "setPolicy"
+  | "setPolicyWithQuotas"
   | "deletePolicy"
   | "createQueue"
   | "editQueue"
@@ -51,6 +52,7 @@ export type StepRequest = RequestOf<
   | "removeSchedule"
   | "setUser"
   | "setUserWithKey"
+  | "setUserWithLimits"
   | "setUserWithPassword"
   | "removeUser"
 >;

@@ -1,12 +1,11 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { parseSize, writeSize } from "../../text/sizes.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import {
   findUnexpandedVariable,
   parseExpiry,
   parseInteger,
   parseNodeHosts,
-  parseSize,
-  writeSize,
 } from "./flag_values.ts";
 
 Deno.test("parseSize() accepts binary and decimal units in any spelling", () => {

@@ -138,7 +138,7 @@ function unreachableError({ server, timeout }: ClientFlagValues, error: Error): 
   const tryOtherNodes = "try other nodes with -s HOST:PORT,HOST:PORT";
   if (cause instanceof FlowMQError && cause.code === ErrorCode.limitReached) {
     return new CommandError(
-      `${cause.message}: ${tryOtherNodes}, or raise --timeout`,
+      `${cause.message}. Otherwise ${tryOtherNodes}, or raise --timeout`,
       ExitCode.unreachable,
       { cause: error },
     );

@@ -16,7 +16,7 @@ import { hasFeature } from "../../queue/format/feature_level.ts";
 /** A node that blocks or defers the next feature level. */
 export interface UpgradeBlocker {
   readonly node: number;
-  readonly why: "away" | "too old" | "holds it off";
+  readonly why: "away" | "too old" | "holds it off" | "over budget";
 }
 
 export interface ClusterVersions {
@@ -43,6 +43,10 @@ function maxFeatureLevelOf({ version, featureLevelMax }: NodeStatus): number {
     LEVEL_VERSIONS.findLastIndex((since) => compareVersions(since, version) <= 0);
 }
 
+export function isOverBudget({ stateBytes = 0, stateBytesMax = Infinity }: NodeStatus): boolean {
+  return stateBytes > stateBytesMax;
+}
+
 /** Derives the upgrade progress from the node statuses. */
 export function versionsOf(views: readonly NodeView[]): ClusterVersions {
   const statuses = views.flatMap(({ status }) => status ?? [])
@@ -61,7 +65,9 @@ export function versionsOf(views: readonly NodeView[]): ClusterVersions {
     delays: next === undefined ? [] : views.flatMap(({ id: node, status }): UpgradeBlocker[] => {
       if (status === undefined) return [{ node, why: "away" }];
       if (maxFeatureLevelOf(status) < next) return [{ node, why: "too old" }];
-      return status.holdsUpgrade ? [{ node, why: "holds it off" }] : [];
+      if (status.holdsUpgrade) return [{ node, why: "holds it off" }];
+      const defers = isOverBudget(status) && compareVersions(status.version, "0.6.0") >= 0;
+      return defers ? [{ node, why: "over budget" }] : [];
     }),
   };
 }
@@ -118,6 +124,12 @@ export function describeUpgradeBlockers({ next, delays }: ClusterVersions): stri
         formatNodeIds(deferring)
       } (--hold-upgrade), so a rollback ` +
         "is still possible. To finalize the upgrade, run: flowmq cluster upgrade finish",
+    );
+  }
+  if (nodes("over budget").length > 0) {
+    lines.push(
+      `Feature level ${next} is deferred while queues exceed their memory budget, so a rollback is ` +
+        "still possible. Drain them or raise --memory-limit, or run: flowmq cluster upgrade finish",
     );
   }
   return lines;

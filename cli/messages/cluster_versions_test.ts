@@ -1,8 +1,8 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import type { NodeStatus, ShardStatus } from "../../mod.ts";
 import { healthOf, type NodeView } from "../../health/cluster_health.ts";
 import { describeUpgradeBlockers, describeVersions, versionsOf } from "./cluster_versions.ts";
-import { upgradeProblems } from "./upgrade_check.ts";
+import { memoryWarnings, upgradeProblems } from "./upgrade_check.ts";
 
 /** The status fields that a node reports. */
 type Word = Partial<NodeStatus> & { readonly level?: number };
@@ -94,4 +94,13 @@ Deno.test("every problem that blocks an upgrade is reported", () => {
     "a newer one",
     "version 0.3.0 is too old for the cluster's data (feature level 90)",
   ]);
+});
+
+Deno.test("the upgrade check warns of queues that are or may be above their memory budget", () => {
+  const warningOf = (word: Word): string => memoryWarnings(healthOf(viewsOf([word]))).join();
+  const memoryBytes = 200 << 20;
+  assertEquals(warningOf({ ...old, memoryBytes: 90 << 20 }), "");
+  assertMatch(warningOf({ ...old, memoryBytes }), /limit below 800(\.0)? MiB/);
+  assertEquals(warningOf({ memoryBytes, stateBytes: 5, stateBytesMax: 5 }), "");
+  assertMatch(warningOf({ memoryBytes, stateBytes: 6, stateBytesMax: 5 }), /^Queues use 6 /);
 });

@@ -14,6 +14,9 @@ import { sleep, waitForCount } from "../terminal/waiting.ts";
 /** A node that does not respond within this time counts as down. */
 const statusTimeoutMs = 1_000;
 
+/** If no node responds in that time, they get this long, because they may only be busy. */
+const busyTimeoutMs = 5_000;
+
 /** Returns the status of the node at an address, or `undefined` if it does not respond. */
 export async function statusOf(client: Client, address: string): Promise<NodeStatus | undefined> {
   try {
@@ -43,6 +46,7 @@ export async function viewNodes(
   client: Client,
   nodes: readonly NodeInfo[],
   servers: readonly string[],
+  timeoutMs: number = statusTimeoutMs,
 ): Promise<NodeView[]> {
   const statuses = new Map<number, NodeStatus>();
   /** The node that responded at each address. */
@@ -54,7 +58,7 @@ export async function viewNodes(
     if (address === null || queried.has(address)) return;
     queried.add(address);
     try {
-      const status = await client.cluster.nodeStatus(address, { timeoutMs: statusTimeoutMs });
+      const status = await client.cluster.nodeStatus(address, { timeoutMs });
       statuses.set(status.nodeId, status);
       nodeAt.set(address, status.nodeId);
       addresses.set(status.nodeId, status.address);
@@ -70,17 +74,16 @@ export async function viewNodes(
     }
   };
   await Promise.all([...servers, ...addresses.values()].map(query));
+  if (statuses.size === 0 && timeoutMs < busyTimeoutMs) {
+    return await viewNodes(client, nodes, servers, busyTimeoutMs);
+  }
   const unresponsive = nodes.filter(({ id }) => !statuses.has(id));
   await Promise.all(
     unresponsive.flatMap(({ id: nodeId }) =>
       Array.from(nodeAt.keys(), async (address) => {
-        const status = await client.cluster.nodeStatus(address, {
-          nodeId,
-          timeoutMs: statusTimeoutMs,
-        })
-          .catch(
-            treatAsDown,
-          );
+        const status = await client.cluster.nodeStatus(address, { nodeId, timeoutMs }).catch(
+          treatAsDown,
+        );
         // Version 0.1.0 ignores `nodeId` and always reports its own status.
         if (status?.nodeId === nodeId) statuses.set(nodeId, status);
       })

@@ -7,8 +7,9 @@
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { formatMany } from "../terminal/format.ts";
 import type { ClusterHealth, NodeHealth } from "../../health/cluster_health.ts";
-import { type ClusterVersions, compareVersions } from "./cluster_versions.ts";
+import { type ClusterVersions, compareVersions, isOverBudget } from "./cluster_versions.ts";
 import { formatNodeIds } from "../../text/node_names.ts";
+import { formatBytes } from "../../text/sizes.ts";
 
 /** The oldest version that can be upgraded directly to this one. */
 const OLDEST_VERSION = LEVEL_VERSIONS[0]!;
@@ -73,6 +74,34 @@ export function upgradeProblems(
     );
   }
   return problems;
+}
+
+/** An idle node of a version without a memory budget uses up to this much. */
+const IDLE_BYTES = 128 << 20;
+
+/** The budget for queues is at least a quarter of any memory limit from 512 MiB on. */
+const LIMIT_PER_BUDGET = 4;
+
+/** Warns if queues are above their memory budget, or may be once the nodes have one. */
+export function memoryWarnings({ nodes }: ClusterHealth): string[] {
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  const effect = "Above the budget, publishes wait and the upgrade is not finalized automatically.";
+  const over = statuses.find(isOverBudget);
+  if (over !== undefined) {
+    return [
+      `Queues use ${formatBytes(over.stateBytes!)} of memory, and their budget is ` +
+      `${formatBytes(over.stateBytesMax!)}. ${effect} Drain them, or raise --memory-limit.`,
+    ];
+  }
+  // Versions before 0.5.0 report neither their state nor their limit.
+  const old = statuses.filter(({ stateBytes }) => stateBytes === undefined);
+  const bytes = Math.max(0, ...old.map(({ memoryBytes }) => memoryBytes));
+  if (bytes <= IDLE_BYTES) return [];
+  return [
+    `A node uses ${formatBytes(bytes)} of memory. With a memory limit below ` +
+    `${formatBytes(LIMIT_PER_BUDGET * bytes)}, its queues may exceed the new version's budget. ` +
+    `${effect} Check the limit of its container or machine.`,
+  ];
 }
 
 /** Whether the cluster is too small to stay available while a node restarts. */

@@ -9,6 +9,14 @@
  * @module
  */
 
+import { HEAP_MIB_MAX } from "../../runtime/platforms/deno_heap.ts";
+
+/**
+ * By default, V8 aborts at half of the machine's memory or at 4 GiB. The flag is read before the
+ * memory limit is known, so it is high enough for any.
+ */
+export const heapFlag: string = `--max-old-space-size=${HEAP_MIB_MAX}`;
+
 /** V8 runs no full collection while objects and buffers total fewer MiB than this. */
 const heapMiBMin = 96;
 
@@ -33,4 +41,4 @@ const semiSpaceMiBMax = 16;
  */
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
   `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +
-  "--no-incremental-marking-task,--no-allocation-site-pretenuring";
+  `--no-incremental-marking-task,--no-allocation-site-pretenuring,${heapFlag}`;

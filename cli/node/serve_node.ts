@@ -5,7 +5,8 @@
  */
 
 import type { NodeConfig } from "../../broker/common/config.ts";
-import { CLIENTS_MAX, connectionsMax } from "../../broker/common/config.ts";
+import { CLIENTS_MAX, connectionsMax, memoryLimitOf } from "../../broker/common/config.ts";
+import { memoryBudgets } from "../../broker/common/memory_budgets.ts";
 import { advertisedAddress, advertisesDialedAddress } from "../../broker/connections/advertise.ts";
 import {
   ListenError,
@@ -17,6 +18,7 @@ import {
 import { listenOn } from "../../broker/common/listen_error.ts";
 import { version } from "../../broker/common/version.ts";
 import { formatAddress, isWildcard, parseAddress } from "../../runtime/address.ts";
+import { HEAP_MIB_MAX } from "../../runtime/platforms/deno_heap.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
@@ -33,6 +35,7 @@ import { AmqpPort, type AmqpSettings } from "../ports/amqp_port.ts";
 import { HttpPort, type HttpSettings } from "../ports/http_port.ts";
 import { hostsOf, isValidForHost } from "./certificates.ts";
 import { listenFailure, type ListenTarget } from "./listen_failure.ts";
+import { heapFlag } from "./memory.ts";
 import { openFilesWanted } from "./open_files.ts";
 import { formatReadyLine } from "./ready_line.ts";
 import type { StderrLogger } from "./stderr_logger.ts";
@@ -163,6 +166,7 @@ export async function serveNode(config: NodeConfig, context: ServeContext): Prom
     });
     const node = await start(config, runtime, context, http, amqp);
     if (node === undefined) return ExitCode.ok;
+    warnIfHeapLimitLow(config, runtime, log);
     const failure = await runUntilStopped(node, http, amqp, config, context);
     if (failure === undefined) {
       log.info("stopped");
@@ -289,6 +293,19 @@ function warnIfFileLimitLow(shards: number, { openFilesMax }: NodeRuntime, log?:
     `Accepting at most ${clients} clients, because the open file limit is ${openFilesMax}: raise ` +
       `the hard limit with ulimit -Hn ${openFilesWanted}, or LimitNOFILE=${openFilesWanted} in ` +
       "the systemd unit",
+  );
+}
+
+function warnIfHeapLimitLow(config: NodeConfig, runtime: NodeRuntime, log: Logger): void {
+  const budgetMiB = (heapBytes?: number): number =>
+    Math.floor(
+      memoryBudgets(memoryLimitOf(config, runtime), config.threads, heapBytes).stateBytes / 2 ** 20,
+    );
+  const [actual, wanted] = [budgetMiB(runtime.heapBytesMax?.()), budgetMiB(HEAP_MIB_MAX * 2 ** 20)];
+  if (actual >= wanted) return;
+  log.warn(
+    `V8's heap limit lowers the memory for queues from ${wanted} MiB to ${actual} MiB: use the ` +
+      `flowmq executable, or run Deno with --v8-flags=${heapFlag}`,
   );
 }
 

@@ -139,7 +139,10 @@ function describeClientError(error: FlowMQError): ErrorDescription {
   }
   const { cause } = error;
   const isOverloaded = cause instanceof FlowMQError && cause.code === ErrorCode.overloaded;
-  const reason = isOverloaded ? `: ${lowerFirst(cause.message)}` : "";
+  // The message already quotes a cause that has a resource.
+  const reason = isOverloaded && cause.resource === undefined
+    ? `: ${lowerFirst(cause.message)}`
+    : "";
   const unknown = error.maybeApplied ? maybeAppliedNote : "";
   const help = " (check the nodes with flowmq cluster status, or raise --timeout)";
   return { line: message + reason + unknown + help, exitCode };

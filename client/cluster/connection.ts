@@ -339,12 +339,14 @@ export class Connection {
     this.#isPinging = true;
     this.#pingedAtMs = nowMs;
     this.#uidPingsLeft--;
+    this.#writer.trim();
   }
 
   async #read(): Promise<void> {
     try {
       await readFrames(this.#stream, (frame) => this.#received(frame), {
         chunkBytes: wideChunkBytes,
+        clock: this.#runtime.clock,
         firstFrameBytesMax: helloBytesMax,
         onChunkEnd: () => this.#afterRead(),
       });

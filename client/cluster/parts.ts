@@ -51,6 +51,10 @@ export class Parts implements Iterable<ClientPart> {
     return this.#all.values();
   }
 
+  get size(): number {
+    return this.#all.size;
+  }
+
   add(part: ClientPart): void {
     this.#all.add(part);
     this.#awake.add(part);

@@ -111,10 +111,16 @@ export class QueueCache {
   readonly #shards: Shards;
   readonly #clock: Clock;
   readonly #entries = new Map<string, Entry>();
+  #partitionCount = 0;
 
   constructor(shards: Shards, clock: Clock) {
     this.#shards = shards;
     this.#clock = clock;
+  }
+
+  /** The number of cached queues, and of their partitions. */
+  get sizes(): readonly [queues: number, partitions: number] {
+    return [this.#entries.size, this.#partitionCount];
   }
 
   /** The cached info of a queue, which may be stale. */
@@ -310,15 +316,18 @@ export class QueueCache {
     const known = this.#entries.get(name);
     if (known !== undefined && this.#clock.monotonic() - known.atMs >= ageMs) {
       this.#entries.delete(name);
+      this.#partitionCount -= known.info.partitions.length;
     }
   }
 
-  /** Empties the cache after the cluster was replaced. */
   clear(): void {
     this.#entries.clear();
+    this.#partitionCount = 0;
   }
 
   #store(info: QueueInfo): QueueInfo {
+    this.#partitionCount += info.partitions.length -
+      (this.cached(info.name)?.partitions.length ?? 0);
     this.#entries.set(info.name, { info, atMs: this.#clock.monotonic() });
     return info;
   }

@@ -47,6 +47,10 @@ export interface RequestEvents<Reply> {
 }
 
 export class Shards {
+  /** A port limits the reads in flight, because one of its requests can cause one per partition. */
+  readsMax = Infinity;
+  #reads = 0;
+  #refusal: Promise<never> | undefined;
   readonly #cluster: Cluster;
   readonly #keepAlive: KeepAlive;
 
@@ -73,6 +77,16 @@ export class Shards {
     shard = 0,
     events: RequestEvents<ReplyTo<K>> = {},
   ): Promise<ReplyTo<K>> {
+    if (this.#reads >= this.readsMax && isPromptRead(request)) {
+      // A stack trace for each would take longer than the reads.
+      this.#refusal ??= Promise.reject(
+        new FlowMQError(
+          `This token has ${this.#reads} reads of partitions in flight. Retry with fewer concurrent requests`,
+          { code: ErrorCode.overloaded, resource: "waits" },
+        ),
+      );
+      return this.#refusal;
+    }
     return this.#keepAlive.during(() =>
       this.#requestWithRetries(what, request, options, shard, events)
     );
@@ -92,12 +106,14 @@ export class Shards {
     if (!PREVALIDATED.has(request.kind)) checkRequest(what, request);
     const { closed, incarnation, runtime: { clock, random }, settings } = this.#cluster;
     const timeoutMs = positiveMs("timeoutMs", options.timeoutMs ?? settings.requestTimeoutMs);
+    const reads = Number(isPromptRead(request));
     const deadline = new Deadline(clock, timeoutMs, timedOut, closed, options.signal);
     const { signal } = deadline;
     const backoff = new Backoff(clientLimits.backoff, random);
     // Only a write can have taken effect when its response is lost.
     let maybeApplied = false;
     let lastError: FlowMQError | undefined;
+    this.#reads += reads;
     try {
       for (;;) {
         try {
@@ -145,6 +161,7 @@ export class Shards {
         detail,
       });
     } finally {
+      this.#reads -= reads;
       deadline.end();
     }
   }
@@ -176,6 +193,11 @@ const PREVALIDATED: ReadonlySet<ClientRequest["kind"]> = new Set([
   "settle",
   "settleAndPublish",
 ]);
+
+/** The leader charges long polls and waits. */
+function isPromptRead(request: { readonly kind: RequestKind }): boolean {
+  return isReadOnly(request.kind) && !("waitMs" in request);
+}
 
 function namesPartition(request: ClientRequest): boolean {
   return "partitionId" in request || "partitionIds" in request || "partitions" in request ||

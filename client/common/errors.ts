@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Resource } from "../../queue/format/resources.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { ErrorCode, type ErrorReply, isRetryable } from "../../wire/mod.ts";
 
@@ -14,6 +15,8 @@ export interface FlowMQErrorOptions {
   readonly code: number;
   /** Whether the request may have taken effect despite the error. @default {false} */
   readonly maybeApplied?: boolean;
+  /** The resource whose limit refused the request. By default, that of `cause`. */
+  readonly resource?: Resource | undefined;
   /** The underlying error. */
   readonly cause?: unknown;
 }
@@ -24,6 +27,11 @@ export class FlowMQError extends Error {
   readonly code: number;
   /** `true` if the request may have taken effect, `false` if it definitely did not. */
   readonly maybeApplied: boolean;
+  /**
+   * The resource whose limit refused the request, such as `memory` or `disk`, which share the code
+   * `diskFull`. Later versions may add values. Nodes report it since 0.6.0.
+   */
+  declare readonly resource?: Resource;
 
   /**
    * Creates the error.
@@ -36,6 +44,8 @@ export class FlowMQError extends Error {
     this.name = "FlowMQError";
     this.code = options.code;
     this.maybeApplied = options.maybeApplied ?? false;
+    const { cause, resource = cause instanceof FlowMQError ? cause.resource : undefined } = options;
+    if (resource !== undefined) this.resource = resource;
   }
 }
 
@@ -89,6 +99,8 @@ export class RequestTimeoutError extends FlowMQError {
       readonly detail?: string | undefined;
     },
   ) {
+    const { cause } = options;
+    if (cause instanceof FlowMQError && cause.resource !== undefined) detail ??= cause.message;
     const message = `Cannot ${what} within ${timeoutMs} ms${detail ? `: ${detail}` : ""}`;
     super(message, { code: ErrorCode.requestTimeout, ...options });
     this.name = "RequestTimeoutError";
@@ -237,7 +249,8 @@ export function errorOfReply(reply: ErrorReply): FlowMQError {
       reply.message.includes("(--hold-upgrade)"),
   } = reply;
   const type = isDeferred ? UpgradeDeferredError : FlowMQError;
-  return new type(reply.message, { code: reply.code, maybeApplied: reply.maybeApplied });
+  const { code, maybeApplied, resource } = reply;
+  return new type(reply.message, { code, maybeApplied, resource });
 }
 
 /** A request needs a feature level that a node defers. Its `name` is that of the base class. */

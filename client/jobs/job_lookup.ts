@@ -22,6 +22,10 @@ export interface LocatedJob {
 const ARRIVAL_POLL_MS_MIN = 25;
 const ARRIVAL_POLL_MS_MAX = 1_000;
 
+/** The polls of all waits of a client together send at most one request in this time. */
+const POLL_REQUEST_MS = 0.25;
+const lastPollsAtMs = new WeakMap<ClientCore, number>();
+
 /**
  * Finds the newest message of a job.
  *
@@ -63,10 +67,19 @@ async function locateByCustomId(
       if (newest.found.resultTtlMs === 0) throw noRecords("find", job);
       const leftMs = Math.ceil(endMs - core.nowMs);
       if (leftMs <= 0) return newest;
-      // Another job with this id may be unfinished in any partition, so look again after the wait.
-      if (isPendingJob(newest.found.state)) await ask(newest.partition, leftMs);
-      else if (newest.found.state !== "unknown") return newest;
-      else await sleep(core.runtime.clock, Math.min(pauseMs, leftMs), options.signal);
+      if (isPendingJob(newest.found.state)) {
+        const waited = await ask(newest.partition, leftMs);
+        // Otherwise a job with this id may be unfinished in another partition, so look again.
+        if (partitions.length === 1 && waited.found.state === "completed") return waited;
+      } else if (newest.found.state !== "unknown") return newest;
+      else {
+        const { nowMs } = core;
+        const turnMs = Math.max(0, (lastPollsAtMs.get(core) ?? nowMs) - nowMs) +
+          partitions.length * POLL_REQUEST_MS;
+        if (turnMs < leftMs) lastPollsAtMs.set(core, nowMs + turnMs);
+        const sleepMs = Math.min(Math.max(pauseMs, Math.ceil(turnMs)), leftMs);
+        await sleep(core.runtime.clock, sleepMs, options.signal);
+      }
     } catch (error) {
       // The queue was deleted or replaced after its lookup.
       if (!hasCode(error, ErrorCode.partitionNotFound) || pauseMs === ARRIVAL_POLL_MS_MAX) {

@@ -6,10 +6,21 @@
 
 import type { ListedNode, MemberList } from "../../queue/format/member_list.ts";
 import type { ConnectionInfo } from "../../wire/messages/connection_messages.ts";
-import { type ClusterMetadata, ErrorCode, type NodeStatus } from "../../wire/mod.ts";
+import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import {
+  argumentTypeError,
+  type ClusterMetadata,
+  ErrorCode,
+  type NodeStatus,
+} from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
-import { checkOptionNames, type OptionNames, rejectDryRun } from "../common/option_names.ts";
+import {
+  checkOptionNames,
+  type OptionNames,
+  rejectDryRun,
+  rejectUnknownOptions,
+} from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { compareReplicas, type ShardComparison } from "./comparison.ts";
 import {
@@ -53,6 +64,20 @@ export interface EditClusterOptions extends WaitOptions {
 }
 
 const editClusterOptionNames: OptionNames<EditClusterOptions> = ["shards", ...waitOptionNames];
+
+/** Options for `client.cluster.removeProducers()`. Set either `user` or `all`. */
+export interface RemoveProducersOptions extends WaitOptions {
+  /** Removes the producers of this user, who need not exist anymore. */
+  readonly user?: string | undefined;
+  /** Removes the producers of all users, and those without a user. */
+  readonly all?: boolean | undefined;
+}
+
+const removeProducersOptionNames: OptionNames<RemoveProducersOptions> = [
+  "user",
+  "all",
+  ...waitOptionNames,
+];
 
 /** Inspects and administers the nodes and shards of a cluster; see `Client.cluster`. */
 export class ClusterAdmin {
@@ -138,6 +163,33 @@ export class ClusterAdmin {
    */
   async closeConnection(id: string, options: WaitOptions = {}): Promise<ConnectionInfo> {
     return await closeConnection(this.#core, id, options);
+  }
+
+  /**
+   * Removes named producers that have closed, or whose session has timed out. This ends their
+   * deduplication: a removed name starts again at sequence 0. Requires the `admin` permission.
+   *
+   * @param options Whose producers to remove, and the timeout for each request.
+   * @returns The number of removed producers. It may be too low after a failover.
+   * @throws {TypeError} unless exactly one of `user` and `all` is set.
+   * @throws {FlowMQError} with code `unknownRequest` until the cluster is upgraded to 0.6.0.
+   */
+  async removeProducers(options: RemoveProducersOptions): Promise<number> {
+    const what = "remove producers";
+    rejectUnknownOptions(what, options, removeProducersOptionNames);
+    const { user, all } = options;
+    if (all === true ? user !== undefined : typeof user !== "string") {
+      throw argumentTypeError(`Cannot ${what}: set either user or all`);
+    }
+    const request = { kind: "removeProducers", ...(user !== undefined && { user }) } as const;
+    const wait = waitOf(options);
+    let removed = 0;
+    for (const { id } of (await this.metadata(wait)).shards) {
+      for (let count = Infinity; count >= COMMAND_BOUNDS.removedProducersMax; removed += count) {
+        ({ count } = await this.#core.shards.request(what, request, wait, id));
+      }
+    }
+    return removed;
   }
 
   /**

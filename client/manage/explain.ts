@@ -128,9 +128,19 @@ async function explainQueue(
 ): Promise<Explanation[]> {
   const topic = topicNameOf(name);
   // A plain queue can have the prefix too.
-  if (topic !== undefined && (await core.queues.refresh(name, options)).topic !== undefined) {
-    const request = { kind: "findTopic", topic } as const;
-    return explainTopic((await topicRequest(core, "look up", request, options)).topic);
+  const entry = topic === undefined ? undefined : await core.queues.refresh(name, options);
+  if (topic !== undefined && entry?.topic !== undefined) {
+    const found = await topicRequest(core, "look up", { kind: "findTopic", topic }, options);
+    if (found.topic.backpressure !== undefined) return explainTopic(found.topic);
+    const request = {
+      kind: "inspect",
+      partitionIds: entry.partitions.map(({ id }) => id),
+    } as const;
+    const { partitions } = await core.shards.request(`inspect ${name}`, request, options);
+    return [
+      ...explainTopic(found.topic),
+      ...explainShortages(partitions.map((one) => ({ ...one, shard: 0 }))),
+    ];
   }
   const activity = await activityOf(core, name, options);
   const found = await explainNextMessages(core, name, activity, options).catch(async (error) => {

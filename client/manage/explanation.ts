@@ -17,6 +17,7 @@ import { electorateOf, marginOf, type Replica } from "../../health/quorum.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
+import type { Resource, Verdict } from "../../queue/format/resources.ts";
 import { topicNameOf } from "../../queue/format/topic.ts";
 import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
 
@@ -43,6 +44,8 @@ import { LOST_MESSAGE_CAUSE } from "../../queue/format/job_status.ts";
  * - `targetBlocked`: another queue rejects messages from this one, such as those that its acks publish;
  * - `memoryFull`: publishes wait, because the queue has reached its share of memory;
  * - `diskFull`: publishes wait, because the disks are nearly full;
+ * - `queueFull`: publishes wait, because the queue has reached a size limit;
+ * - `limitReached`: publishes wait for another resource, which `verdict` names;
  * - `jobRecordsFull`: acks fail, because the shard's memory for job records is full;
  * - `jobRecordsNearlyFull`: a warning about that memory, which does not delay messages yet;
  * - `corrupt`: a log file is corrupt, and no reachable node has an intact copy;
@@ -70,6 +73,8 @@ export type ExplanationReason =
   | "targetBlocked"
   | "memoryFull"
   | "diskFull"
+  | "queueFull"
+  | "limitReached"
   | "jobRecordsFull"
   | "jobRecordsNearlyFull"
   | "noSubscription"
@@ -88,6 +93,8 @@ export interface Explanation {
   readonly id?: string;
   /** The shard, if its availability or memory is the reason. */
   readonly shard?: number;
+  /** If publishes wait: the resource, its owner and the limit. Nodes report it since 0.6.0. */
+  readonly verdict?: Verdict;
 }
 
 /** The maximum number of consumers or nodes that a sentence names. */
@@ -168,20 +175,33 @@ export function explainJobMemory(
     .map(({ kind, message }) => ({ reason: kind, sentence: message, shard }));
 }
 
-const SHORTAGES = [["memoryFull", "memoryShortage"], ["diskFull", "diskShortage"]] as const;
+const REFUSAL_REASONS: { readonly [Name in Resource]?: ExplanationReason } = {
+  memory: "memoryFull",
+  disk: "diskFull",
+  queue: "queueFull",
+};
 
-/** Explains that publishes to a queue wait for memory or disk space, in any of its partitions. */
+/** Explains why publishes to a queue wait, in any of its partitions: once for each reason. */
 export function explainShortages(
-  partitions: readonly (Pick<PartitionInspection, "memoryShortage" | "diskShortage"> & {
-    readonly shard: number;
-  })[],
+  partitions: readonly (PartitionInspection & { readonly shard: number })[],
 ): Explanation[] {
-  return SHORTAGES.flatMap(([reason, field]) => {
-    const partition = partitions.find((one) => one[field]);
-    if (partition === undefined) return [];
-    const sentence = `Publishes wait. ${partition[field]!.message}.`;
-    return [{ reason, sentence, shard: partition.shard }];
-  });
+  const found = new Map<ExplanationReason, Explanation>();
+  for (const { shard, refusal, memoryShortage, diskShortage } of partitions) {
+    const add = (reason: ExplanationReason, message: string, verdict?: Verdict): void => {
+      const sentence = `Publishes wait. ${message}.`;
+      if (!found.has(reason)) {
+        found.set(reason, { reason, sentence, shard, ...verdict && { verdict } });
+      }
+    };
+    if (refusal) {
+      const { resource, problem, fix } = refusal;
+      add(REFUSAL_REASONS[resource] ?? "limitReached", `${problem}. ${fix}`, refusal);
+    }
+    // Version 0.5.0 reports only these.
+    if (memoryShortage) add("memoryFull", memoryShortage.message);
+    if (diskShortage) add("diskFull", diskShortage.message);
+  }
+  return [...found.values()];
 }
 
 /** Explains a queue that has no messages. */

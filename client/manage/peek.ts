@@ -146,6 +146,16 @@ export async function* peekQueue(
   }
 }
 
+/** Charges each page until the next arrives, because a suspended generator still refers to it. */
+function pageKeeper(hold: ((bytes: number) => void) | undefined): (page?: PeekedPage) => void {
+  let heldBytes = 0;
+  return (page) => {
+    const bytes = page?.messages.reduce((sum, { record }) => sum + record.length, 0) ?? 0;
+    hold?.(bytes - heldBytes);
+    heldBytes = bytes;
+  };
+}
+
 async function* peekPartition(
   core: ClientCore,
   name: string,
@@ -164,16 +174,16 @@ async function* peekPartition(
     ...(from === undefined ? {} : { fromMs: Number(from) }),
     ...(to === undefined ? {} : { toMs: Number(to) }),
   } as const;
+  const keep = pageKeeper(hold);
   let next: number | undefined = options.offset ?? 0;
   while (next !== undefined) {
     const request = { ...query, fromOffset: next };
     const page: PeekedPage = await core.shards.request(what, request, waitOf(options), shard);
-    const bytes = page.messages.reduce((sum, { record }) => sum + record.length, 0);
-    hold?.(bytes);
+    keep(page);
     for (const message of page.messages) yield new PeekedMessage(name, number, message);
-    hold?.(-bytes);
     next = page.nextOffset;
   }
+  keep();
 }
 
 /**
@@ -198,23 +208,24 @@ export async function* peekBackward(
 ): AsyncGenerator<PeekedMessage, void> {
   const what = `peek at queue ${JSON.stringify(name)}`;
   const { pageSize } = options;
+  const keep = pageKeeper(hold);
   for (let width = pageSize; end > 0;) {
     const fromOffset = Math.max(0, end - width);
     const count = Math.min(pageSize, end - fromOffset);
     const request = { kind: "peek", partitionId, fromOffset, count } as const;
     const page: PeekedPage = await core.shards.request(what, request, waitOf(options), shard);
+    keep(page);
     if ((page.nextOffset ?? end) < end) {
       width = Math.ceil((end - fromOffset) / 2);
       continue;
     }
     const messages = page.messages.filter(({ offset }) => offset < end).reverse();
     const bytes = messages.reduce((sum, { record }) => sum + record.length, 0);
-    hold?.(bytes);
     for (const message of messages) yield new PeekedMessage(name, number, message);
-    hold?.(-bytes);
     end = fromOffset;
     if (messages.length <= pageSize / 2 && bytes < WINDOW_BYTES_SOFT) {
       width = Math.min(2 * width, end);
     }
   }
+  keep();
 }

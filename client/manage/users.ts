@@ -4,7 +4,14 @@
  * @module
  */
 
-import { passwordHashProblem, type UserRecord } from "../../queue/format/users.ts";
+import {
+  hasLimits,
+  limitsOf,
+  passwordHashProblem,
+  USER_LIMITS,
+  type UserLimits,
+  type UserRecord,
+} from "../../queue/format/users.ts";
 import type { ClientRuntime } from "../../runtime/runtime.ts";
 import {
   argumentRangeError,
@@ -84,7 +91,7 @@ export class Users {
    * @param name 1 to 100 letters, digits, dots, dashes, underscores and @.
    * @param allow The permissions, such as `["publish=orders.*", "monitor"]`. The verbs are
    *   `publish`, `consume`, `cancel`, `manage`, `monitor`, `backup`, `login` and `admin`.
-   * @param options The token's label and expiry, timeout and abort signal.
+   * @param options The user's limits, the token's label and expiry, timeout and abort signal.
    * @returns The user and the token.
    * @throws {FlowMQError} with code `userExists` when the name is taken.
    *
@@ -96,9 +103,29 @@ export class Users {
   async add(
     name: string,
     allow: readonly string[],
-    options: TokenOptions = {},
+    options: TokenOptions & UserLimits = {},
   ): Promise<UserWithToken> {
-    return await this.#withToken(name, { create: true, allow }, options);
+    const { maxConnections: _, maxChannels: __, maxConsumers: ___, ...token } = options;
+    return await this.#withToken(name, { create: true, allow, ...checkedLimits(options) }, token);
+  }
+
+  /**
+   * Changes a user's limits. Lowering one closes nothing. Requires FlowMQ 0.6.0 or later on all
+   * nodes.
+   *
+   * @param name The user.
+   * @param limits The limits to change; 0 removes one.
+   * @param options Timeout and abort signal.
+   * @returns The user.
+   * @throws {FlowMQError} with code `userNotFound` when the user does not exist.
+   */
+  async setLimits(
+    name: string,
+    limits: UserLimits,
+    options: WaitOptions = {},
+  ): Promise<UserRecord> {
+    checkOptionNames("limit a user", limits, Object.values(USER_LIMITS));
+    return await this.#set(name, checkedLimits(limits), options);
   }
 
   /**
@@ -265,7 +292,7 @@ export class Users {
   }
 
   async #addKey(
-    change: Omit<RequestOf<"setUserWithKey">, "kind">,
+    change: Omit<RequestOf<"setUserWithKey">, "kind"> & UserLimits,
     options: WaitOptions,
   ): Promise<Omit<UserWithToken, "token">> {
     try {
@@ -273,7 +300,7 @@ export class Users {
       const { accessKeyId } = user.tokens.find(({ hash }) => hash === change.addToken.hash)!;
       return { user, accessKeyId: accessKeyId! };
     } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+      if (!hasCode(error, ErrorCode.unknownRequest) || hasLimits(change)) throw error;
       throw upgradeError("create an SQS access key", "0.3.0", error);
     }
   }
@@ -283,12 +310,28 @@ export class Users {
   }
 
   async #request(
-    request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword">,
+    request: RequestOf<"setUser" | "setUserWithKey" | "setUserWithPassword"> & UserLimits,
     options: WaitOptions,
   ): Promise<UserRecord> {
     const what = `${request.create ? "add" : "change"} user ${request.name}`;
-    return (await this.#core.shards.request(what, request, options)).user;
+    const { shards } = this.#core;
+    if (!hasLimits(request)) return (await shards.request(what, request, options)).user;
+    try {
+      return (await shards.request(what, { ...request, kind: "setUserWithLimits" }, options)).user;
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+      throw upgradeError("limit a user", "0.6.0", error);
+    }
   }
+}
+
+function checkedLimits(given: UserLimits): UserLimits {
+  const limits = limitsOf(given, true);
+  for (const [field, value] of Object.entries(limits)) {
+    if (Number.isSafeInteger(value) && value >= 0) continue;
+    throw argumentRangeError(`${field} must be a whole number, or 0 for no limit: got ${value}`);
+  }
+  return limits;
 }
 
 /**
@@ -299,7 +342,7 @@ export function tokenHashOf(id: string): string {
   return /^[0-9a-f]*$/.test(id) ? id : hashToken(id);
 }
 
-type UserChange = Partial<Omit<RequestOf<"setUser">, "kind" | "name">>;
+type UserChange = Partial<Omit<RequestOf<"setUser">, "kind" | "name">> & UserLimits;
 
 /** Smaller numbers are probably seconds: as milliseconds, they are before 1974. */
 const EXPIRY_MS_MIN = 100_000_000_000;

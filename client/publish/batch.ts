@@ -42,6 +42,7 @@ export function queueFullError({ queue }: PartitionName): FlowMQError {
     : "Consume or delete the queues that its copies wait for";
   return new FlowMQError(`Cannot publish to queue ${JSON.stringify(queue)}: it is full. ${fix}`, {
     code: ErrorCode.queueFull,
+    resource: "queue",
   });
 }
 

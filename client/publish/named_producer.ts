@@ -339,8 +339,14 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     const what = this.#isOpen
       ? `publish to queue ${JSON.stringify(this.#partition.queue)} as ${JSON.stringify(this.name)}`
       : `open producer ${JSON.stringify(this.name)}`;
-    const cause = this.#session.lastError;
-    this.#end(new RequestTimeoutError(what, this.#timeoutMs, { maybeApplied: true, cause }));
+    const cause = this.#producer.rejection ?? this.#session.lastError;
+    this.#end(
+      new RequestTimeoutError(what, this.#timeoutMs, {
+        maybeApplied: true,
+        cause,
+        detail: this.#producer.rejection?.message,
+      }),
+    );
   }
 
   /** The broker permanently rejected a message, which invalidates all later sequence numbers. */

@@ -352,6 +352,8 @@ export class PartitionProducer implements SessionMember {
       this.#events.released(batch.messages.bytes);
       batch.confirm(this.partition, published);
     }
+    // Otherwise a port would keep a large message for each queue that it has published to.
+    if (this.isIdle) this.#arena.shrink(batch.messages.bytes);
     this.#sendMore();
   }
 
@@ -738,6 +740,7 @@ export class PartitionProducer implements SessionMember {
   }
 
   #reportFailure(batch: Batch, error: FlowMQError): void {
+    if (this.#open === undefined) this.#arena.shrink(0);
     this.#events.released(batch.messages.bytes);
     batch.fail(error);
   }

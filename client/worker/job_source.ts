@@ -24,6 +24,7 @@ import {
   isForbidden,
   QueueNotFoundError,
 } from "../common/errors.ts";
+import { warnOnce } from "../common/warnings.ts";
 import { groupBy } from "../common/node_20.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { LeaseRenewer } from "../consume/lease_renewer.ts";
@@ -328,6 +329,10 @@ export class JobSource {
     const isDeleted = error instanceof QueueNotFoundError;
     if (!isDeleted && !isTransient(error)) return this.#events.failed(error);
     if (isDeleted) this.#forgetPartitions();
+    if (error.code === ErrorCode.limitReached) {
+      const queue = JSON.stringify(this.#queue);
+      warnOnce("worker refused", `cannot consume queue ${queue}, and retries: ${error.message}`);
+    }
     const { runtime: { clock } } = this.#core;
     // Pause before the lookup, because the other partitions of a deleted queue are about to fail
     // too.

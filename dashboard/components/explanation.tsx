@@ -40,6 +40,8 @@ const SUGGESTED_FIXES: {
   targetBlocked: () => null,
   memoryFull: seeNodes,
   diskFull: seeNodes,
+  queueFull: changeSettings,
+  limitReached: () => null,
   jobRecordsFull: () => null,
   jobRecordsNearlyFull: () => null,
   delayed: () => null,

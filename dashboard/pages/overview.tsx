@@ -12,6 +12,7 @@ import type { LiveNodeStats } from "../../http/common/shapes.ts";
 import { Chart } from "../components/chart.tsx";
 import { AwaitingQueues, Health } from "../components/health.tsx";
 import { Card, Figure } from "../components/common.tsx";
+import { Tenants } from "../components/tenants.tsx";
 import { useResource } from "../state/resource.ts";
 import { clusterStats, live, rateSamples } from "../state/live.ts";
 import { cluster } from "../state/nodes.ts";
@@ -35,6 +36,7 @@ export function Overview() {
         <Throughput />
         <Nodes />
       </div>
+      <Tenants />
       {live.value.queues.size === 0 ? <Welcome /> : <Queues />}
     </>
   );

@@ -5,6 +5,8 @@
  */
 
 import type { Policy } from "../../http/common/policy_shapes.ts";
+import { QUOTA_NAMES, type QuotaName } from "../../queue/format/queue_info.ts";
+import { parseSize, writeSize } from "../../text/sizes.ts";
 import { endpoint, fetchJson } from "../api/request.ts";
 import { ConfirmButton, FormButton } from "../components/buttons.tsx";
 import { ErrorMessage, WideTable } from "../components/common.tsx";
@@ -12,6 +14,13 @@ import { count } from "../format/numbers.ts";
 import { useResource } from "../state/resource.ts";
 import { queueLink } from "../state/route.ts";
 import { hasPermission } from "../state/session.ts";
+
+const QUOTA_LABELS: { readonly [Name in QuotaName]: string } = {
+  memoryQuotaBytes: "Memory quota",
+  maxMemoryBytes: "Max memory",
+  diskQuotaBytes: "Disk quota",
+  maxDiskBytes: "Max disk",
+};
 
 export function Policies() {
   const { value, error, reload } = useResource(endpoint("GET /v1/policies"), {}, {
@@ -73,7 +82,14 @@ function Row({ policy, onChange }: { policy: Policy; onChange: () => void }) {
       </td>
       <td>{count(queues)}{maxQueues > 0 && ` of ${count(maxQueues)}`}</td>
       <td>{formatSettings(defaults)}</td>
-      <td>{formatSettings(limits)}</td>
+      <td>
+        {formatSettings(limits)}
+        {QUOTA_NAMES.map((one) =>
+          policy[one] !== undefined && (
+            <div key={one}>{QUOTA_LABELS[one]}: {writeSize(policy[one])}</div>
+          )
+        )}
+      </td>
       <td>{exceeding === 0 ? "0" : <Exceeding key={exceeding} policy={policy} />}</td>
       <td>
         {hasPermission("admin") && (
@@ -121,6 +137,11 @@ function PolicyForm({ policy, onChange }: { policy?: Policy; onChange: () => voi
       defaults: parseSettings(field("defaults")),
       limits: parseSettings(field("limits")),
       maxQueues: Number(field("maxQueues")),
+      ...Object.fromEntries(
+        QUOTA_NAMES.filter((one) => field(one).trim() !== "").map((
+          one,
+        ) => [one, parseSize(field(one))]),
+      ),
     };
     if (policy === undefined) {
       const { policies } = await fetchJson(endpoint("GET /v1/policies"));
@@ -181,6 +202,16 @@ function PolicyForm({ policy, onChange }: { policy?: Policy; onChange: () => voi
           defaultValue={String(policy?.maxQueues ?? 0)}
         />
       </label>
+      {QUOTA_NAMES.map((name) => (
+        <label key={name}>
+          {QUOTA_LABELS[name]}
+          <input
+            name={name}
+            placeholder="Optional, such as 64MiB"
+            defaultValue={policy?.[name] === undefined ? "" : writeSize(policy[name])}
+          />
+        </label>
+      ))}
     </FormButton>
   );
 }

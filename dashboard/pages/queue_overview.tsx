@@ -70,7 +70,8 @@ function WaitReasons({ queue }: QueueProps) {
     { stamp: stampOf(queue), everyMs: 15_000 },
   );
   if (!isWaiting) return null;
-  const explanations = value?.explanations ?? [];
+  const explanations =
+    value?.explanations.toSorted((a, b) => Number(!a.verdict) - Number(!b.verdict)) ?? [];
   return (
     <Card title="Why messages are waiting">
       <ErrorMessage error={error} />

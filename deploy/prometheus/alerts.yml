@@ -205,6 +205,14 @@ groups:
           summary: "Job records use {{ $value | humanizePercentage }} of pool {{ $labels.pool }} in shard {{ $labels.shard }}"
           description: "flowmq cluster status names the largest queues. Lower their result TTL."
 
+      - alert: FlowMQOwnerBlocked
+        expr: max by (job, kind, owner, resource) (flowmq_blocked) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.owner }} is at its {{ $labels.resource }} limit"
+          description: "flowmq cluster status shows the limit and the fix."
+
       - alert: FlowMQPublishesRejected
         expr: sum by (job, reason) (rate(flowmq_publishes_rejected_total[5m])) > 0
         for: 10m

@@ -393,6 +393,16 @@ tests:
               summary: A certificate of a expires in 10 days
               description: Renew it with flowmq secure renew.
 
+  - name: a tenant is blocked
+    interval: 1m
+    input_series:
+      - series: 'flowmq_blocked{job="flowmq", kind="tenant", owner="shop", resource="memory"}'
+        values: "1x10"
+    promql_expr_test:
+      - eval_time: 5m
+        expr: count by (owner) (ALERTS{alertname="FlowMQOwnerBlocked", alertstate="firing"})
+        exp_samples: [{ labels: '{owner="shop"}', value: 1 }]
+
   - name: a policy is near its maximum number of queues
     interval: 1m
     input_series:

@@ -12,8 +12,8 @@ import { messageOf } from "../../runtime/thrown.ts";
 import { connection, connectionList } from "../common/connection_shapes.ts";
 import { RequestError } from "../common/problem.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
-import { choice, integerParameter, text } from "./parameters.ts";
-import { boolean, positive, withTimestamps } from "../common/json_schema.ts";
+import { booleanParameter, choice, integerParameter, text } from "./parameters.ts";
+import { boolean, positive, uint, withTimestamps } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 
 const tag = "Cluster";
@@ -187,6 +187,23 @@ export const clusterOperations = [
     answers: { 200: jsonResponseSpec("The connection that was closed", connection) },
     async handle({ client, path, wait }) {
       return json(withTimestamps(await client.cluster.closeConnection(path.connection, wait)));
+    },
+  }),
+  operation({
+    id: "removeProducers",
+    method: "DELETE",
+    path: "/v1/producers",
+    tag,
+    summary: "Remove named producers that are not connected",
+    description: "Ends their deduplication. Set either user or all.",
+    query: {
+      user: text("The producers of this user, even a removed one."),
+      all: booleanParameter("The producers of all users, and those without a user."),
+    },
+    deletes: "all",
+    answers: { 200: jsonResponseSpec("The number of removed producers", { removed: uint }) },
+    async handle({ client, query: { user, all }, wait }) {
+      return json({ removed: await client.cluster.removeProducers({ user, all, ...wait }) });
     },
   }),
 ];

@@ -183,6 +183,7 @@ export function operation<
         await readBytes(request, jsonBytesMax ?? httpLimits.jsonBytesMax),
         () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
       );
+      if (text.length > 2 * FREE_VALUES) await admitValues(text, request, host);
       const body = json === undefined ? undefined : parseBody(text, json.shape);
       const path: Record<string, string> = {};
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
@@ -309,9 +310,17 @@ function bodyMayLimit(
   return extent === "all" || words.some((word) => limits([word, true]));
 }
 
-function parseBody(text: string, shape: Shape): unknown {
+/** The memory of a parsed value, with what a handler builds from it. */
+const VALUE_BYTES = 192;
+
+/** A few acks need no buffers, and a full batch of them does not wait behind large uploads. */
+const FREE_VALUES = 256;
+const UPLOAD_VALUES = 4 * httpLimits.messagesMax;
+
+/** Charges a JSON body before it is parsed, because small values take many times their length. */
+async function admitValues(text: string, request: HttpRequest, host: HttpHost): Promise<void> {
   const { jsonValuesMax } = httpLimits;
-  const count = text.length > 2 * jsonValuesMax ? countValues(text) : 0;
+  const count = countValues(text);
   if (count > jsonValuesMax) {
     throw new RequestError(
       `The request body has ${count} JSON values, and the limit is ${jsonValuesMax}. ` +
@@ -320,6 +329,17 @@ function parseBody(text: string, shape: Shape): unknown {
       413,
     );
   }
+  // Any valid body must fit into an idle port.
+  const bytes = Math.min(
+    (count - FREE_VALUES) * VALUE_BYTES,
+    host.bufferBytes / 2 - 2 * text.length,
+  );
+  if (bytes <= 0) return;
+  if (count > UPLOAD_VALUES) await request.reserve?.(bytes);
+  else request.hold?.(bytes);
+}
+
+function parseBody(text: string, shape: Shape): unknown {
   const validator = validatorOf(shape);
   let value: unknown = validator.Schema()["type"] === "array" ? [] : {};
   try {

@@ -31,8 +31,11 @@ import {
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
-import { readSettles, settleJson } from "./settle_body.ts";
+import { countOwnCommands, readSettles, settleJson, SettleTurns } from "./settling.ts";
 import { warnOfMissingTopics } from "./warnings.ts";
+
+/** By the client of a token. */
+const settleTurns = new WeakMap<object, SettleTurns>();
 
 const tag = "Messages";
 
@@ -192,7 +195,7 @@ export const receivingOperations = [
       ),
       409: problemResponseSpec("All of the leases were lost, or their messages are gone"),
     },
-    async handle({ client, path, query, body, bodyText, wait, warn }) {
+    async handle({ client, path, query, body, host, bodyText, wait, warn }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;
       for (const [name, operations] of SETTLE_OPTIONS) {
         if (query[name] === undefined || operations.some((one) => one in query)) continue;
@@ -218,7 +221,14 @@ export const receivingOperations = [
         throw new RequestError("No leases to settle. Pass a lease id, as in ?ack=12.4051.1");
       }
       await batchWithOtherRequests();
-      const results = await client.queue(path.queue).settle(settles, wait);
+      const queue = client.queue(path.queue);
+      const commands = countOwnCommands(settles);
+      if (!settleTurns.has(client)) settleTurns.set(client, new SettleTurns(host.clock));
+      // Without the signal, because commands stay in flight after their caller has left.
+      const send = (timeoutMs: number) => queue.settle(settles, { timeoutMs });
+      const results = commands === 1
+        ? await queue.settle(settles, wait)
+        : await settleTurns.get(client)!.run(path.queue, commands, wait.timeoutMs!, send);
       if (body.some(({ publish }) => publish !== undefined)) {
         const queues = body.flatMap(({ publish = [] }) => publish.map(({ queue }) => queue));
         await warnOfMissingTopics({ client, wait, warn }, queues);

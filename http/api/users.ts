@@ -5,6 +5,8 @@
  */
 
 import type { UserWithToken } from "../../client/mod.ts";
+import { hasLimits, limitsOf } from "../../queue/format/users.ts";
+import { userLimits } from "../../wire/messages/access_messages.ts";
 import { RequestError } from "../common/problem.ts";
 import { userJson } from "../common/json_forms.ts";
 import {
@@ -86,13 +88,17 @@ export const userOperations = [
     tag,
     summary: "Create a user with a token",
     description: "Creating the first user enables authentication for all clients.",
-    json: jsonBody({ name: text, allow, ...tokenFields }),
+    json: jsonBody({ name: text, allow, ...userLimits, ...tokenFields }),
     answers: { 201: jsonResponseSpec("The user, and the token", withToken) },
     async handle({ client, body: { name, allow, ...token }, wait }) {
       // A client that adds the first user also logs in as that user. This affects no other request,
       // because the client is private to this one.
       return tokenResponse(
-        await client.users.add(name, allow, { ...tokenOptions(token), ...wait }),
+        await client.users.add(name, allow, {
+          ...tokenOptions(token),
+          ...limitsOf(token),
+          ...wait,
+        }),
       );
     },
   }),
@@ -101,11 +107,16 @@ export const userOperations = [
     method: "PATCH",
     path: "/v1/users/{user}",
     tag,
-    summary: "Update the permissions of a user",
-    json: jsonBody({ allow }),
+    summary: "Update the permissions or limits of a user",
+    description: "Absent fields stay unchanged. A limit of 0 removes that limit.",
+    json: jsonBody({ "allow?": allow, ...userLimits }),
     answers: { 200: jsonResponseSpec("The user", shapes.user) },
-    async handle({ client, path, body: { allow }, wait }) {
-      return json(userJson(await client.users.edit(path.user, allow, wait)));
+    async handle({ client, path, body: { allow, ...limits }, wait }) {
+      let user = hasLimits(limits) &&
+        await client.users.setLimits(path.user, limitsOf(limits, true), wait);
+      if (allow !== undefined) user = await client.users.edit(path.user, allow, wait);
+      if (user) return json(userJson(user));
+      throw new RequestError('Missing field "allow": pass the permissions, or a limit');
     },
   }),
   operation({

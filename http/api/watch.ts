@@ -17,22 +17,22 @@ import { duration } from "./parameters.ts";
 /** The default and minimum interval between events, in milliseconds. */
 const EVERY_MS = 1_000;
 
+/** Each watcher of a token adds this to the interval of all, which bounds their CPU time. */
+const WATCHER_MS = 4;
+
 /** Watchers with the same token share a client, and so poll the cluster only once. */
-const overviewsOf = new WeakMap<Client, Overviews>();
+const groups = new WeakMap<
+  Client,
+  { readonly overviews: Overviews; readonly watchers: Set<Watch> }
+>();
 
-function overviewsFor(client: Client): Overviews {
-  let overviews = overviewsOf.get(client);
-  if (overviews === undefined) overviewsOf.set(client, overviews = new Overviews(client));
-  return overviews;
-}
-
-/** Caches the JSON diff for each pair of an overview and its predecessor. */
-const eventCache = new WeakMap<Overview, WeakMap<object, string>>();
+/** The encoded diff for each pair of an overview and its predecessor, which watchers share. */
+const eventCache = new WeakMap<Overview, WeakMap<object, Uint8Array>>();
 
 /** The cache key that stands in for the predecessor of a watcher's first overview. */
 const NO_PREDECESSOR = {};
 
-function eventOf(before: Overview | undefined, now: Overview): string {
+function eventOf(before: Overview | undefined, now: Overview): Uint8Array {
   let events = eventCache.get(now);
   if (events === undefined) eventCache.set(now, events = new WeakMap());
   let event = events.get(before ?? NO_PREDECESSOR);
@@ -40,24 +40,26 @@ function eventOf(before: Overview | undefined, now: Overview): string {
   return event;
 }
 
-function writeEvent(before: Overview | undefined, now: Overview): string {
+function writeEvent(before: Overview | undefined, now: Overview): Uint8Array {
   const { atMs, queues, nodes, shards, findings } = now;
-  return JSON.stringify(
-    {
-      at: new Date(atMs).toISOString(),
-      isComplete: before === undefined,
-      queues: [...queues.values()].filter((queue) => before?.queues.get(queue.name) !== queue),
-      gone: before === undefined
-        ? []
-        : [...before.queues.keys()].filter((name) => !queues.has(name)),
-      nodes,
-      shards,
-      findings,
-    } satisfies WatchEvent,
-  );
+  return encode({
+    at: new Date(atMs).toISOString(),
+    isComplete: before === undefined,
+    queues: [...queues.values()].filter((queue) => before?.queues.get(queue.name) !== queue),
+    gone: before === undefined ? [] : [...before.queues.keys()].filter((name) => !queues.has(name)),
+    nodes,
+    shards,
+    findings,
+  });
 }
 
 const encoder = new TextEncoder();
+const PREFIX = "data: ";
+
+/** A server-sent event. Without its prefix and its last byte, it is a JSON line. */
+function encode(event: WatchEvent): Uint8Array {
+  return encoder.encode(`${PREFIX}${JSON.stringify(event)}\n\n`);
+}
 
 /** Sends events to one watcher. */
 class Watch implements UnderlyingDefaultSource<Uint8Array> {
@@ -69,6 +71,7 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
   /** The last overview sent. */
   #before: Overview | undefined;
   #endPause: (() => void) | undefined;
+  #watchers: Set<Watch> | undefined;
   #isClosed = false;
   #close = () => {};
 
@@ -90,33 +93,43 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
   async pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
     await this.#pause();
     if (this.#isClosed) return;
-    let event: string;
+    let event: Uint8Array;
     let isLast = false;
     let overviews: Overviews | undefined;
     try {
-      overviews = overviewsFor(await this.#host.clientFor(this.#request));
+      overviews = this.#join(await this.#host.clientFor(this.#request));
       const overview = await overviews.get(this.#before);
       event = eventOf(this.#before, overview);
       this.#before = overview;
-      this.#pauseMs = Math.max(this.#everyMs, overview.untilMs - performance.now());
+      this.#pauseMs = Math.max(
+        this.#everyMs,
+        overview.untilMs - performance.now(),
+        WATCHER_MS * this.#watchers!.size,
+      );
     } catch (reason) {
       const error = describeProblem(reason, this.#request, this.#host.log);
       const cluster = await overviews?.cluster().catch(() => undefined);
-      event = JSON.stringify(
-        { at: new Date().toISOString(), error, ...cluster } satisfies WatchEvent,
-      );
+      event = encode({ at: new Date().toISOString(), error, ...cluster });
       // Retrying cannot fix an invalid token.
       isLast = error.status === 401;
     }
     if (this.#isClosed) return;
-    controller.enqueue(encoder.encode(this.#isEventStream ? `data: ${event}\n\n` : `${event}\n`));
+    controller.enqueue(this.#isEventStream ? event : event.subarray(PREFIX.length, -1));
     if (isLast) this.#close();
   }
 
   cancel(): void {
     this.#isClosed = true;
+    this.#watchers?.delete(this);
     this.#endPause?.();
     this.#host.closed.removeEventListener("abort", this.#close);
+  }
+
+  #join(client: Client): Overviews {
+    const group = groups.get(client) ?? { overviews: new Overviews(client), watchers: new Set() };
+    groups.set(client, group);
+    this.#watchers = this.#isClosed ? group.watchers : group.watchers.add(this);
+    return group.overviews;
   }
 
   async #pause(): Promise<void> {

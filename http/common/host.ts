@@ -18,6 +18,8 @@ export interface HttpHost {
   readonly log: Logger;
   /** The maximum total size of a message's key, headers and body. */
   readonly messageBytesMax: number;
+  /** The memory that all requests and responses may hold together. */
+  readonly bufferBytes: number;
   /** Aborted when the port closes, which ends long-running responses. */
   readonly closed: AbortSignal;
   readonly stats: HttpStats;

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { limitsOf } from "../../queue/format/users.ts";
 import {
   type Delivery,
   formatMessageId,
@@ -167,8 +168,8 @@ export function routeJson({ queues, unlisted }: Route): RouteJson {
 }
 
 /** Converts a user and its token metadata to JSON. */
-export function userJson({ name, allow, tokens }: UserRecord): shapes.User {
-  return { name, allow, tokens: tokens.map(tokenJson) };
+export function userJson({ name, allow, tokens, ...rest }: UserRecord): shapes.User {
+  return { name, allow, tokens: tokens.map(tokenJson), ...limitsOf(rest) };
 }
 
 /** Converts token metadata to JSON. */

@@ -26,6 +26,7 @@ export type Rejection = keyof typeof REJECTIONS;
 /** A request was rejected by the port itself, not by the cluster. */
 export class LimitError extends RequestError {
   constructor(readonly reason: Rejection, message: string) {
-    super(message, REJECTIONS[reason][0], REJECTIONS[reason][1]);
+    const resource = reason === "connections" || reason === "memory" ? reason : undefined;
+    super(message, REJECTIONS[reason][0], REJECTIONS[reason][1], resource);
   }
 }

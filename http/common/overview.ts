@@ -11,7 +11,7 @@
 import type { Client, ClusterNode, NodeInfo, NodeStatus, QueueReport } from "../../client/mod.ts";
 import type { LiveReports } from "../../client/internal.ts";
 import { healthOf } from "../../health/cluster_health.ts";
-import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
+import { blockedFinding, type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
 import { conditionOf, consumersOf, isFull } from "../../health/queue_health.ts";
 import type { LiveClusterStats, LiveNodeStats, LiveQueueStats } from "./shapes.ts";
 import { describeRoute, routeTargetOf } from "../../queue/routing/dead_letter_route.ts";
@@ -74,6 +74,8 @@ export interface Overview extends LiveClusterStats {
 interface NodeReports {
   readonly statuses: ReadonlyMap<number, NodeStatus>;
   readonly members: ReadonlyMap<number, ClusterNode>;
+  /** The blocked tenants of a user who cannot read the statuses. */
+  readonly blocked: readonly Finding[];
 }
 
 /** Polls the cluster for all callers that share a client. */
@@ -200,7 +202,11 @@ export class Overviews {
         undefined
       );
     }));
+    const policies = statuses.some(Boolean)
+      ? []
+      : await this.#client.policies.list(options).catch(() => []);
     const nodeReports: NodeReports = {
+      blocked: policies.flatMap(({ blocked = [] }) => blocked.map(blockedFinding)),
       statuses: new Map(statuses.flatMap((one) => one === undefined ? [] : [[one.nodeId, one]])),
       members: new Map((await members).map((one) => [one.nodeId, one])),
     };
@@ -220,7 +226,10 @@ function assess(
   // There are no statuses before the first poll completes, or if the user lacks permission to read
   // them.
   if (nodeReports === undefined || nodeReports.statuses.size === 0) {
-    return { nodes: known, findings: findingsOfMap(nodes, leaderless) };
+    return {
+      nodes: known,
+      findings: [...findingsOfMap(nodes, leaderless), ...nodeReports?.blocked ?? []],
+    };
   }
   const health = healthOf(nodes.map(({ id, address, connected: isConnected }) => {
     // The last status of a disconnected node is stale.

@@ -9,6 +9,7 @@ import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../queue/policies/policy_rules.ts";
 import { type Reader, record } from "../../wire/format/readers.ts";
+import { quotaUse, verdict } from "../../wire/messages/verdicts.ts";
 import { annotate, boolean, extend, named, text, type TypeOf, uint } from "./json_schema.ts";
 import { settingShape } from "./shapes.ts";
 
@@ -40,12 +41,23 @@ const limits = someSettings<PolicyInfo["limits"]>(
 
 const maxQueues = annotate(uint, "The maximum number of queues and topics. 0 means no limit.");
 
+const quotas = {
+  "memoryQuotaBytes?": annotate(uint, "The memory that is reserved for its queues on each node."),
+  "maxMemoryBytes?": annotate(uint, "The most memory that its queues may use on each node."),
+  "diskQuotaBytes?": annotate(uint, "The disk space that is reserved for its queues on each node."),
+  "maxDiskBytes?": annotate(uint, "The most disk space that its queues may use on each node."),
+} as const;
+
 export const definition = {
   pattern,
   "local?": local,
   "defaults?": defaults,
   "limits?": limits,
   "maxQueues?": maxQueues,
+  ...quotas,
+  // Scripts for 0.5.0 send back a policy without the reported fields that they know.
+  "usage?": annotate([quotaUse], "Ignored."),
+  "blocked?": annotate([verdict], "Ignored."),
 } as const;
 
 export type Policy = TypeOf<typeof policy>;
@@ -58,9 +70,12 @@ export const policy = named(
     defaults,
     limits,
     maxQueues,
+    ...quotas,
     queues: annotate(uint, "The number of queues and topics that it covers."),
     exceeding: annotate(uint, "How many of them predate one of its limits, and are above it."),
     "exceedingQueues?": annotate([text], "The names of up to 100 of those."),
+    "usage?": annotate([quotaUse], "The use of its quotas in bytes, if it is a tenant."),
+    "blocked?": annotate([verdict], "Why the leader of shard 0 refuses the tenant, if it does."),
   }),
 );
 

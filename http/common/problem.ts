@@ -121,6 +121,7 @@ export class RequestError extends Error {
     message: string,
     readonly errorName: ErrorName = "invalidArgument",
     readonly status = 400,
+    readonly resource?: Problem["resource"],
   ) {
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
@@ -161,15 +162,19 @@ function knownProblem(error: unknown): Problem | undefined {
   // `clientClosed` refers to the node's internal client, not the caller's, so report it as a
   // shutdown.
   const detail = name === "clientClosed" ? SHUTTING_DOWN : detailOf(name, error.message);
-  const described = problem(status, name, detail);
-  return error.maybeApplied ? { ...described, maybeApplied: true } : described;
+  const { maybeApplied, resource } = error;
+  return {
+    ...problem(status, name, detail),
+    ...maybeApplied && { maybeApplied },
+    ...resource && { resource },
+  };
 }
 
 /** The cluster's authentication errors name a command-line flag, which does not help an HTTP caller. */
 function detailOf(name: ErrorName, message: string): string {
   // A timeout that ends with its duration has no known cause.
   if (name === "requestTimeout" && message.endsWith(" ms")) {
-    return `${message}. The cluster may have lost its quorum: check /readyz?verbose, or raise timeout`;
+    return `${message}. The cluster may be overloaded, or have lost its quorum: check /readyz?verbose, or raise timeout`;
   }
   if (STATUS[name] !== 401 || !message.includes("FLOWMQ_TOKEN")) return message;
   return name === "loginRequired"
@@ -177,8 +182,8 @@ function detailOf(name: ErrorName, message: string): string {
     : "The token is unknown, expired or revoked. Send a valid one in the header Authorization: Bearer TOKEN";
 }
 
-export function requestProblem({ status, errorName, message }: RequestError): Problem {
-  return problem(status, errorName, message);
+export function requestProblem({ status, errorName, message, resource }: RequestError): Problem {
+  return { ...problem(status, errorName, message), ...resource && { resource } };
 }
 
 function problem(status: number, name: ErrorName, detail: string): Problem {

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { userLimits } from "../../wire/messages/access_messages.ts";
 import type * as client from "../../client/mod.ts";
 import type { NodeState } from "../../health/cluster_health.ts";
 import type { Finding } from "../../health/findings.ts";
@@ -24,6 +25,7 @@ import { partitionCounts, partitionStorage } from "../../wire/messages/queue_mes
 import { redriveInfo } from "../../wire/messages/redrive_messages.ts";
 import { scheduleInfo } from "../../wire/messages/schedule_messages.ts";
 import { trendMinute } from "../../wire/messages/trend_messages.ts";
+import { verdict } from "../../wire/messages/verdicts.ts";
 import { QUEUE_SETTINGS, type QueueSettings } from "../../wire/mod.ts";
 import {
   amount,
@@ -57,6 +59,7 @@ export const problem = named("Problem", {
   code: annotate(uint, "The error code of the protocol."),
   name: annotate(text, "The name of that code. It is stable across versions."),
   "maybeApplied?": annotate(boolean, "The cluster may have applied the request despite the error."),
+  "resource?": annotate(text, "The resource whose limit refused the request, such as memory."),
 }, "An error, as in RFC 9457.");
 
 // Messages.
@@ -242,6 +245,7 @@ export const explanations = readerOf({
       sentence: text,
       "id?": text,
       "shard?": uint,
+      "verdict?": verdict,
     }),
   )],
 });
@@ -390,6 +394,7 @@ export type User = TypeOf<typeof user>;
 export const user = named("User", {
   name: text,
   allow: [text],
+  ...userLimits,
   tokens: [{
     id: text,
     label: orNull(text),
@@ -482,7 +487,12 @@ const liveClusterStats = readerOf({
   nodes: [liveNodeStats],
   shards: { count: uint, leaderless: annotate([uint], "The shards without a known leader.") },
   findings: [annotate(
-    record<Finding>({ kind: openEnum(), severity: word("critical", "warning"), message: text }),
+    record<Finding>({
+      kind: openEnum(),
+      severity: word("critical", "warning"),
+      message: text,
+      "verdict?": verdict,
+    }),
     "A problem of the cluster. A healthy cluster has none.",
   )],
 });

@@ -17,8 +17,9 @@ export function releaseIfUnsent(
   messages: readonly LeasedMessage[],
 ): void {
   if (messages.length === 0) return;
+  // The callback must not keep the bodies in memory.
+  const settles = messages.map(({ leaseId }) => ({ leaseId, operation: "release" as const }));
   const release = (): void => {
-    const settles = messages.map(({ leaseId }) => ({ leaseId, operation: "release" as const }));
     // If the release fails, the messages are redelivered when their leases expire.
     queue.settle(settles).catch(() => {});
   };

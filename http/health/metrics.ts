@@ -5,6 +5,7 @@
  * @module
  */
 
+import { blockedOwners } from "../../health/quotas.ts";
 import type { QueueMemory } from "../../queue/format/queue_info.ts";
 import { dataKindOf, ownerBytes } from "../../text/memory_use.ts";
 import type {
@@ -19,10 +20,11 @@ import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allChecksPass, readiness } from "./readiness.ts";
 import { transitMetrics } from "./transit_metrics.ts";
-import type { JobMemoryPool } from "../../queue/format/job_memory.ts";
+import type { JobMemoryPool } from "../../queue/format/resources.ts";
 
 /** The inputs of a node's metrics. */
 export interface NodeFacts {
+  /** With only the tenants and blocked owners that the reader may see. */
   readonly status: NodeStatus;
   readonly clusterId: string;
   readonly threads: readonly ThreadMeasures[];
@@ -113,6 +115,7 @@ export function nodeMetrics(
     gauge("log_bytes", "Size of the logs on disk", sum(status.shards, ({ logBytes }) => logBytes)),
     gauge("memory_bytes", "Resident memory of the process", status.memoryBytes),
     ...capacityMetrics(status, isRestricted),
+    ...quotaMetrics(status),
     ...tableMetrics(shards),
     gauge("client_connections", "Open client connections", sum(threads, ({ clients }) => clients)),
     counter("failed_logins_total", "Failed authentication attempts", status.failedLogins ?? 0),
@@ -244,6 +247,25 @@ function capacityMetrics(status: NodeStatus, isRestricted: boolean): Metric[] {
       "Estimated disk space of the largest queues and tenants of each shard, on its leader, while space is short",
       largest(({ diskUse }) => diskUse?.largestQueues),
     ),
+  ];
+}
+
+function quotaMetrics(status: NodeStatus): Metric[] {
+  const samples = (field: "used" | "quota" | "limit"): Sample[] =>
+    (status.quotas ?? []).map(({ policy, resource, [field]: value }) => ({
+      value,
+      labels: { policy, resource },
+    }));
+  const blocked = blockedOwners([status])
+    .map(({ resource, owner: { kind, name } }) => ({
+      value: 1,
+      labels: { kind, owner: name, resource },
+    }));
+  return [
+    labeled("tenant_used_bytes", "gauge", "Memory or disk space of a tenant", samples("used")),
+    labeled("tenant_quota_bytes", "gauge", "The amount reserved for a tenant", samples("quota")),
+    labeled("tenant_limit_bytes", "gauge", "A quota plus what can be borrowed", samples("limit")),
+    labeled("blocked", "gauge", "Owners whose requests this node refuses at a limit", blocked),
   ];
 }
 

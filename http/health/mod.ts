@@ -8,7 +8,7 @@
  */
 
 import { ifQueueExists } from "../../client/internal.ts";
-import { type Client, FlowMQError, type TopicInfo } from "../../client/mod.ts";
+import { type Client, FlowMQError, type NodeStatus, type TopicInfo } from "../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import { matches } from "../../queue/routing/glob.ts";
 import {
@@ -39,7 +39,7 @@ const TIMEOUT_MS = 5_000;
 
 type Endpoint = (host: HttpHost, request: HttpRequest, query: URLSearchParams) => Promise<Response>;
 
-const ENDPOINTS: { readonly [path: string]: Endpoint } = {
+export const ENDPOINTS: { readonly [path: string]: Endpoint } = {
   async "/livez"(host, request, query) {
     return await healthResponse(host, request, query, "live", await liveness(host.node));
   },
@@ -49,11 +49,11 @@ const ENDPOINTS: { readonly [path: string]: Endpoint } = {
   },
 
   async "/metrics"(host, request) {
-    await checkMayMonitor(host, request);
+    const status = await checkMayMonitor(host, request);
     const { node } = host;
     const isRestricted = !await seesAllQueues(await host.clientFor(request));
     const threads = await node.measure({ alive: true });
-    const facts = { status: node.status(), clusterId: node.clusterId, threads };
+    const facts = { status, clusterId: node.clusterId, threads };
     return metricsResponse(request, [
       ...nodeMetrics({ ...facts, isRestricted }),
       ...portMetrics(node.measurePorts(), threads, host.stats),
@@ -188,6 +188,8 @@ async function mayMonitor(host: HttpHost, request: HttpRequest): Promise<boolean
  *
  * @throws {FlowMQError} If the caller lacks permission.
  */
-async function checkMayMonitor(host: HttpHost, request: HttpRequest): Promise<void> {
-  await (await host.clientFor(request)).cluster.nodeStatus(undefined, { timeoutMs: TIMEOUT_MS });
+async function checkMayMonitor(host: HttpHost, request: HttpRequest): Promise<NodeStatus> {
+  return await (await host.clientFor(request)).cluster.nodeStatus(undefined, {
+    timeoutMs: TIMEOUT_MS,
+  });
 }

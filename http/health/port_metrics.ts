@@ -11,7 +11,7 @@ import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 
 export function portMetrics(
   ports: readonly PortMeasures[],
-  threads: readonly { readonly buffers: BufferMeasures }[],
+  threads: readonly { readonly buffers: BufferMeasures; readonly connectionBytes: number }[],
   http: HttpStats,
 ): Metric[] {
   const byState = (countsOf: (port: PortMeasures) => PortMeasures["rejected"]): Sample[] =>
@@ -33,6 +33,11 @@ export function portMetrics(
       "counter",
       "Connections refused or evicted at the limit",
       byState((port) => port.rejected),
+    ),
+    gauge(
+      "connection_bytes",
+      "Memory charged for connections, channels and consumers",
+      threads.reduce((sum, { connectionBytes }) => sum + connectionBytes, 0),
     ),
     gauge("buffered_bytes", "Memory held by the connections of all ports", buffered("bytes")),
     gauge(

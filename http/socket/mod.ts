@@ -12,7 +12,7 @@ import { rejectionResponse } from "../common/problem.ts";
 /** From RFC 6455, section 4.2.2. */
 const ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
-/** The read buffers of the WebSocket and of the client protocol, before any large frame. */
+/** The read buffers of a WebSocket. From its login on, they are charged with the connection. */
 const CONNECTION_BYTES = 32 * 1024;
 
 const UPGRADE = { connection: "upgrade", upgrade: "websocket" } as const;
@@ -36,11 +36,16 @@ export function socketHandler({ node }: HttpHost): Handler {
       return rejectionResponse(405, "unknownRequest", detail, { allow: "GET" });
     }
     from.upgrade = async (stream, memory, connection) => {
-      memory.hold(CONNECTION_BYTES);
+      let anonymousBytes = CONNECTION_BYTES;
+      memory.hold(anonymousBytes);
       const socket = acceptWebSocket(stream, (bytes) => {
         // The client logs in after the upgrade, so charge the memory to its user as soon as that is
         // known.
-        if (connection.owner !== undefined) memory.owner = connection.owner;
+        if (connection.owner !== undefined) {
+          memory.hold(-anonymousBytes);
+          anonymousBytes = 0;
+          memory.owner = connection.owner;
+        }
         memory.hold(bytes);
       });
       await node.serveClient(socket, connection, memory.pool);

@@ -5,6 +5,7 @@
  */
 
 import type { PortConnection } from "../../broker/mod.ts";
+import { RESERVES } from "../../runtime/fair_share.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import type { HttpRequest, ReadLimits, RequestHeaders, Sender, Upgrade } from "../common/host.ts";
@@ -87,6 +88,13 @@ const RESERVE_MS = 3_000;
 const RESERVE_MS_MAX = 20_000;
 const RESERVE_RETRY_MS = 100;
 
+/** The URLs of monitoring and administration: metrics, health, and the API without its messages. */
+const MANAGEMENT_URL =
+  /^\w+:\/\/[^/]*\/(metrics|livez|readyz|v1\/(?!\w+\/[^/]*\/(messages|requests|jobs|batches)))/;
+
+/** The dashboard's files, which browsers load without a token. */
+const FILE_URL = /^\w+:\/\/[^/]*\/(dashboard\/|$)/;
+
 const NO_BYTES = new Uint8Array();
 
 /** The abort reason and read error when the client disconnects. */
@@ -122,6 +130,7 @@ export class Exchange implements HttpRequest, Sender {
   #readEndMs = Infinity;
   #readStallMsMax = Infinity;
   #hasReserved = false;
+  #isCharged = false;
   #isWriting = false;
   #isEnded = false;
   #onEnd: (() => void)[] | undefined;
@@ -141,6 +150,11 @@ export class Exchange implements HttpRequest, Sender {
     this.#transport = transport;
     this.#channel = channel;
     this.#hasBody = head.hasBody;
+    if (!head.hasBody && FILE_URL.test(head.url)) this.account.owner = RESERVES.files;
+  }
+
+  get isManagement(): boolean {
+    return MANAGEMENT_URL.test(this.url);
   }
 
   get remoteAddress(): string {
@@ -208,11 +222,13 @@ export class Exchange implements HttpRequest, Sender {
     const rejection = this.connection.logIn(user, this);
     if (rejection !== undefined) throw this.failure = new LimitError("connections", rejection);
     this.user = user;
-    const { account } = this;
+    const { account, connection } = this;
+    const isOperator = this.isManagement && connection.charge.ledger.isOperator(user);
+    const owner = isOperator ? RESERVES.operators : connection.owner!;
     // A signed request is authenticated after its upload, which must still fit its user's share.
-    const moved = this.#hasReserved && account.owner !== this.connection.owner ? account.bytes : 0;
+    const moved = this.#hasReserved && account.owner !== owner ? account.bytes : 0;
     account.hold(-moved);
-    account.owner = this.connection.owner!;
+    account.owner = owner;
     this.hold(moved, "upload");
   }
 
@@ -238,8 +254,10 @@ export class Exchange implements HttpRequest, Sender {
     if (this.status !== undefined) this.#channel.destroy();
   }
 
-  /** Enforces the time limits. */
+  /** Enforces the time limits, and charges a request that has lasted until this check. */
   check(nowMs: number): void {
+    if (!this.#isCharged) this.defer(this.connection.charge.holdRequest());
+    this.#isCharged = true;
     const { stallMs, bodyMs } = this.#transport.timeouts;
     const stalledMs = nowMs - (this.account.waitingSinceMs ?? nowMs);
     if (this.#isWriting && stalledMs > stallMs) {

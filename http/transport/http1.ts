@@ -450,7 +450,8 @@ export class Http1Connection implements HttpConnection, Channel {
   #resizeBuffer(bytes: number): void {
     if (bytes === this.#buffer.length) return;
     const growth = bytes - this.#buffer.length;
-    if (growth > 0 && !this.#transport.memory.hasSpare(growth)) return;
+    const owner = this.#account.owner = this.#exchange?.account.owner ?? this.#account.owner;
+    if (growth > 0 && !this.#transport.memory.hasSpare(growth, owner)) return;
     if (this.#account.tryHold(growth)) this.#buffer = new Uint8Array(bytes);
   }
 

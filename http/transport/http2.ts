@@ -61,7 +61,9 @@ export class Http2Connection implements HttpConnection {
     account.waitingSinceMs = Infinity;
     try {
       account.hold(SESSION_BYTES);
-      if (hasHttp2) await this.#open(() => account.owner = this.#connection.owner ?? "");
+      // From its login on, the session is charged with the connection instead of the buffers.
+      this.#connection.charge.set(SESSION_BYTES);
+      if (hasHttp2) await this.#open(() => this.#connection.owner && account.close());
       else this.destroy();
       await this.#ended.promise;
     } catch (error) {

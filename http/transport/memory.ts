@@ -16,20 +16,14 @@ import { LimitError } from "../common/limit_error.ts";
  */
 const EXEMPT_BYTES = 8 * 1024;
 
-/**
- * The fraction of the limit that one user may hold. The rest stays available to other users even
- * when nothing can be evicted.
- */
-const USER_SHARE = 0.75;
-
 /** Responses that have begun may exceed the limits by this factor before they are cut off. */
 const OVERDRAFT = 1.25;
 
 /**
- * Large uploads leave this fraction of the limit to other requests, so that a worker can still
- * drain the full queue that blocks them.
+ * Large uploads get this fraction of their user's limit, so that a worker can still drain the full
+ * queue that blocks them.
  */
-const UPLOAD_RESERVE = 0.125;
+const UPLOAD_FRACTION = 5 / 6;
 
 /**
  * The purpose of an allocation. A `begun response` may exceed the limit, because it can no longer
@@ -68,9 +62,11 @@ export class MemoryLimit {
     return this.bytes > this.pool.freeBytes;
   }
 
-  /** Whether optional memory, such as a larger read buffer, would leave half of the limit free. */
-  hasSpare(bytes: number): boolean {
-    return this.pool.freeBytes - bytes >= this.bytesMax / 2;
+  /** Whether optional memory, such as a larger read buffer, leaves half of the limit or of a quota free. */
+  hasSpare(bytes: number, owner: string): boolean {
+    const { pool } = this;
+    return pool.freeBytes - bytes >= this.bytesMax / 2 ||
+      owner !== ANONYMOUS && pool.bytesOf(owner) + bytes <= pool.quotaOf(owner) / 2;
   }
 
   /** @param evict Aborts the holder, which must then release its memory. */
@@ -88,25 +84,25 @@ export class MemoryLimit {
     const accounts = this.#accounts;
     const { owner } = account;
     const growth = bytes - (account.bytes > EXEMPT_BYTES ? account.bytes : 0);
-    const limit = accounts.total + this.pool.freeBytes;
-    const bytesMax = claim === "begun response" ? limit * OVERDRAFT : limit;
+    const capacity = Math.max(0, accounts.total + this.pool.freeBytes);
     const isUpload = claim === "upload" || claim === "patient upload";
-    const reserved = isUpload ? bytesMax * UPLOAD_RESERVE : 0;
+    const factor = isUpload ? UPLOAD_FRACTION : claim === "begun response" ? OVERDRAFT : 1;
+    const limitBeside = (othersBytes: number): number =>
+      Math.max(this.pool.quotaOf(owner), factor * this.pool.limitFor(owner, othersBytes, capacity));
     const canEvict = (other: MemoryAccount) =>
       other !== account && other.waitingSinceMs !== undefined &&
       (claim !== "patient upload" || !other.isResponding ||
         isStalled(other, this.#clock.monotonic()));
     while (growth > 0 && bytes > EXEMPT_BYTES) {
       const wanted = accounts.totalOf(owner) + growth;
-      const isOverShare = wanted > bytesMax * USER_SHARE - reserved;
-      if (!isOverShare && accounts.total + growth <= bytesMax - reserved) break;
+      if (wanted <= limitBeside(accounts.total - accounts.totalOf(owner))) break;
       const nowMs = this.#clock.monotonic();
-      const victim = isOverShare
+      const victim = wanted > limitBeside(0)
         ? accounts.stalledOf(owner, nowMs, canEvict)
         : accounts.victimFor(owner, wanted, nowMs, canEvict);
       if (victim === undefined) return false;
       victim.close();
-      victim.evict(this.fullError());
+      victim.evict(this.fullError(victim.owner));
     }
     if (isUpload && growth > 0) this.uploadAdmittedAtMs = this.#clock.monotonic();
     if (bytes > EXEMPT_BYTES) accounts.set(account, owner, bytes);
@@ -116,11 +112,14 @@ export class MemoryLimit {
     return true;
   }
 
-  fullError(): LimitError {
+  fullError(owner: string): LimitError {
     return new LimitError(
       "memory",
-      `HTTP requests and responses have used up the node's ${this.bytesMax} bytes of buffers, or this user's ` +
-        "share of them: retry, send fewer large requests at once, or raise --http-buffer-bytes",
+      `The HTTP requests of ${owner || "anonymous clients"} hold ${
+        this.#accounts.totalOf(owner)
+      } ` +
+        `bytes, and have used up their share of the node's ${this.bytesMax} bytes of buffers: ` +
+        "retry, send fewer large requests at once, or raise --http-buffer-bytes",
     );
   }
 }
@@ -172,7 +171,7 @@ export class MemoryAccount implements Holder {
    * @throws {LimitError} If an increase does not fit.
    */
   hold(bytes: number, claim?: Claim): void {
-    if (!this.tryHold(bytes, claim)) throw this.#limit.fullError();
+    if (!this.tryHold(bytes, claim)) throw this.#limit.fullError(this.#owner);
   }
 
   /** Like `hold()`, but returns whether the bytes fit. */

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { ManualClock } from "../../runtime/_testing.ts";
 import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { MemoryLimit } from "./memory.ts";
@@ -40,4 +41,15 @@ Deno.test("a user's stalled consumers and uploads together leave memory for anot
   assertEquals(uploads, 10);
   assert(open("mail").tryHold(MIB, "upload"));
   assert(node.open().capacityFor(MIB, 0) >= MIB);
+});
+
+Deno.test("a user within its quota gets large read buffers while another fills the port", () => {
+  const pool = Object.assign(new BufferPool(64 << 20), { userCount: 2 });
+  const memory = new MemoryLimit(pool, new ManualClock());
+  Object.assign(memory.open(() => {}), { owner: "shop" }).hold(40 << 20);
+  assertEquals(["bank", "shop", ""].map((owner) => memory.hasSpare(65_536, owner)), [
+    true,
+    false,
+    false,
+  ]);
 });

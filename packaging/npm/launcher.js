@@ -54,6 +54,7 @@ const args = [
   "--quiet",
   "--allow-all",
   "--no-config",
+  "--v8-flags=--expose-gc,--max-old-space-size=1000000",
   `${folder}flowmq.js`,
   ...process.argv.slice(2),
 ];

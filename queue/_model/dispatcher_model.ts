@@ -31,6 +31,8 @@ interface OwnerModel {
 
 export class DispatcherModel {
   redelivered = 0;
+  /** How many more deliveries the leader allows. */
+  allowance = Infinity;
   /** When throttled messages may resume; `Infinity` if there are none. */
   restsUntilMs = Infinity;
   /** When the rate limit is fully replenished. */
@@ -85,14 +87,14 @@ export class DispatcherModel {
 
   /** Whether the limits allow a message to join the current run. */
   #continuesRun({ key }: ModelMessage): boolean {
-    if (this.isAtConcurrencyLimit) return false;
+    if (this.isAtConcurrencyLimit || this.allowance <= 0) return false;
     return this.#rateAllows() && this.#partition.keys.freeAtMs(key!) <= this.#shard.nowMs;
   }
 
   /** Returns the next deliverable message, if any, and ends its turn. */
   #next(): ModelMessage | undefined {
     const { isHolding, messages, keys, bulk } = this.#partition;
-    if (bulk !== undefined) return undefined;
+    if (bulk !== undefined || this.allowance <= 0) return undefined;
     const ready = messages.filter(({ state }) => state === "ready");
     const isHeldBack = ({ key, isInOrder }: ModelMessage) =>
       isHolding && (key !== undefined || isInOrder);
@@ -188,6 +190,7 @@ export class DispatcherModel {
   }
 
   #recordDelivery(message: ModelMessage): void {
+    this.allowance--;
     if (message.deliveryCount > 1) this.redelivered++;
     if (this.rate > 0) {
       this.#fullAtMs = Math.max(this.#fullAtMs, this.#shard.nowMs) + this.#pace.tokenMs;

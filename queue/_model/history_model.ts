@@ -14,6 +14,8 @@ export type PartialEvent = Pick<HistoryEvent, "offset"> & Partial<HistoryEvent>;
 export class HistoryModel {
   windowMs = 0;
   beganMs = 0;
+  /** The limit of its throttle. */
+  bytesMax = Infinity;
   events: HistoryEvent[] = [];
   /** All offsets ever selected for a replay. */
   readonly replayed = new Set<number>();
@@ -74,7 +76,9 @@ export class HistoryModel {
   }
 
   trim(share: number, names: ReadonlyMap<number, string>): void {
-    while (this.bytes(names) > share) this.beganMs = this.events.shift()!.atMs + 1;
+    while (this.bytes(names) > Math.min(share, this.bytesMax)) {
+      this.beganMs = this.events.shift()!.atMs + 1;
+    }
   }
 
   setWindow(windowMs: number, nowMs: number): void {

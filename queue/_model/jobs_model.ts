@@ -1,6 +1,6 @@
 /**
  * The job records of a partition in the reference model, derived from its message events. Runs are
- * too short to reach the memory limits.
+ * too short to reach the fixed limits.
  *
  * @module
  */
@@ -44,13 +44,21 @@ const STATES: ReadonlyMap<HistoryEventKind, JobState> = new Map([
   [HistoryEventKind.replaced, "replaced"],
 ]);
 
+function isFailedDelivery(reason: DeathReason | undefined): boolean {
+  return reason === "rejected" || reason === "maxDeliveries";
+}
+
 export class JobsModel {
   /** Whether the acks of the current command have results. */
   hasResults = false;
+  isThrottled = false;
+  /** Set when the throttle has kept a change from being recorded. */
+  hasSkipped = false;
   readonly #owner: Owner;
   readonly #shard: Shard;
   readonly #jobs = new Map<number, ModelJob>();
   readonly #ended = new Set<number>();
+  readonly #failed = new Set<number>();
 
   constructor(owner: Owner, shard: Shard) {
     this.#owner = owner;
@@ -95,18 +103,30 @@ export class JobsModel {
     this.#jobs.set(offset, { ...job, status: { ...job?.status, ...status } });
   }
 
-  observe(kind: HistoryEventKind, { offset, detail }: PartialEvent): void {
+  /** Changes a live job, unless that is optional and needs memory that it may not have. */
+  annotate(offset: number, change: ModelJob["status"]): void {
+    if (change.reason !== undefined) this.#failed.add(offset);
+    const before = this.#jobs.get(offset)?.status;
+    const sizeOf = ({ error = "", progress = "" }) => error.length + progress.length;
+    const grows = before === undefined || sizeOf({ ...before, ...change }) > sizeOf(before);
+    if (this.isThrottled && grows && !isFailedDelivery(change.reason)) this.hasSkipped = true;
+    else this.set(offset, change);
+  }
+
+  observe(kind: HistoryEventKind, { offset, detail, deliveryCount }: PartialEvent): void {
     const { nacked, rejected, leaseExpired, sessionTimedOut, purged, dead } = HistoryEventKind;
-    if (kind === leaseExpired) this.set(offset, { error: "leaseExpired" });
-    else if (kind === sessionTimedOut) this.set(offset, { error: "sessionTimedOut" });
+    if (kind === leaseExpired) this.annotate(offset, { error: "leaseExpired" });
+    else if (kind === sessionTimedOut) this.annotate(offset, { error: "sessionTimedOut" });
     else if (kind === nacked || kind === rejected) {
-      if (detail) this.set(offset, { error: detail });
+      if (detail) this.annotate(offset, { error: detail });
     } else if (kind === purged) {
       for (const one of this.#owner.messages) if (one.state === "purged") this.#end(one, "removed");
     } else if (STATES.has(kind)) {
-      if (kind === dead) this.set(offset, { reason: detail as DeathReason });
-      if (kind === HistoryEventKind.replaced) this.set(offset, { replacedBy: detail! });
-      this.#end(this.#owner.messages[offset]!, STATES.get(kind)!);
+      if (kind === dead) this.annotate(offset, { reason: detail as DeathReason });
+      if (kind === HistoryEventKind.replaced) this.annotate(offset, { replacedBy: detail! });
+      // Fan-out and redrives complete a job without a delivery.
+      const isAcked = kind === HistoryEventKind.acked && deliveryCount !== undefined;
+      this.#end(this.#owner.messages[offset]!, STATES.get(kind)!, isAcked);
     }
   }
 
@@ -148,12 +168,20 @@ export class JobsModel {
     return { ...live, state: message.state === "leased" ? "running" : "waiting" };
   }
 
-  #end({ offset, deliveryCount: attempts }: ModelMessage, state: JobState): void {
+  #end({ offset, deliveryCount: attempts }: ModelMessage, state: JobState, isAcked = false): void {
     if (this.#ended.has(offset)) return;
     this.#ended.add(offset);
+    const lacksReason = this.#shard.level >= 5 && state === "removed" && this.#failed.has(offset);
+    if ((lacksReason || this.isThrottled && !isAcked) && !this.#jobs.has(offset)) {
+      return;
+    }
     const status = this.#jobs.get(offset)?.status ?? {};
     if (state === "removed" && status.reason !== undefined) state = "failed";
     if (state !== "failed") delete status.reason;
+    if (state !== "failed" && this.isThrottled) {
+      delete status.error;
+      delete status.progress;
+    }
     const result = state === "completed" && this.hasResults ? resultFor(offset) : [];
     const { length } = result;
     // The model has no encoding, and so no positions.

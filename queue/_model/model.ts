@@ -141,6 +141,7 @@ export class Model implements ModelShard {
   }
 
   get historyShare(): number {
+    if (this.level >= 5) return this.limits.historyBytes;
     const count = this.partitions.filter(({ history }) => history.windowMs > 0).length;
     let shares = 1;
     while (shares < count) shares *= 2;
@@ -269,6 +270,8 @@ export class Model implements ModelShard {
       case "detachSession":
         this.sessions.detach(command);
         return { kind: "ok" };
+      case "removeProducers":
+        return this.sessions.removeProducers(command);
       case "closeSession":
         this.sessions.close(command);
         return { kind: "ok" };
@@ -342,6 +345,13 @@ export class Model implements ModelShard {
         partition.shortenWindows(command);
         return { kind: "ok" };
       }
+      case "throttlePartition": {
+        if (this.level < 5) return refused("overloaded");
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        partition.throttle(command.isThrottled, command.deliveries, command.historyBytes);
+        return { kind: "ok" };
+      }
       case "purgePartition": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
@@ -399,7 +409,11 @@ export class Model implements ModelShard {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         if (!partition.jobs.isEnabled) return refused("noJobRecords");
-        return { kind: "settled", statuses: partition.reportProgress(command) };
+        partition.jobs.hasSkipped = false;
+        const statuses = partition.reportProgress(command);
+        return partition.jobs.hasSkipped
+          ? refused("jobRecordsFull")
+          : { kind: "settled", statuses };
       }
       case "replay": {
         const partition = this.#partition(command.partitionId);
@@ -419,7 +433,9 @@ export class Model implements ModelShard {
       case "editQueue":
         return this.catalog.edit(command);
       case "setPolicy":
-        return this.level < 4 ? refused("overloaded") : this.catalog.policies.set(command.policy);
+        return this.level < ("memoryQuotaBytes" in command.policy ? 5 : 4)
+          ? refused("overloaded")
+          : this.catalog.policies.set(command.policy);
       case "deletePolicy":
         return this.catalog.policies.delete(command.name);
       case "deleteQueue":

@@ -194,7 +194,7 @@ export class OutcomesModel {
     if (this.#shard.level < 3) return false;
     message.deliveryCount = deliveryCount;
     this.#delay(message, Infinity);
-    this.#owner.jobs.set(message.offset, { reason });
+    this.#owner.jobs.annotate(message.offset, { reason });
     const group = this.#parked.find(({ cause }) =>
       cause.reason === reason && cause.detail === detail
     );

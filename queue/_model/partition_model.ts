@@ -596,7 +596,7 @@ export class PartitionModel {
         : holder?.sessionId === sessionId && count === newest &&
           (sessionId === 0 || holder.consumerId === consumerId);
       if (state !== "leased" || !isHolder) return this.cancellations.find(offset) ? 3 : 1;
-      this.jobs.set(offset, { progress: values[at]! });
+      this.jobs.annotate(offset, { progress: values[at]! });
       return 0;
     });
   }
@@ -861,6 +861,7 @@ export class PartitionModel {
   /** Applies a move from another shard. */
   arrive({ revision, places, resultsAt, happenedAt }: Arrived): void {
     this.jobs.arrive(resultsAt);
+    this.throttle(false);
     this.revision = revision;
     for (const message of this.messages) {
       const place = places.findLast(({ firstOffset }) => firstOffset <= message.offset);
@@ -877,6 +878,16 @@ export class PartitionModel {
     }
     this.consumers.renewAll();
     this.cancellations.renew(this.#shard.nowMs);
+  }
+
+  throttle(isThrottled: boolean, deliveries = Infinity, historyBytes?: number): void {
+    const { history, jobs, dispatcher } = this;
+    if (!isThrottled) history.bytesMax = Infinity;
+    else if (historyBytes !== undefined) history.bytesMax = historyBytes;
+    else if (!jobs.isThrottled) history.bytesMax = history.bytes(this.#shard.clientNames);
+    history.trim(Infinity, this.#shard.clientNames);
+    jobs.isThrottled = isThrottled;
+    dispatcher.allowance = isThrottled ? deliveries : Infinity;
   }
 
   /** Enables or disables the history. */

@@ -6,7 +6,7 @@
 
 import type { Policy, QueueInfo } from "../format/queue_info.ts";
 import type { QueueSettings } from "../format/settings.ts";
-import type { ModelReply } from "./model_reply.ts";
+import { type ModelReply, refused } from "./model_reply.ts";
 
 /** The settings that the random steps limit. */
 type Limited = "partitions" | "maxMessages" | "leaseMs";
@@ -20,6 +20,9 @@ export class PoliciesModel {
   }
 
   set(policy: Policy): ModelReply {
+    if ("memoryQuotaBytes" in policy && policy.pattern[0] === "*") {
+      return refused("settingsInvalid");
+    }
     const changed = !this.#policies.some((one) => JSON.stringify(one) === JSON.stringify(policy));
     this.delete(policy.name);
     this.#policies.push(policy);

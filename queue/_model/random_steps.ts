@@ -224,7 +224,11 @@ const policyCommand: fc.Arbitrary<Command> = fc.oneof(
     defaults: fc.constantFrom<Partial<QueueSettings>>({}, { leaseMs: 200 }, { maxMessages: 3 }),
     limits: fc.constantFrom<PolicyLimits>({}, { partitions: 2 }, { leaseMs: 500, maxMessages: 5 }),
     maxQueues: fc.constantFrom(0, 0, 1, 3),
-  }).map((policy): Command => ({ kind: "setPolicy", policy })),
+    quotas: fc.constantFrom({}, {}, {}, { memoryQuotaBytes: 0, maxDiskBytes: 9 }),
+  }).map(({ quotas, ...policy }): Command => ({
+    kind: "setPolicy",
+    policy: { ...policy, ...quotas },
+  })),
   policyName.map((name): Command => ({ kind: "deletePolicy", name })),
 );
 
@@ -404,17 +408,20 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 12,
     arbitrary: ofSession(
-      fc.constantFrom<"attachSession" | "attachIfAlive" | "closeSession">(
+      fc.constantFrom<"attachSession" | "attachIfAlive" | "closeSession" | "removeProducers">(
         "attachIfAlive",
         "attachSession",
         "attachSession",
         "attachSession",
         "closeSession",
+        "removeProducers",
       ).map((kind) =>
         describe(
           (sessionId: number): Command =>
             kind === "attachIfAlive"
               ? { kind: "attachSession", sessionId, ifAlive: true }
+              : kind === "removeProducers"
+              ? { kind }
               : { kind, sessionId },
           kind,
         )
@@ -552,6 +559,20 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
         keys: fc.subarray(["u", "v", "w"]),
         forMs: fc.constantFrom(0, 50, 20_000),
       }).map((fields) => ({ kind: "shortenWindows", ...fields })),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: command(
+      fc.record(
+        {
+          partitionId: knownPartition,
+          isThrottled: fc.boolean(),
+          deliveries: fc.nat(5),
+          historyBytes: fc.nat(1_000),
+        },
+        { requiredKeys: ["partitionId", "isThrottled"] },
+      ).map((fields) => ({ kind: "throttlePartition", ...fields })),
     ),
   },
   {

@@ -133,6 +133,18 @@ export class SessionListModel {
     else if (session.state !== "ended") this.#end(session);
   }
 
+  removeProducers({ user }: CommandOf<"removeProducers">): ModelReply {
+    if (this.#shard.level < 5) return refused("overloaded");
+    const removed = this.all.filter((one) =>
+      one.producer !== undefined && one.state === "ended" && one.user === (user ?? one.user)
+    );
+    for (const session of removed) {
+      this.#endConsumers(session);
+      this.#forget(session);
+    }
+    return { kind: "purged", count: removed.length };
+  }
+
   detachAll(): void {
     for (const session of this.all) this.#detach(session);
   }

@@ -20,6 +20,7 @@ import type { Messages } from "../messages/messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";
 import { type ListsOwner, MemberLists } from "./member_lists.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** How long the source of a canceled batch stays, to cancel late members before they are delivered. */
 export const CANCELED_SOURCE_MS = 60_000;
@@ -36,6 +37,8 @@ export interface ArrivingMembers {
   readonly isTransfer: boolean;
   /** How many sources may be created. Members of further batches become ordinary messages. */
   readonly sourcesMax: number;
+  /** The same for the total number of ranges. */
+  readonly rangesMax: number;
   /** Later messages are no members: their publisher gets an error, and does not count them. */
   readonly countMax: number;
   /** Whether new sources list their members. */
@@ -67,22 +70,36 @@ export interface MembersOwner {
   cancel(offset: number): unknown;
 }
 
+/** The number of batches that `count` messages belong to, and that have no source yet. */
+export function countNewSources(
+  members: BatchMembers | undefined,
+  labels: MemberLabels,
+  count: number,
+): number {
+  const tickets = new LargeSet<string>();
+  for (let position = 0; position < count; position++) {
+    const { ticket } = parseMembership(labels.headersOf(position)[JobBatchHeader.member]) ?? {};
+    if (ticket !== undefined && !members?.sources.has(ticket)) tickets.add(ticket);
+  }
+  return tickets.size;
+}
+
 export class BatchMembers {
   /**
    * The sources whose counts the reconciler has yet to report. Not replicated: a new leader reports
    * all sources.
    */
-  readonly changed = new Set<MemberSource>();
+  readonly changed = new LargeSet<MemberSource>();
   readonly lists: MemberLists;
   readonly #partition: MembersOwner;
   readonly #messages: Messages;
   /** By ticket, in order of creation or cancellation. */
-  readonly #sources = new Map<string, MemberSource>();
+  readonly #sources = new LargeMap<string, MemberSource>();
   /** In order of cancellation. */
-  readonly #canceled = new Set<MemberSource>();
+  readonly #canceled = new LargeSet<MemberSource>();
   /** The canceled sources that still have ranges. */
-  readonly #canceling = new Set<MemberSource>();
-  /** Ascending. Unused ranges are removed when they are the majority. */
+  readonly #canceling = new LargeSet<MemberSource>();
+  /** Ascending. Unused ranges are removed when they exceed a quarter, so that the array stays within V8's maximum. */
   #ranges: MemberRange[] = [];
   #unusedRanges = 0;
 
@@ -96,6 +113,11 @@ export class BatchMembers {
     return this.#sources;
   }
 
+  /** The ranges with live members. */
+  get rangeCount(): number {
+    return this.#ranges.length - this.#unusedRanges;
+  }
+
   get firstDeadlineMs(): number {
     if (this.#canceled.size === 0) return Infinity;
     const [canceling] = this.#canceling;
@@ -106,13 +128,13 @@ export class BatchMembers {
   /** Registers the members among the messages just published, from `firstOffset` on. */
   join(
     firstOffset: number,
-    { labels, isTransfer, sourcesMax, countMax, areListed }: ArrivingMembers,
+    { labels, isTransfer, sourcesMax, rangesMax, countMax, areListed }: ArrivingMembers,
     repeats: readonly Duplicate[] | undefined,
     nowMs: number,
   ): void {
     const sizeMax = this.#sources.size + sourcesMax;
     // The publisher gets an error for these, and does not count them.
-    const rejected = new Set(repeats?.flatMap((one) => one.refusal ? [one.position] : []));
+    const rejected = new LargeSet(repeats?.flatMap((one) => one.refusal ? [one.position] : []));
     let header: string | undefined;
     let membership = parseMembership(header);
     const end = Math.min(this.#messages.nextOffset, firstOffset + countMax);
@@ -132,6 +154,7 @@ export class BatchMembers {
         this.#partition.cancel(offset);
         continue;
       }
+      if (this.rangeCount >= rangesMax) continue;
       if (generation === 0) source.counts.join();
       if (this.#messages.has(offset)) this.#append(offset, source, generation);
       else source.counts.end(generation, MemberOutcome.skipped);
@@ -144,14 +167,14 @@ export class BatchMembers {
    * it is one generation after an acked member of the same batch.
    */
   addChildren(parents: readonly number[], labels: MemberLabels, count: number): Set<number> {
-    const byHeader = new Map<string | undefined, MemberRange>();
-    for (const range of new Set(parents.map((offset) => this.#rangeOf(offset)))) {
+    const byHeader = new LargeMap<string | undefined, MemberRange>();
+    for (const range of new LargeSet(parents.map((offset) => this.#rangeOf(offset)))) {
       if (range === undefined) continue;
       const { source: { ticket }, generation } = range;
       const header = formatMembership({ ticket, generation: generation + 1 });
       if (parseMembership(header) !== undefined) byHeader.set(header, range);
     }
-    const positions = new Set<number>();
+    const positions = new LargeSet<number>();
     for (let position = 0; position < count; position++) {
       const parent = byHeader.get(labels.headersOf(position)[JobBatchHeader.member]);
       if (parent === undefined) continue;
@@ -229,7 +252,7 @@ export class BatchMembers {
     const used = this.#ranges.filter(({ live }) => live > 0);
     const rangesMax = PART_LEASES_MAX / 8;
     for (let first = 0; first < used.length; first += rangesMax) {
-      const tickets = new Map<string, number>();
+      const tickets = new LargeMap<string, number>();
       const some = used.slice(first, first + rangesMax);
       const ranges = new Float64Array(RANGE_FIELDS * some.length);
       for (const [at, { start, end, live, generation, source: { ticket } }] of some.entries()) {
@@ -278,7 +301,7 @@ export class BatchMembers {
       ticket,
       source: name,
       counts: new MemberCounts(),
-      ranges: new Set(),
+      ranges: new LargeSet(),
       canceledAtMs: undefined,
     };
     this.#sources.set(ticket, source);
@@ -314,7 +337,7 @@ export class BatchMembers {
     range.live = 0;
     range.source.ranges.delete(range);
     if (range.source.ranges.size === 0) this.#canceling.delete(range.source);
-    if (2 * ++this.#unusedRanges <= this.#ranges.length) return;
+    if (4 * ++this.#unusedRanges <= this.#ranges.length) return;
     this.#ranges = this.#ranges.filter(({ live }) => live > 0);
     this.#unusedRanges = 0;
   }

@@ -15,6 +15,7 @@ import {
   type SourceReport,
 } from "../format/job_batch.ts";
 import { MemberCounts, MemberOutcome } from "./member_counts.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** A source's address, and its highest counts so far. */
 export interface KnownSource {
@@ -38,7 +39,7 @@ export class JobBatch {
   /** The sum over all sources. */
   readonly counts: MemberCounts;
   /** By `SourceReport.source`. A finished batch keeps them until they have its verdict. */
-  readonly sources = new Map<string, KnownSource>();
+  readonly sources = new LargeMap<string, KnownSource>();
 
   constructor(saved: JobBatchSnapshot) {
     this.offset = saved.offset;

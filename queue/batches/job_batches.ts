@@ -16,6 +16,7 @@ import { BatchMembers, type MembersOwner, PART_COUNTS_MAX } from "./batch_member
 import { JobBatch } from "./job_batch.ts";
 import { MemberCounts, type MemberOutcome } from "./member_counts.ts";
 import { MemberPlaces } from "./member_places.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 export const BATCH_RETENTION_MS: number = 7 * 24 * 60 * 60 * 1_000;
 
@@ -32,16 +33,16 @@ export class JobBatches {
   readonly members: BatchMembers;
   readonly places = new MemberPlaces();
   /** The finished batches whose sources do not have their verdict yet. */
-  readonly unannounced = new Set<JobBatch>();
+  readonly unannounced = new LargeSet<JobBatch>();
   readonly #partition: BatchesOwner;
   readonly #messages: Messages;
   readonly #clock: Clock;
   /** By offset, ascending. */
-  readonly #batches = new Map<number, JobBatch>();
-  readonly #byToken = new Map<string, JobBatch>();
-  readonly #byUnique = new Map<string, JobBatch>();
+  readonly #batches = new LargeMap<number, JobBatch>();
+  readonly #byToken = new LargeMap<string, JobBatch>();
+  readonly #byUnique = new LargeMap<string, JobBatch>();
   /** The batches whose completion jobs are live. */
-  readonly #live = new Map<number, JobBatch>();
+  readonly #live = new LargeMap<number, JobBatch>();
   /** The other batches, by when they are dropped. */
   readonly #retained = new DeadlineHeap();
   #reportCount = 0;
@@ -60,6 +61,11 @@ export class JobBatches {
   }
 
   get memoryBytes(): number {
+    return this.retainedBytes + this.members.rangeCount * 120;
+  }
+
+  /** The memory that remains after its messages have ended. */
+  get retainedBytes(): number {
     return this.#batches.size * 1_500 + (this.members.sources.size + this.#reportCount) * 800 +
       this.places.finishedCount * 100 + this.members.lists.bytes;
   }

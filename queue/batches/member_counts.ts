@@ -9,6 +9,7 @@
  */
 
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** How a member ended. The values are positions in the encoded form. */
 export const MemberOutcome = { succeeded: 1, failed: 2, canceled: 3, skipped: 4 } as const;
@@ -28,7 +29,7 @@ interface GenerationCounts {
 
 export class MemberCounts {
   readonly #totals = [0, 0, 0, 0, 0];
-  readonly #generations = new Map<number, GenerationCounts>();
+  readonly #generations = new LargeMap<number, GenerationCounts>();
 
   static isValid(counts: readonly number[]): boolean {
     return counts.length >= TOTALS && (counts.length - TOTALS) % 3 === 0 &&

@@ -12,6 +12,7 @@ import {
   type MemberListSnapshot,
 } from "../format/job_batch.ts";
 import { PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The approximate memory use of an empty list, and of each run of consecutive members. */
 const LIST_BYTES = 400;
@@ -40,11 +41,11 @@ export interface ListsOwner {
 export class MemberLists {
   readonly #partition: ListsOwner;
   /** By batch id and source, because readers have no ticket. */
-  readonly #byName = new Map<string, MemberList>();
+  readonly #byName = new LargeMap<string, MemberList>();
   /** By ticket, in order of creation. */
-  readonly #running = new Map<string, MemberList>();
+  readonly #running = new LargeMap<string, MemberList>();
   /** In order of their verdicts. */
-  readonly #finished = new Set<MemberList>();
+  readonly #finished = new LargeSet<MemberList>();
   #bytes = 0;
 
   constructor(partition: ListsOwner) {

@@ -9,12 +9,13 @@ import type { JobBatchPart, MemberPlace } from "../format/job_batch.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import { PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 type PlacesPart = Extract<JobBatchPart, { kind: "memberPlaces" }>;
 
 export class MemberPlaces {
   /** By the offset of their batch, ascending, and then in order of the first report. */
-  readonly #byBatch = new Map<number, readonly MemberPlace[]>();
+  readonly #byBatch = new LargeMap<number, readonly MemberPlace[]>();
   /** The finished batches that have places, by offset. */
   readonly #finished = new DeadlineHeap();
   #finishedCount = 0;

@@ -123,6 +123,10 @@ export class Catalog {
     return this.#queues.size;
   }
 
+  get partitionUse(): PartitionCounts["use"] {
+    return this.#counts.use;
+  }
+
   find(name: string): QueueInfo | undefined {
     return this.#queues.get(name)?.info;
   }
@@ -140,11 +144,18 @@ export class Catalog {
   }
 
   /** The pending tasks, sorted by partition id. Started ones count toward `countMax`, but are omitted. */
-  tasks(countMax = Infinity, isStarted?: (partitionId: number) => boolean): PartitionTask[] {
+  tasks(
+    countMax = Infinity,
+    isStarted?: (partitionId: number) => boolean,
+    onlyQueue?: string,
+  ): PartitionTask[] {
     const tasks: PartitionTask[] = [];
     let count = 0;
-    for (const [partitionId, queue] of this.#tasks) {
+    const pending = onlyQueue === undefined ? this.#tasks : this.#queues.get(onlyQueue)?.tasks;
+    for (const partitionId of pending?.keys() ?? []) {
       if (count >= countMax) break;
+      const queue = this.#tasks.get(partitionId);
+      if (queue === undefined) continue;
       const { action } = queue.tasks.get(partitionId)!;
       // Activate a restored partition only after the queues that its restore replaces are deleted.
       // Otherwise it could send messages to one of those, where they would be lost.

@@ -5,16 +5,22 @@
  */
 
 import type { PartitionInfo } from "../format/queue_info.ts";
+import { Counts } from "../structures/counts.ts";
 
 export class PartitionCounts {
   /** The limit per shard. */
   readonly countMax: number;
-  readonly #counts = new Map<number, number>();
+  readonly #counts = new Counts<number>();
   /** The partitions that are moving away, by shard. */
-  readonly #leaving = new Map<number, number>();
+  readonly #leaving = new Counts<number>();
 
   constructor(countMax: number) {
     this.countMax = countMax;
+  }
+
+  /** The partitions of all shards, and the limit for those shards that have any. */
+  get use(): readonly [used: number, capacity: number] {
+    return [this.#counts.total, this.#counts.size * this.countMax];
   }
 
   add(partition: PartitionInfo): void {
@@ -26,24 +32,18 @@ export class PartitionCounts {
   }
 
   of(shard: number): number {
-    return this.#counts.get(shard) ?? 0;
+    return this.#counts.of(shard);
   }
 
   /** The count that a shard will have after all moves. */
   countAfterMoves(shard: number): number {
-    return this.of(shard) - (this.#leaving.get(shard) ?? 0);
+    return this.of(shard) - this.#leaving.of(shard);
   }
 
   #count({ shard, movingTo }: PartitionInfo, change: number): void {
-    changeCount(this.#counts, shard, change);
+    this.#counts.add(shard, change);
     if (movingTo === undefined) return;
-    changeCount(this.#counts, movingTo, change);
-    changeCount(this.#leaving, shard, change);
+    this.#counts.add(movingTo, change);
+    this.#leaving.add(shard, change);
   }
-}
-
-function changeCount(counts: Map<number, number>, shard: number, change: number): void {
-  const count = (counts.get(shard) ?? 0) + change;
-  if (count === 0) counts.delete(shard);
-  else counts.set(shard, count);
 }

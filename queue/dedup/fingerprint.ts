@@ -27,7 +27,11 @@ const words = new DataView(output.buffer);
 export function fingerprintOf(key: string): Fingerprint {
   if (input.length < 3 * key.length) input = new Uint8Array(3 * key.length);
   const { written } = encoder.encodeInto(key, input);
-  initial._cloneInto(hasher).update(input.subarray(0, written)).digestInto(output);
+  return fingerprintOfBytes(input.subarray(0, written));
+}
+
+export function fingerprintOfBytes(key: Uint8Array): Fingerprint {
+  initial._cloneInto(hasher).update(key).digestInto(output);
   return [words.getInt32(0, true), words.getInt32(4, true), words.getInt32(8, true)];
 }
 

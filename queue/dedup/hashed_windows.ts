@@ -17,6 +17,7 @@ import { appendTo, type ExpiryList, listFor, listIndexOf } from "./expiry_lists.
 import type { Fingerprint } from "./fingerprint.ts";
 import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "./window_index.ts";
 import { type HashedWindow, ROWS_MAX, WindowRows } from "./window_rows.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The measured memory of the table's objects. */
 const BYTES = { table: 600, list: 110, removed: 330, memberPage: 220, member: 42 } as const;
@@ -55,10 +56,10 @@ export class HashedWindows {
   /** By id. */
   readonly #chunks: (Chunk | undefined)[] = [undefined];
   readonly #freeIds: number[] = [];
-  readonly #index = new WindowIndex(this.#chunks);
+  readonly #index = new WindowIndex<Fingerprint>(this.#chunks);
   readonly #lists: ExpiryList<Chunk>[] = [];
   /** The rows of job batch members, by the `jobOrigin` of their message. */
-  readonly #members = new Map<number, Map<number, number>>();
+  readonly #members = new LargeMap<number, Map<number, number>>();
   #bytes = 0;
 
   get memoryBytes(): number {
@@ -77,7 +78,7 @@ export class HashedWindows {
 
   /** The window of a key, unless it has ended. */
   find(fingerprint: Fingerprint, nowMs: number): HashedWindow | undefined {
-    return this.#open(this.#index.find(fingerprint), nowMs);
+    return this.#open(this.#index.find(fingerprint, fingerprint[0]), nowMs);
   }
 
   /** The window of a job batch member, unless it has ended. */
@@ -89,7 +90,7 @@ export class HashedWindows {
 
   /** Starts a window, in place of any earlier one of the same key. */
   add(one: HashedWindow): void {
-    const earlier = this.#index.find(one.fingerprint);
+    const earlier = this.#index.find(one.fingerprint, one.fingerprint[0]);
     if (earlier !== NO_ROW) this.#removeEarly(earlier);
     let chunk = listFor(this.#lists, one.endsMs)?.items.at(-1);
     if (chunk === undefined || chunk.count === ROWS_MAX) {
@@ -147,7 +148,10 @@ export class HashedWindows {
           if (isRemoved(chunk.removed, row)) continue;
           const { endsMs, fingerprint } = chunk.at(row);
           invariant(endsMs <= dueMs, "A window ends before its list is dropped");
-          invariant(this.#index.find(fingerprint) === handleOf(chunk.id, row), "A row is indexed");
+          invariant(
+            this.#index.find(fingerprint, fingerprint[0]) === handleOf(chunk.id, row),
+            "A row is indexed",
+          );
           live++;
         }
         invariant(live > 0 && live === chunk.live, "A chunk counts its rows");
@@ -222,7 +226,7 @@ export class HashedWindows {
 
   #addMember({ partition, offset }: HashedWindow, handle: number): void {
     const origin = jobOrigin(partition, offset);
-    const page = this.#members.get(pageOf(origin)) ?? new Map<number, number>();
+    const page = this.#members.get(pageOf(origin)) ?? new LargeMap<number, number>();
     if (!page.has(origin)) this.#bytes += BYTES.member;
     this.#members.set(pageOf(origin), page.set(origin, handle));
   }

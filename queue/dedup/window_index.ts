@@ -1,5 +1,5 @@
 /**
- * Finds the row of a fingerprint, by linear hashing: the table grows and shrinks one bucket at a
+ * Finds the row of a key, by linear hashing: the table grows and shrinks one bucket at a
  * time, so it never rehashes as a whole. The rows of a bucket are chained through their links.
  *
  * A row is addressed by its **handle**: the id of its chunk, then its number. Handles and the index
@@ -8,8 +8,7 @@
  * @module
  */
 
-import type { Fingerprint } from "./fingerprint.ts";
-import { ROW_BITS, ROWS_MAX, type WindowRows } from "./window_rows.ts";
+import { ROW_BITS, ROWS_MAX } from "./window_rows.ts";
 
 /** No row has this handle, because chunk ids start at 1. */
 export const NO_ROW = 0;
@@ -30,15 +29,25 @@ export function rowOf(handle: number): number {
   return handle & (ROWS_MAX - 1);
 }
 
-export class WindowIndex {
+/** A chunk of up to `ROWS_MAX` rows. */
+export interface IndexedRows<Key> {
+  /** The first word of the fingerprint of a row's key. */
+  word(row: number, word: 0): number;
+  /** Whether a row whose first word matches has the key. */
+  matches(row: number, key: Key): boolean;
+  link(row: number): number;
+  setLink(row: number, handle: number): void;
+}
+
+export class WindowIndex<Key> {
   size = 0;
   /** By id. */
-  readonly #chunks: readonly (WindowRows | undefined)[];
+  readonly #chunks: readonly (IndexedRows<Key> | undefined)[];
   /** The first row of each bucket. */
   readonly #pages = [new Uint32Array(PAGE)];
   #buckets = PAGE;
 
-  constructor(chunks: readonly (WindowRows | undefined)[]) {
+  constructor(chunks: readonly (IndexedRows<Key> | undefined)[]) {
     this.#chunks = chunks;
   }
 
@@ -46,21 +55,18 @@ export class WindowIndex {
     return this.#pages.length * PAGE_BYTES;
   }
 
-  find(fingerprint: Fingerprint): number {
-    const first = fingerprint[0];
+  /** @param first The first word of the key's fingerprint. */
+  find(key: Key, first: number): number {
     for (let handle = this.#first(this.#bucketOf(first)); handle !== NO_ROW;) {
       const rows = this.#rowsOf(handle);
       const row = rowOf(handle);
-      if (
-        rows.word(row, 0) === first && rows.word(row, 1) === fingerprint[1] &&
-        rows.word(row, 2) === fingerprint[2]
-      ) return handle;
+      if (rows.word(row, 0) === first && rows.matches(row, key)) return handle;
       handle = rows.link(row);
     }
     return NO_ROW;
   }
 
-  /** Adds a row whose fingerprint is not in the index. */
+  /** Adds a row whose key is not in the index. */
   add(handle: number): void {
     this.#link(handle);
     if (++this.size <= 2 * this.#buckets) return;
@@ -109,7 +115,7 @@ export class WindowIndex {
     return bucket < this.#buckets ? bucket : bucket - half;
   }
 
-  #rowsOf(handle: number): WindowRows {
+  #rowsOf(handle: number): IndexedRows<Key> {
     return this.#chunks[chunkIdOf(handle)]!;
   }
 

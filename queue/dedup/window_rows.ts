@@ -105,6 +105,10 @@ export class WindowRows {
     };
   }
 
+  matches(row: number, fingerprint: Fingerprint): boolean {
+    return this.word(row, 1) === fingerprint[1] && this.word(row, 2) === fingerprint[2];
+  }
+
   append(one: HashedWindow): void {
     const values = [one.endsMs, one.partition, one.offset, one.index, one.term];
     if (this.count === 0) this.#bases = values;

@@ -20,6 +20,7 @@ export const BATCHES: PartitionFeature<JobBatches, JobBatchPart> = {
   isUnused: null,
   isIdle: () => false,
   memoryBytes: (batches) => batches.memoryBytes,
+  retainedBytes: (batches) => ({ batchBytes: batches.retainedBytes }),
   release: null,
   published(batches, _, { given: { members }, firstOffset, repeats, nowMs }) {
     if (members !== undefined) batches.members.join(firstOffset, members, repeats, nowMs);

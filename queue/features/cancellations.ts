@@ -12,6 +12,7 @@
 
 import { CANCELLATION_BOUNDS } from "../format/cancellation.ts";
 import type { FeatureHost, PartitionFeature } from "./feature.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** How far a message had come when it was canceled. Stored in snapshots. */
 export const CanceledStage = {
@@ -36,7 +37,7 @@ export interface CancellationRecord {
 class RecordTable {
   oldest: CancellationRecord | undefined;
   #newest: CancellationRecord | undefined;
-  readonly #records = new Map<number, CancellationRecord>();
+  readonly #records = new LargeMap<number, CancellationRecord>();
 
   get size(): number {
     return this.#records.size;
@@ -157,6 +158,7 @@ export const CANCELLATIONS: PartitionFeature<Cancellations> = {
   isUnused: (records) => records.firstDeadlineMs === Infinity,
   isIdle: () => false,
   memoryBytes: (records) => records.memoryBytes,
+  retainedBytes: (records) => ({ otherBytes: records.memoryBytes }),
   release: null,
   published: null,
   delivered: null,

@@ -10,12 +10,13 @@
 import type { RecordRange } from "../format/job_record.ts";
 import { JobBytes } from "./job_budget.ts";
 import { JobRecords, type RecordObserver } from "./job_records.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 export class CopiedRecords implements RecordObserver {
   readonly records: JobRecords = new JobRecords(this);
   readonly bytes: JobBytes = new JobBytes();
   /** The origins of redriven jobs, by offset. */
-  readonly origins: Map<number, number> = new Map();
+  readonly origins: Map<number, number> = new LargeMap();
 
   get memoryBytes(): number {
     return this.bytes.ackedBytes + this.bytes.otherBytes;

@@ -2,76 +2,168 @@
  * The ids that publishers chose for the jobs of a partition. An id is kept while its job is live or
  * has a record. Several jobs can have the same id, as a redriven job and its failed predecessor do.
  *
+ * The ids are in append-only chunks outside V8's heap, which captures share. A deleted row stays
+ * until its chunk is mostly deleted, and is replaced by a smaller one.
+ *
  * @module
  */
 
+import { KeyRows, type PackedKey, packKey, ROW_BYTES } from "../dedup/key_rows.ts";
+import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "../dedup/window_index.ts";
 import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { OffsetSet } from "../structures/offset_set.ts";
 
-/** The approximate memory use of an id without its text. */
+/** The charge for an id without its text. Below feature level 5, replicated limits depend on it. */
 const ENTRY_BYTES = 120;
 
-/** Sorted by offset. */
-export type CustomIdsCapture = { readonly offsets: Float64Array; readonly ids: readonly string[] };
+const NO_JOB = -1;
+
+/** `offsets` selects the rows. */
+export type CustomIdsCapture = { readonly chunks: readonly KeyRows[]; readonly offsets: OffsetSet };
+
+class Chunk extends KeyRows {
+  deletedCount = 0;
+}
 
 export class CustomIds {
+  /** The jobs that have an id. */
+  readonly #offsets = new OffsetSet();
   /** In offset order. */
-  readonly #byOffset = new Map<number, string>();
-  readonly #byId = new Map<string, number | Set<number>>();
-  readonly #charge: (bytes: number) => void;
-
-  /** @param charge Called with each change of the memory use. */
-  constructor(charge: (bytes: number) => void) {
-    this.#charge = charge;
-  }
+  readonly #chunks: Chunk[] = [];
+  readonly #chunksById: (Chunk | undefined)[] = [undefined];
+  readonly #freeIds: number[] = [];
+  /** The newest job of each id. The others are linked to it, so that they do not fill its bucket. */
+  readonly #index = new WindowIndex<string>(this.#chunksById);
+  #chunkBytes = 0;
 
   get size(): number {
-    return this.#byOffset.size;
+    return this.#offsets.size;
+  }
+
+  /** It differs between replicas. */
+  get memoryBytes(): number {
+    return this.#chunkBytes + this.#index.memoryBytes + this.#offsets.memoryBytes;
   }
 
   offsets(): Iterable<number> {
-    return this.#byOffset.keys();
+    return this.#offsets;
   }
 
   /** The jobs that have an id, oldest first. */
-  offsetsOf(id: string): Iterable<number> {
-    const found = this.#byId.get(id) ?? [];
-    return typeof found === "number" ? [found] : found;
+  offsetsOf(id: string): number[] {
+    const handle = this.#index.find(id, packKey(id).hash);
+    const offsets: number[] = [];
+    let offset = this.#chunksById[chunkIdOf(handle)]?.offset(rowOf(handle)) ?? NO_JOB;
+    while (offset !== NO_JOB) {
+      offsets.push(offset);
+      const { chunk, row } = this.#locate(offset);
+      offset = chunk.neighbor(row, "older");
+    }
+    return offsets.reverse();
   }
 
-  /** Adds a job that is newer than all others. */
-  add(offset: number, id: string): void {
-    const others = this.#byId.get(id);
-    if (others instanceof Set) others.add(offset);
-    else this.#byId.set(id, others === undefined ? offset : new Set([others, offset]));
-    this.#byOffset.set(offset, id);
-    this.#charge(bytesOf(id));
+  /** Adds a job that is newer than all others, and returns its charge. */
+  add(offset: number, id: string): number {
+    const key = packKey(id);
+    const handle = this.#index.find(id, key.hash);
+    const older = this.#chunksById[chunkIdOf(handle)]?.offset(rowOf(handle)) ?? NO_JOB;
+    if (handle !== NO_ROW) this.#index.remove(handle);
+    // Chunks grow with the table, so that a small one stays small.
+    if (!this.#chunks.at(-1)?.fits(key)) this.#chunks.push(this.#chunk(key, 1_024 + 4 * this.size));
+    const chunk = this.#chunks.at(-1)!;
+    this.#index.add(handleOf(chunk.id, chunk.appendLinked(key, offset, older, NO_JOB)));
+    this.#link(older, "newer", offset);
+    this.#offsets.add(offset);
+    return chargeOf(id);
   }
 
-  delete(offset: number): void {
-    const id = this.#byOffset.get(offset);
-    if (id === undefined) return;
-    const all = this.#byId.get(id)!;
-    if (typeof all === "number" || all.size === 1) this.#byId.delete(id);
-    else all.delete(offset);
-    this.#byOffset.delete(offset);
-    this.#charge(-bytesOf(id));
+  /** Returns the job's charge; 0 if it has no id. */
+  delete(offset: number): number {
+    if (!this.#offsets.has(offset)) return 0;
+    this.#offsets.delete(offset);
+    const { chunk, row } = this.#locate(offset);
+    const [older, newer] = [chunk.neighbor(row, "older"), chunk.neighbor(row, "newer")];
+    if (newer === NO_JOB) this.#index.remove(handleOf(chunk.id, row));
+    this.#link(older, "newer", newer);
+    this.#link(newer, "older", older);
+    if (++chunk.deletedCount >= 0.75 * chunk.count) this.#compact(chunk);
+    return chargeOf(chunk.text(row));
   }
 
   capture(): CustomIdsCapture {
-    return { offsets: Float64Array.from(this.#byOffset.keys()), ids: [...this.#byOffset.values()] };
+    return { chunks: this.#chunks.slice(), offsets: this.#offsets.capture() };
+  }
+
+  #locate(offset: number): { chunk: Chunk; row: number } {
+    const chunks = this.#chunks;
+    const chunk = chunks[lastAtMost(offset, chunks.length, (at) => chunks[at]!.offset(0))]!;
+    return { chunk, row: lastAtMost(offset, chunk.count, (row) => chunk.offset(row)) };
+  }
+
+  /** Sets a job's neighbor, and indexes the job if that makes it the newest. */
+  #link(offset: number, side: "older" | "newer", neighbor: number): void {
+    if (offset === NO_JOB) return;
+    const { chunk, row } = this.#locate(offset);
+    chunk.setNeighbor(row, side, neighbor);
+    if (side === "newer" && neighbor === NO_JOB) this.#index.add(handleOf(chunk.id, row));
+  }
+
+  #chunk(first: PackedKey, spareBytes: number): Chunk {
+    const chunk = new Chunk(this.#freeIds.pop() ?? this.#chunksById.length, first, spareBytes);
+    this.#chunkBytes += chunk.memoryBytes;
+    return this.#chunksById[chunk.id] = chunk;
+  }
+
+  #compact(old: Chunk): void {
+    const rows = [...rowsOf(old, this.#offsets)];
+    const at = this.#chunks.indexOf(old);
+    if (rows.length === 0) this.#chunks.splice(at, 1);
+    else {
+      const bytes = rows.reduce((sum, row) => sum + ROW_BYTES + old.key(row).bytes.length, 0);
+      const chunk = this.#chunks[at] = this.#chunk(old.key(rows[0]!), bytes);
+      for (const row of rows) {
+        const [older, newer] = [old.neighbor(row, "older"), old.neighbor(row, "newer")];
+        const copy = chunk.appendLinked(old.key(row), old.offset(row), older, newer);
+        if (newer !== NO_JOB) continue;
+        this.#index.remove(handleOf(old.id, row));
+        this.#index.add(handleOf(chunk.id, copy));
+      }
+    }
+    this.#chunksById[old.id] = undefined;
+    this.#freeIds.push(old.id);
+    this.#chunkBytes -= old.memoryBytes;
   }
 }
 
-/** A string may take two bytes per character. */
-function bytesOf(id: string): number {
+function chargeOf(id: string): number {
   return ENTRY_BYTES + 2 * id.length;
 }
 
+/** The last position whose offset is at most `offset`, by binary search. */
+function lastAtMost(offset: number, count: number, offsetAt: (at: number) => number): number {
+  let low = 0;
+  for (let high = count; low + 1 < high;) {
+    const middle = (low + high) >>> 1;
+    if (offsetAt(middle) <= offset) low = middle;
+    else high = middle;
+  }
+  return low;
+}
+
+function* rowsOf(chunk: KeyRows, offsets: OffsetSet): Generator<number> {
+  for (let row = 0; row < chunk.count; row++) if (offsets.has(chunk.offset(row))) yield row;
+}
+
+/** The parts ignore chunk boundaries, so that they match on every replica. */
 export function* partsOfCustomIds(
-  { offsets, ids }: CustomIdsCapture,
+  { chunks, offsets }: CustomIdsCapture,
 ): Generator<PartOf<"customIds">> {
-  for (let at = 0; at < ids.length; at += PART_ITEMS_MAX) {
-    const end = at + PART_ITEMS_MAX;
-    yield { kind: "customIds", offset: offsets.slice(at, end), id: ids.slice(at, end) };
+  const all = chunks.values().flatMap((chunk) =>
+    rowsOf(chunk, offsets).map((row) => ({ chunk, row }))
+  );
+  for (let left = offsets.size; left > 0; left -= PART_ITEMS_MAX) {
+    const some = Array.from({ length: Math.min(left, PART_ITEMS_MAX) }, () => all.next().value!);
+    const offset = Float64Array.from(some, ({ chunk, row }) => chunk.offset(row));
+    yield { kind: "customIds", offset, id: some.map(({ chunk, row }) => chunk.text(row)) };
   }
 }

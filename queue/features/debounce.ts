@@ -16,6 +16,7 @@ import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupKeyOwner } from "../messages/dedup_key_table.ts";
 import { DEDUPLICATION } from "./deduplication.ts";
 import type { FeatureHost } from "./feature.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The current form of a replacement's stored id: a restore may have renamed its queue. */
 export function replacementId({ queueName, number }: PartitionIdentity, stored: string): string {
@@ -27,7 +28,7 @@ export class Debouncer {
   readonly #host: FeatureHost;
   readonly #nowMs: number;
   /** By the offset of a replaced message: the offset of its replacement. */
-  readonly replacements = new Map<number, number>();
+  readonly replacements = new LargeMap<number, number>();
 
   constructor(host: FeatureHost, nowMs: number) {
     this.#host = host;

@@ -19,6 +19,7 @@ export const DEDUPLICATION: PartitionFeature<Deduplicator, Part> = {
   isUnused: (dedup) => dedup.isEmpty,
   isIdle: (dedup) => dedup.isEmpty,
   memoryBytes: (dedup) => dedup.memoryBytes,
+  retainedBytes: (dedup) => ({ dedupBytes: dedup.windowBytes }),
   release: (dedup) => dedup.releaseBudget(),
   // Only now, because a replaced message may belong to the batch, whose event must come first.
   published(_, host, { replacements }) {

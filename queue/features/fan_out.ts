@@ -20,6 +20,11 @@ export const FAN_OUT: PartitionFeature<Copies, PartOf<"copies">> = {
   isUnused: (copies) => copies.isUnused,
   isIdle: (copies) => !copies.hasPending,
   memoryBytes: (copies) => copies.memoryBytes,
+  retainedBytes: (copies, { messages, ranges }) => {
+    // Waiting copies also keep the log locations of their messages.
+    const fraction = copies.size / (copies.size + messages.count || 1);
+    return { copyBytes: copies.memoryBytes + Math.floor(fraction * ranges.memoryBytes) };
+  },
   release: null,
   published(copies, host, { firstOffset, given: { count, entryIndex, labels } }) {
     if (labels === undefined) return;

@@ -15,7 +15,7 @@ import type { PublishDetails } from "../format/commands.ts";
 import type { Feature } from "../format/feature_level.ts";
 import type { JobEnding, JobResult, StoredResult } from "../format/job_record.ts";
 import type { OffsetRuns, PartitionContent, PartitionPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity, RetainedBytes } from "../format/queue_info.ts";
 import type { Duplicate } from "../format/replies.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import type { Consumer } from "../messages/consumer.ts";
@@ -50,6 +50,8 @@ export interface PartitionFeature<State, Part extends PartitionContent = never> 
   readonly isIdle: (state: State) => boolean;
   /** The memory to charge to its queue (`memory_ledger.ts`). Must take constant time. */
   readonly memoryBytes: (state: State, host: FeatureHost) => number;
+  /** The parts of that memory that a purge keeps, which select an error's advice. Also constant time. */
+  readonly retainedBytes: Hook<State, [], RetainedBytes>;
   /** Returns its share of the shard's budgets, when it is discarded or the partition leaves. */
   readonly release: Hook<State>;
 

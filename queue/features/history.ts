@@ -4,7 +4,7 @@
  *
  * A queue whose `historyMs` is 0 has no history and no overhead. Otherwise every event is recorded.
  * An acked message takes one bit: its entry stays in the log, and its batch in the index, until the
- * ack leaves the window. The window shrinks when the shard's history memory runs out.
+ * ack leaves the window. The window shrinks when the history reaches its memory limit.
  *
  * ```text
  *   acked ──▶ replayable ── replay ──▶ replaying ── outbox ──▶ a new message in the same partition
@@ -26,11 +26,16 @@ import {
   type HistoryEventsCapture,
 } from "./history_events.ts";
 import type { TopicShard } from "../fanout/topic_copies.ts";
-import { DEFAULT_LIMITS } from "../format/limits.ts";
+import { DEFAULT_LIMITS, type MachineLimits } from "../format/limits.ts";
 import { HistoryBudget } from "./history_budget.ts";
 import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
-import type { HistoryEventsSnapshot, HistoryPart, OffsetRuns } from "../format/machine_snapshot.ts";
+import type {
+  HistoryEventsSnapshot,
+  HistoryPart,
+  OffsetRuns,
+  Throttles,
+} from "../format/machine_snapshot.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { FULL_RETRY_MS, type Outbox, SHARE_RETRY_MS } from "../tables/outbox.ts";
@@ -40,10 +45,11 @@ import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { JobBudget } from "./job_budget.ts";
 import { countStep } from "../structures/work.ts";
 import type { JobShard } from "./job_table.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The shard state that a partition and its history depend on. */
 export interface PartitionShard extends TopicShard {
-  readonly limits: TopicShard["limits"] & { readonly dueAtOnce: number };
+  readonly limits: TopicShard["limits"] & Pick<MachineLimits, "dueAtOnce" | "partitionRows">;
   /** The log index of the command that is being applied. */
   readonly appliedIndex: number;
   /** Log time. */
@@ -55,6 +61,7 @@ export interface PartitionShard extends TopicShard {
   readonly historyBudget: HistoryBudget;
   readonly dedupBudget: DedupBudget;
   readonly jobBudget: JobBudget;
+  readonly throttles: Throttles;
   readonly outbox: Pick<
     Outbox,
     | "deadLetter"
@@ -82,9 +89,10 @@ export const NO_SHARD: PartitionShard = {
   nowMs: 0,
   level: 0,
   calendarAheadMs: 0,
-  historyBudget: new HistoryBudget(0),
+  historyBudget: new HistoryBudget(0, { level: 0 }),
   dedupBudget: new DedupBudget(Infinity),
   jobBudget: new JobBudget(Infinity),
+  throttles: new LargeMap(),
   outbox: {
     deadLetter: () => true,
     admitsDeadLetter: () => true,
@@ -94,7 +102,7 @@ export const NO_SHARD: PartitionShard = {
     isFullAbove: () => false,
     isFullForCopies: false,
   },
-  sessions: new Map(),
+  sessions: new LargeMap(),
   tally: NULL_TALLY,
   effects: { jobsEnded: { push: () => {} }, canceled: { push: () => {} } },
 };
@@ -139,6 +147,7 @@ const STEPS_MAX = 1_000;
 
 export class History {
   readonly #shard: PartitionShard;
+  readonly #partitionId: number;
   /** Called when events were evicted early, because less of the log may then be needed. */
   readonly #released: () => void;
   readonly #events = new HistoryEvents();
@@ -147,7 +156,7 @@ export class History {
   /** Messages being replayed that are not in the outbox yet. */
   readonly #replaying = new OffsetSet();
   /** By session id. */
-  readonly #clients = new Map<number, Client>();
+  readonly #clients = new LargeMap<number, Client>();
   #windowMs = 0;
   /** The history is complete from this time on, within its window. */
   #beganMs: number;
@@ -160,7 +169,8 @@ export class History {
   /**
    * Creates a history with an empty window. `released` is called when events were evicted early.
    */
-  constructor(shard: PartitionShard, released: () => void) {
+  constructor(shard: PartitionShard, partitionId: number, released: () => void) {
+    this.#partitionId = partitionId;
     this.#shard = shard;
     this.#released = released;
     this.#beganMs = shard.nowMs;
@@ -255,9 +265,11 @@ export class History {
     return isSliced ? Math.floor(count / EVICTIONS_PER_STEP) : 0;
   }
 
-  /** Evicts the oldest events until the history fits its share of the memory budget. */
+  /** Evicts the oldest events until the history fits its share of the memory budget, and its throttle. */
   trim(): void {
-    const { share } = this.#shard.historyBudget;
+    const { historyBudget, throttles } = this.#shard;
+    const throttledBytes = throttles.get(this.#partitionId)?.historyBytes ?? Infinity;
+    const share = Math.min(historyBudget.share, throttledBytes);
     if (this.#bytes <= share) return;
     while (this.#bytes > share && this.#events.size > 0) {
       this.#beganMs = this.#evictOldest().atMs + 1;
@@ -387,7 +399,7 @@ export class History {
 
   restoreEvents(part: HistoryEventsSnapshot): void {
     this.#events.restore(part);
-    const details = new Map(part.details);
+    const details = new LargeMap(part.details);
     for (const [at, sessionId] of part.sessionId.entries()) {
       if (sessionId > 0) this.#clients.get(sessionId)!.happenings++;
       this.#bytes += bytesOf(details.get(at));
@@ -412,8 +424,8 @@ export class History {
       this.#bytes <= this.#shard.historyBudget.share,
       "A history stays within its memory share",
     );
-    const acked = new Set<number>();
-    const clients = new Map<number, number>();
+    const acked = new LargeSet<number>();
+    const clients = new LargeMap<number, number>();
     let bytes = 0;
     for (const { kind, offset, sessionId, detail } of this.#events) {
       if (kind === HistoryEventKind.acked) acked.add(offset);

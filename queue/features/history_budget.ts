@@ -1,9 +1,12 @@
 /**
- * The memory budget for a shard's histories. Each gets an equal share, and evicts its oldest events
- * when it exceeds it.
+ * The memory limit of a history, beyond which it evicts its oldest events. Below feature level 5,
+ * the histories of a shard divide that limit equally.
  *
  * @module
  */
+
+import { hasFeature } from "../format/feature_level.ts";
+import { LargeSet } from "../structures/large_collections.ts";
 
 /** A history, as the budget sees it. */
 export interface BudgetMember {
@@ -13,17 +16,20 @@ export interface BudgetMember {
 
 export class HistoryBudget {
   readonly #bytesMax: number;
-  readonly #members = new Set<BudgetMember>();
+  readonly #shard: { readonly level: number };
+  readonly #members = new LargeSet<BudgetMember>();
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, shard: { readonly level: number }) {
     this.#bytesMax = bytesMax;
+    this.#shard = shard;
   }
 
   /**
-   * The byte limit per history: the budget divided by their number, rounded up to a power of two.
+   * The byte limit per history. Where they divide it, their number is rounded up to a power of two.
    * It therefore shrinks, and all histories must be trimmed, only when their number doubles.
    */
   get share(): number {
+    if (hasFeature(this.#shard.level, "partitionCaps")) return this.#bytesMax;
     const count = Math.max(1, this.#members.size);
     return Math.floor(this.#bytesMax / 2 ** (32 - Math.clz32(count - 1)));
   }

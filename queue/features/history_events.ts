@@ -9,6 +9,7 @@
  */
 
 import { type HistoryEventsSnapshot, PART_LEASES_MAX } from "../format/machine_snapshot.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The event kinds. Stored as one byte, so the numbers must not change. */
 export const HistoryEventKind = {
@@ -92,15 +93,7 @@ const CHUNK_MIN = 16;
 const CHUNK_MAX = 1_024;
 
 /** Holds the events `start <= i < length`. `start` is 0 in all chunks but the first. */
-interface Chunk {
-  readonly what: Uint8Array;
-  readonly offset: Float64Array;
-  readonly count: Float64Array;
-  readonly index: Float64Array;
-  readonly atMs: Float64Array;
-  readonly sessionId: Float64Array;
-  readonly consumerId: Uint32Array;
-  readonly deliveryCount: Uint32Array;
+interface Chunk extends Omit<HistoryEventsSnapshot, "kind" | "details"> {
   /** The details of the events that have one, by position in the chunk; allocated on first use. */
   details: Map<number, string> | undefined;
   length: number;
@@ -112,6 +105,8 @@ export class HistoryEvents {
   /** The position of the oldest event in the first chunk. */
   #start = 0;
   #size = 0;
+  /** A copy of the first chunk that no capture shares. */
+  #unshared: Chunk | undefined;
 
   get size(): number {
     return this.#size;
@@ -125,7 +120,7 @@ export class HistoryEvents {
   add(event: HistoryEvent): void {
     let chunk = this.#chunks.at(-1);
     if (chunk === undefined || chunk.length === chunk.what.length) {
-      chunk = newChunk(Math.min(CHUNK_MAX, (chunk?.what.length ?? CHUNK_MIN / 4) * 4));
+      chunk = newChunk(Math.min(CHUNK_MAX, Math.max(CHUNK_MIN, this.#size >> 1)));
       this.#chunks.push(chunk);
     }
     const at = chunk.length++;
@@ -138,7 +133,7 @@ export class HistoryEvents {
     chunk.consumerId[at] = event.consumerId;
     chunk.deliveryCount[at] = event.deliveryCount;
     if (event.detail !== undefined) {
-      (chunk.details ??= new Map()).set(at, event.detail);
+      (chunk.details ??= new LargeMap()).set(at, event.detail);
     }
     this.#size++;
   }
@@ -151,12 +146,18 @@ export class HistoryEvents {
     if (this.#start === chunk.length) {
       this.#chunks.shift();
       this.#start = 0;
+      this.#unshared = undefined;
+    } else if (oldest.detail !== undefined) {
+      // The details of one chunk can take a megabyte, which is no longer charged.
+      this.#chunks[0] = this.#unshared ??= { ...chunk, details: new LargeMap(chunk.details) };
+      this.#unshared.details!.delete(this.#start - 1);
     }
     return oldest;
   }
 
   clear(): void {
     this.#chunks = [];
+    this.#unshared = undefined;
     this.#start = 0;
     this.#size = 0;
   }
@@ -195,12 +196,13 @@ export class HistoryEvents {
   }
 
   capture(): HistoryEventsCapture {
+    this.#unshared = undefined;
     return new HistoryEventsCapture(this.#chunks.slice(), this.#start, this.#size);
   }
 
   /** Appends the events of a snapshot part. */
   restore({ details = [], kind: _, ...columns }: HistoryEventsSnapshot): void {
-    const texts = new Map(details);
+    const texts = new LargeMap(details);
     for (let at = 0; at < columns.what.length; at++) {
       this.add(eventAt({ ...columns, details: texts }, at));
     }

@@ -12,13 +12,14 @@ import { HistoryEventKind } from "./history_events.ts";
 type Part = PartOf<"history" | "happenings" | "replayable" | "replaying">;
 
 export const HISTORY: PartitionFeature<History, Part> = {
-  create: (host) => new History(host.shard, () => host.dropUnneeded()),
+  create: (host) => new History(host.shard, host.identity.id, () => host.dropUnneeded()),
   isEnabled: ({ settings }) => settings.historyMs > 0,
   needsSetting: false,
   applySettings: (history, { identity }) => history.setWindow(identity.settings.historyMs),
   isUnused: (history) => history.isUnused,
   isIdle: () => false,
   memoryBytes: (history) => history.bytes,
+  retainedBytes: (history) => ({ historyBytes: history.bytes }),
   release: (history) => history.releaseBudget(),
   published: (history, _, { firstOffset, given: { count, sessionId } }) =>
     history.recordRange(HistoryEventKind.published, firstOffset, count, sessionId),

@@ -336,3 +336,18 @@ Deno.test("a partition rejects replays while too many messages are being replaye
   shard.nowMs += 1_000;
   assertEquals([shard.arrive(), shard.outcome(replay)], [[1], "replayed"]);
 });
+
+Deno.test("from level 5, a history keeps its events however many others its shard has", () => {
+  for (const [level, events] of [[4, 8], [5, 38]] as const) {
+    const shard = new Shard({}, { historyBytes: 2_000 });
+    shard.apply({ kind: "raiseLevel", level });
+    shard.publish(100);
+    const settings = queueSettings({ historyMs: 1_000 });
+    for (const id of [2, 3, 4]) {
+      const identity = { partitionId: id, queueId: id, queueName: `q${id}`, partitionNumber: 0 };
+      shard.apply({ kind: "createPartition", ...identity, settings });
+    }
+    shard.restart();
+    assertEquals(shard.report!.happenings, events);
+  }
+});

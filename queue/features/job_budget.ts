@@ -1,9 +1,6 @@
 /**
- * A shard's memory for what job tables record without the leader's backpressure.
- *
- * Publishers pay in advance for the record of an ack (`JobTable.memoryBytes`). Errors, progress and
- * other endings come from consumers and timers, which must never wait, so they are left unrecorded
- * beyond their partition's share of a pool.
+ * The memory of a shard's job tables, and the fixed pools that limit it below feature level 5.
+ * From that level on, the leader throttles partitions instead (`Throttle`).
  *
  * @module
  */
@@ -25,8 +22,10 @@ export class JobBytes {
   detailBytes = 0;
   /** All other records, the notes and the links. */
   otherBytes = 0;
-  /** The ids that publishers chose. */
+  /** The ids that publishers chose, as their pool counts them. */
   customIdBytes = 0;
+  /** Their real memory. It differs between replicas, so no command may depend on it. */
+  packedIdBytes = 0;
 }
 
 export class JobBudget extends JobBytes {
@@ -77,5 +76,6 @@ export class JobBudget extends JobBytes {
     this.detailBytes -= own.detailBytes;
     this.otherBytes -= own.otherBytes;
     this.customIdBytes -= own.customIdBytes;
+    this.packedIdBytes -= own.packedIdBytes;
   }
 }

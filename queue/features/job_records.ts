@@ -29,6 +29,7 @@ import {
   viewOf,
 } from "../format/job_record.ts";
 import { invariant } from "../structures/invariant.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 const CHUNK_BYTES_MIN = 256;
 const CHUNK_BYTES_MAX = 64 * 1024;
@@ -88,7 +89,7 @@ export class JobRecords {
   #observer: RecordObserver;
   readonly #chunks: Chunk[] = [];
   /** Each page has the address of each offset's record, or 0, and then the number of records. */
-  readonly #pages = new Map<number, number[]>();
+  readonly #pages = new LargeMap<number, number[]>();
   #nextAddress = 1;
   #size = 0;
   #storedBytes = 0;

@@ -26,13 +26,14 @@ import { hasFeature } from "../format/feature_level.ts";
 import type { CopiedRecords } from "./copied_records.ts";
 import { JobBudget, JobBytes, type JobUse } from "./job_budget.ts";
 import type { MessageLabels } from "../format/feeds.ts";
-import { PART_ITEMS_MAX, type PartOf } from "../format/machine_snapshot.ts";
+import { PART_ITEMS_MAX, type PartOf, type Throttles } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { invariant } from "../structures/invariant.ts";
 import { countStep } from "../structures/work.ts";
 import { groupRecords, JobRecords, RECORD_BYTES, type RecordObserver } from "./job_records.ts";
 import type { DeathReason } from "../format/transfer.ts";
 import { CustomIds, type CustomIdsCapture, partsOfCustomIds } from "./custom_ids.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The offset in `Effects.jobsEnded` that stands for any job of the partition. */
 export const ANY_JOB = -1;
@@ -44,6 +45,12 @@ const STEP_MS = 1_000;
 const NOTE_BYTES = 120;
 const LINK_BYTES = 120;
 
+/** A purge is one command, so it records at most this many jobs that have no note. */
+const PURGE_RECORDS_MAX = 700_000;
+
+/** The limit of notes, of links and of custom ids. A `Map` with deletions can throw from 2²³ entries on. */
+const ENTRIES_MAX = 8_000_000;
+
 const NO_RESULT = new Uint8Array(0);
 
 const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
@@ -52,6 +59,12 @@ const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
   "removed",
   "forwarded",
   "replaced",
+]);
+
+/** Only a delivery leads to these. A throttle paces deliveries, so it need not skip their records. */
+const DELIVERY_FAILURES: ReadonlySet<JobEnding | undefined> = new Set<JobEnding>([
+  "rejected",
+  "maxDeliveries",
 ]);
 
 /** The endings of dead letters. */
@@ -65,7 +78,13 @@ export interface JobShard {
   readonly nowMs: number;
   readonly level: number;
   readonly jobBudget: JobBudget;
+  readonly throttles: Throttles;
   readonly effects: { readonly jobsEnded: { push(partitionId: number, offset: number): unknown } };
+}
+
+interface JobPartition {
+  readonly identity: PartitionIdentity;
+  isParked(offset: number): boolean;
 }
 
 export type JobPart = PartOf<"jobNotes" | "jobRecords" | "customIds">;
@@ -78,32 +97,31 @@ export interface JobsCapture {
   readonly copied: RecordRange | undefined;
   readonly storedBytes: number;
   readonly pause: RecordsPause | undefined;
-  readonly customIds: CustomIdsCapture;
+  readonly customIds: CustomIdsCapture | undefined;
 }
 
 export class JobTable implements RecordObserver {
-  readonly #partition: { readonly identity: PartitionIdentity };
+  readonly #partition: JobPartition;
   readonly #shard: JobShard;
   #records = new JobRecords(this);
-  readonly #notes = new Map<number, JobNote>();
+  readonly #notes = new LargeMap<number, JobNote>();
   /** By origin: the redriven messages of that job that have a note or a record. */
-  readonly #links = new Map<number, number[]>();
-  readonly #customIds = new CustomIds((bytes) => {
-    this.#bytes.customIdBytes += bytes;
-    this.#budget.customIdBytes += bytes;
-  });
+  readonly #links = new LargeMap<number, number[]>();
+  /** Absent while there are none, because its index takes memory. */
+  #customIds: CustomIds | undefined;
   #budget: JobBudget;
   readonly #bytes = new JobBytes();
+  #noteBytes = 0;
   #pause: RecordsPause | undefined;
 
-  constructor(partition: { readonly identity: PartitionIdentity }, shard: JobShard) {
+  constructor(partition: JobPartition, shard: JobShard) {
     this.#partition = partition;
     this.#shard = shard;
     this.#budget = shard.jobBudget;
   }
 
   get isEmpty(): boolean {
-    return this.#records.isEmpty && this.#notes.size === 0 && this.#customIds.size === 0;
+    return this.#records.isEmpty && this.#notes.size === 0 && this.#customIds === undefined;
   }
 
   /** Its part of the shard's budget. */
@@ -112,17 +130,32 @@ export class JobTable implements RecordObserver {
   }
 
   /**
-   * The memory to charge to its queue. It includes the future records of the live jobs, so that
-   * publishers wait for memory and acks never do.
+   * The memory to charge to its queue. At feature level 4 nothing limits acks, so it includes the
+   * future records of the live jobs.
    */
   memoryBytes(liveCount: number): number {
-    const { ackedBytes, otherBytes, customIdBytes } = this.#bytes;
-    return ackedBytes + otherBytes + customIdBytes +
-      liveCount * (RECORD_BYTES + INLINE_RESULT_BYTES_MAX);
+    const { ackedBytes, otherBytes, packedIdBytes } = this.#bytes;
+    const bytes = ackedBytes + otherBytes + packedIdBytes;
+    if (this.#hasThrottles || !this.#hasShares) return bytes;
+    const count = Math.min(liveCount, this.#partition.identity.settings.maxResults || Infinity);
+    return bytes + count * (RECORD_BYTES + INLINE_RESULT_BYTES_MAX);
+  }
+
+  /** The memory of the records, with their proportion of the custom ids. */
+  finishedBytes(liveCount: number): number {
+    const { ackedBytes, otherBytes, packedIdBytes } = this.#bytes;
+    const fraction = this.recordCount / (this.recordCount + liveCount || 1);
+    return ackedBytes + otherBytes - this.#noteBytes + Math.floor(fraction * packedIdBytes);
+  }
+
+  /** The most memory that a purge of `count` jobs adds. */
+  purgeBytes(count: number): number {
+    return Math.min(count, PURGE_RECORDS_MAX) * RECORD_BYTES;
   }
 
   /** Whether messages with a custom id are accepted. */
   get admitsCustomIds(): boolean {
+    if (this.#hasThrottles) return (this.#customIds?.size ?? 0) < ENTRIES_MAX;
     return this.#budget.admitsCustomIds(this.#bytes);
   }
 
@@ -183,12 +216,12 @@ export class JobTable implements RecordObserver {
 
   /** The jobs that have a custom id, oldest first. */
   offsetsOf(customId: string): Iterable<number> {
-    return this.#customIds.offsetsOf(customId);
+    return this.#customIds?.offsetsOf(customId) ?? [];
   }
 
   /** Records the custom id of a new job, which must be live or have a record. */
   identify(offset: number, customId: string): void {
-    this.#customIds.add(offset, customId);
+    this.#chargeCustomIds((this.#customIds ??= new CustomIds()).add(offset, customId));
   }
 
   /** Changes the note of a live job. Returns `false` if there is no memory for it. */
@@ -196,7 +229,7 @@ export class JobTable implements RecordObserver {
     const before = this.#notes.get(offset);
     const note = { ...before, ...change };
     const added = bytesOf(note) - (before === undefined ? 0 : bytesOf(before));
-    if (added > 0 && !this.#fits(added, use)) return false;
+    if (added > 0 && !this.#fits(added, use, change.ending)) return false;
     this.#setNote(offset, note);
     return true;
   }
@@ -226,13 +259,16 @@ export class JobTable implements RecordObserver {
     if (ending === "removed") ending = note?.ending ?? ending;
     if (ending !== "acked") {
       const use = BULK_ENDINGS.has(ending) ? "bulk" : "failures";
+      const isLost = ending === "removed" && this.#lacksReason(offset);
       // A note takes more memory than its record, so that record always fits.
-      if (note === undefined && !this.#fits(RECORD_BYTES + result.length, use)) {
-        this.#customIds.delete(offset);
+      if (
+        note === undefined && (isLost || !this.#fits(RECORD_BYTES + result.length, use, ending))
+      ) {
+        this.#dropCustomId(offset);
         return false;
       }
     }
-    const keepsDetails = note !== undefined && (ending !== "acked" || this.#fitsDetails(note));
+    const keepsDetails = note !== undefined && this.#keepsDetails(note, ending);
     const { error, progress } = keepsDetails ? note : NO_NOTE;
     const origin = note?.origin;
     const endedMs = this.#shard.nowMs;
@@ -249,11 +285,15 @@ export class JobTable implements RecordObserver {
     },
   ): void {
     let isFull = false;
+    const sizeMax = this.#hasThrottles ? this.#records.size + PURGE_RECORDS_MAX : Infinity;
     for (const offset of messages.offsets()) {
-      if (isFull && this.#notes.size + this.#customIds.size === 0) break;
+      isFull ||= this.#records.size >= sizeMax;
+      if (isFull && this.#notes.size === 0 && this.#customIds === undefined) break;
       if (!messages.isWaiting(offset)) continue;
-      if (isFull && !this.#notes.has(offset)) this.#customIds.delete(offset);
-      else if (!this.end(offset, "removed", messages.deliveryCountOf(offset))) isFull = true;
+      if (isFull && !this.#notes.has(offset)) this.#dropCustomId(offset);
+      else if (!this.end(offset, "removed", messages.deliveryCountOf(offset))) {
+        isFull = !this.#lacksReason(offset);
+      }
     }
     this.wake(ANY_JOB);
   }
@@ -317,7 +357,7 @@ export class JobTable implements RecordObserver {
       this.#bytes.detailBytes += detailBytes;
       this.#budget.detailBytes += detailBytes;
     }
-    if (bytes < 0) this.#customIds.delete(offset);
+    if (bytes < 0) this.#dropCustomId(offset);
     if (origin >= 0) this.#countLink(offset, origin, Math.sign(bytes));
   }
 
@@ -334,7 +374,7 @@ export class JobTable implements RecordObserver {
   }
 
   capture(omitsRecords: boolean): JobsCapture {
-    const customIds = this.#customIds.capture();
+    const customIds = this.#customIds?.capture();
     return {
       notes: [...this.#notes],
       records: omitsRecords ? [] : this.#records.capture(),
@@ -361,7 +401,7 @@ export class JobTable implements RecordObserver {
     for (const offset of this.#notes.keys()) {
       invariant(messages.has(offset), "Only live jobs have a note");
     }
-    for (const offset of this.#customIds.offsets()) {
+    for (const offset of this.#customIds?.offsets() ?? []) {
       invariant(
         messages.has(offset) || this.#records.has(offset),
         "Only live and recorded jobs have a custom id",
@@ -377,12 +417,33 @@ export class JobTable implements RecordObserver {
     return hasFeature(this.#shard.level, "storedResults");
   }
 
-  #fits(bytes: number, use: JobUse): boolean {
+  get #hasThrottles(): boolean {
+    return hasFeature(this.#shard.level, "throttles");
+  }
+
+  get #isThrottled(): boolean {
+    return this.#shard.throttles.has(this.#partition.identity.id);
+  }
+
+  /** Whether a job has failed without a note, so that no true record of its removal is possible. */
+  #lacksReason(offset: number): boolean {
+    return this.#hasThrottles && this.#partition.isParked(offset) && !this.#notes.has(offset);
+  }
+
+  #fits(bytes: number, use: JobUse, ending: JobEnding | undefined): boolean {
+    if (this.#hasThrottles) {
+      if (this.#notes.size >= ENTRIES_MAX) return false;
+      // Without its link, a redriven job would still be reported as failed.
+      if (use === "links") return this.#links.size < ENTRIES_MAX;
+      return !this.#isThrottled || DELIVERY_FAILURES.has(ending);
+    }
     const budget = this.#budget;
     return this.#hasShares ? budget.fitsShare(this.#bytes, bytes, use) : budget.fits(bytes, use);
   }
 
-  #fitsDetails(note: JobNote): boolean {
+  #keepsDetails(note: JobNote, ending: JobEnding): boolean {
+    if (this.#hasThrottles) return !this.#isThrottled || isFailure(ending);
+    if (ending !== "acked") return true;
     return !this.#hasShares || this.#budget.fitsDetails(this.#bytes, bytesOf(note) - NOTE_BYTES);
   }
 
@@ -399,7 +460,9 @@ export class JobTable implements RecordObserver {
   }
 
   #countNote(offset: number, note: JobNote, sign: number): void {
-    this.#charge(false, sign * bytesOf(note));
+    const bytes = sign * bytesOf(note);
+    this.#noteBytes += bytes;
+    this.#charge(false, bytes);
     if (note.origin !== undefined) this.#countLink(offset, note.origin, sign);
   }
 
@@ -409,6 +472,19 @@ export class JobTable implements RecordObserver {
     if (sign > 0) this.#links.set(origin, others.concat(offset));
     else if (others.length > 0) this.#links.set(origin, others);
     else this.#links.delete(origin);
+  }
+
+  #dropCustomId(offset: number): void {
+    if (this.#customIds !== undefined) this.#chargeCustomIds(-this.#customIds.delete(offset));
+  }
+
+  #chargeCustomIds(bytes: number): void {
+    if (this.#customIds?.size === 0) this.#customIds = undefined;
+    const packedBytes = (this.#customIds?.memoryBytes ?? 0) - this.#bytes.packedIdBytes;
+    for (const total of [this.#bytes, this.#budget]) {
+      total.customIdBytes += bytes;
+      total.packedIdBytes += packedBytes;
+    }
   }
 
   #charge(isAcked: boolean, bytes: number): void {
@@ -460,5 +536,5 @@ export function* partsOfJobs(
     };
     if (storedBytes > 0) { for (const { length } of storedResultsIn(group)) storedBytes -= length; }
   }
-  yield* partsOfCustomIds(customIds);
+  if (customIds !== undefined) yield* partsOfCustomIds(customIds);
 }

@@ -18,6 +18,7 @@ export const JOBS: PartitionFeature<JobTable, JobPart> = {
   isUnused: (_, { identity }) => identity.settings.resultTtlMs === 0,
   isIdle: (jobs) => jobs.isEmpty,
   memoryBytes: (jobs, { messages }) => jobs.memoryBytes(messages.count),
+  retainedBytes: (jobs, { messages }) => ({ resultBytes: jobs.finishedBytes(messages.count) }),
   release: (jobs) => jobs.close(),
   published: null,
   delivered: null,

@@ -12,6 +12,7 @@ import type { DeathCause } from "../format/transfer.ts";
 import { invariant } from "../structures/invariant.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import type { PartitionFeature } from "./feature.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The due time of a parked message. */
 export const PARKED_DUE_MS = Infinity;
@@ -34,7 +35,7 @@ export interface ParkedGroup {
 /** The parked messages of one partition. */
 export class ParkedMessages {
   /** Oldest first. */
-  readonly #groups = new Map<string, ParkedGroup>();
+  readonly #groups = new LargeMap<string, ParkedGroup>();
 
   get isEmpty(): boolean {
     return this.#groups.size === 0;
@@ -109,6 +110,7 @@ export const PARKING: PartitionFeature<ParkedMessages, PartOf<"parked">> = {
   isUnused: (parked) => parked.isEmpty,
   isIdle: (parked) => parked.isEmpty,
   memoryBytes: (parked) => parked.memoryBytes,
+  retainedBytes: null,
   release: null,
   published: null,
   delivered: null,

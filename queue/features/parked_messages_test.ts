@@ -57,6 +57,28 @@ class Shard extends JobsShard {
   }
 }
 
+Deno.test("a paced partition postpones expiry behind its dead letters, and delivers no expired message", () => {
+  const shard = new JobsShard({ outboxTransfers: 10, outboxDeadLetters: 10 });
+  shard.apply({ kind: "raiseLevel", level: 5 });
+  const settings = queueSettings({ ttlMs: 1_000, deadLetterExpired: true });
+  const place = { partitionId: 1, queueId: 1, queueName: "jobs", partitionNumber: 0 };
+  shard.apply({ kind: "createPartition", ...place, settings });
+  const session = shard.session(60_000);
+  for (let i = 0; i < 3; i++) {
+    shard.publish(session, i * 17_000, 17_000);
+    shard.pass(1);
+  }
+  const throttle = { kind: "throttlePartition", partitionId: 1 } as const;
+  shard.apply({ ...throttle, isThrottled: true, deliveries: 8 });
+  for (let i = 0; i < 3; i++) shard.pass(2_000);
+  shard.attach(session);
+  assertEquals([shard.machine.stats(1)!.ready, shard.delivered()], [34_000, ""]);
+  shard.apply({ ...throttle, isThrottled: false });
+  for (let i = 0; i < 2; i++) shard.pass(1);
+  const { ready, leased } = shard.machine.stats(1)!;
+  assertEquals([ready, leased], [0, 0]);
+});
+
 Deno.test("a full outbox causes no redelivery of rejected or exhausted messages", () => {
   for (const reason of ["rejected", "maxDeliveries"] as const) {
     const shard = new Shard().fill({ maxDeliveries: 1 })

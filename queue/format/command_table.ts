@@ -393,6 +393,13 @@ export const COMMANDS = {
   },
   /** Close a session and release its leased messages immediately. */
   closeSession: { code: 6, from: ["client", "leader"], fields: { sessionId: "uint" } },
+  /** Delete a slice of the ended sessions of named producers: those of `user`, or else all. */
+  removeProducers: {
+    code: 188,
+    from: ["client"],
+    level: FEATURES.producerRemoval,
+    fields: { user: "text?" },
+  },
   /** Create or update a consumer of a partition. Idempotent. */
   attachConsumer: {
     code: 7,
@@ -537,6 +544,20 @@ export const COMMANDS = {
     from: ["client"],
     level: FEATURES.shortenedWindows,
     fields: { partitionId: "uint", keys: "texts", forMs: "uint" },
+  },
+  /** Start, change or end the throttle of a partition (`Throttle`). */
+  throttlePartition: {
+    code: 195,
+    from: ["leader"],
+    level: FEATURES.throttles,
+    fields: {
+      partitionId: "uint",
+      isThrottled: "boolean",
+      /** How many more deliveries it may make; unlimited if absent. */
+      deliveries: "uint?",
+      /** Shortens its history to this size. */
+      historyBytes: "uint?",
+    },
   },
   /** Delete a partition with everything in it. Idempotent. */
   deletePartition: { code: 12, from: ["node"], fields: { partitionId: "uint" } },
@@ -860,6 +881,10 @@ export const COMMANDS = {
       addToken: "token?",
       /** The token's hash, or a prefix that is unique among the user's tokens. */
       removeToken: "text?",
+      /** From feature level 5 on. 0 removes a limit. */
+      maxConnections: "uint?",
+      maxChannels: "uint?",
+      maxConsumers: "uint?",
     },
   },
   removeUser: { code: 49, from: ["client"], level: FEATURES.users, fields: { name: "text" } },

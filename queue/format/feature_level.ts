@@ -217,8 +217,22 @@ export const FEATURES = {
 
   /** A restore into a cluster with queues skips offsets only for the restored names (`offset_floors.ts`). */
   restoredNameFloors: 5,
+  /** A user can have limits on connections, channels and consumers (`users.ts`). */
+  userLimits: 5,
+  /** A partition that a command has deleted sends none of its waiting copies or dead letters. */
+  finalDeletions: 5,
+  /** An admin can remove named producers (`removeProducers`). */
+  producerRemoval: 5,
   /** A `uniqueDigest` can match by prefix, so a retry may change its options (`http/api/idempotency.ts`). */
   digestPrefixes: 5,
+  /** Policies state quotas and maximums for memory and disk space (`queue_info.ts`). */
+  policyQuotas: 5,
+  /** The leader throttles a partition that is short of memory, and job tables have no pools (`Throttle`). */
+  throttles: 5,
+  /** The limits on histories, member lists and batch sources apply to each partition, not to a shard. */
+  partitionCaps: 5,
+  /** The tables of a partition that are not paged have a size limit (`partitionRows` in `limits.ts`). */
+  boundedRows: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -7,6 +7,8 @@
  * @module
  */
 
+import { hasFeature } from "./feature_level.ts";
+
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
 /** The limits of one machine. When a table is full, commands are rejected with `limitReached`. */
@@ -15,6 +17,11 @@ export interface MachineLimits {
   readonly sessions: number;
   /** Consumers attached to one partition. @default {10_000} */
   readonly consumersPerPartition: number;
+  /**
+   * Rows in each table of a partition that is one array or one snapshot part. V8 cannot grow an
+   * array far beyond 100 million elements, and a part has at most 1 GiB. @default {67_108_864}
+   */
+  readonly partitionRows: number;
   /** Partitions in one shard. @default {100_000} */
   readonly partitionsPerShard: number;
   /** Queues in the catalog. @default {100_000} */
@@ -74,9 +81,9 @@ export interface MachineLimits {
   readonly batches: number;
   /** Finished job batches that a shard keeps after their completion jobs have ended. @default {50_000} */
   readonly batchRecords: number;
-  /** Pairs of a partition of the shard and a job batch that has members in it. @default {100_000} */
+  /** Job batches with members in a partition; below feature level 5, summed over a shard. @default {100_000} */
   readonly batchSources: number;
-  /** The approximate memory limit for all histories of a shard. @default {67_108_864} */
+  /** The approximate memory limit of a history; below feature level 5, of all in a shard. @default {67_108_864} */
   readonly historyBytes: number;
   /** Messages of a partition that are being replayed at one time. @default {1_000_000} */
   readonly replaying: number;
@@ -86,8 +93,8 @@ export interface MachineLimits {
    */
   readonly rememberedBytes: number;
   /**
-   * Below feature level 4, the memory limit for the records of a shard's completed jobs. The pools
-   * for other job state are fractions of it (`job_budget.ts`). @default {268_435_456}
+   * Below feature level 4, the memory limit for the records of a shard's completed jobs. The limits
+   * for member lists and, below level 5, for other job state are fractions of it (`job_budget.ts`). @default {268_435_456}
    */
   readonly jobRecordBytes: number;
 }
@@ -95,6 +102,7 @@ export interface MachineLimits {
 export const DEFAULT_LIMITS: MachineLimits = {
   sessions: 100_000,
   consumersPerPartition: 10_000,
+  partitionRows: 2 ** 26,
   partitionsPerShard: 100_000,
   queues: 100_000,
   subscriptionsPerTopic: 10_000,
@@ -173,6 +181,8 @@ export const COMMAND_BOUNDS = {
   sessionTimeoutMsMax: DAY_MS,
   clientNameLengthMax: 255,
   producerNameLengthMax: 255,
+  /** The named producers that one `removeProducers` removes. */
+  removedProducersMax: 1_000,
   queueNameBytesMax: 255,
   /** Per user. */
   permissionsMax: 32,
@@ -217,6 +227,13 @@ export const COMMAND_BOUNDS = {
   /** Ids of consumers and partitions are 32 bits on the wire. */
   u32Max: 0xffff_ffff,
 } as const;
+
+/** The limit `partitionRows`, if the shard's feature level has it. */
+export function rowsMaxOf(
+  shard: { readonly level: number; readonly limits: Pick<MachineLimits, "partitionRows"> },
+): number {
+  return hasFeature(shard.level, "boundedRows") ? shard.limits.partitionRows : Infinity;
+}
 
 /** Fills in the defaults. Throws a `RangeError` when a limit is not a positive integer. */
 export function resolveLimits(limits: Partial<MachineLimits> | undefined): MachineLimits {

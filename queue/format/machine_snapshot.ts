@@ -195,7 +195,24 @@ export interface ShardPart {
   readonly sinceSlice?: number;
   /** From feature level 3; absent if there are none. */
   readonly retired?: readonly RetiredPartition[];
+  /** From feature level 5; absent if there are none. */
+  readonly throttles?: readonly Throttle[];
 }
+
+/**
+ * The limits on a partition that is short of memory, which records nothing optional. The leader sets
+ * them (`broker/reconcilers/throttle_reconciler.ts`), and a move ends them.
+ */
+export interface Throttle {
+  readonly partitionId: number;
+  /** The size of its history when the throttle began, or less. New events evict old ones beyond it. */
+  readonly historyBytes: number;
+  /** If its deliveries are paced: the value of its delivery counter at which they stop. */
+  readonly deliveredMax?: number;
+}
+
+/** By partition id. */
+export type Throttles = ReadonlyMap<number, Throttle>;
 
 /** A deleted partition whose queue is still in the catalog. */
 export interface RetiredPartition {

@@ -6,6 +6,7 @@
 
 import type { QueueSettings } from "./settings.ts";
 import type { TopicSettings } from "./topic.ts";
+import type { QuotaUse, Verdict } from "./resources.ts";
 
 /** A queue's catalog entry. */
 export interface QueueInfo {
@@ -92,14 +93,26 @@ export interface QueueMemory {
   readonly bytes: number;
   /** The part of the memory for deduplication windows, if any. Consuming does not free it. */
   readonly dedupBytes?: number;
-  /** The part for the records or the results of completed jobs, if any. */
+  /** The part for the records or the results of finished jobs, if any. */
   readonly resultBytes?: number;
   /** The number of job records, if any. */
   readonly resultCount?: number;
-  /** The part of the disk space for acked messages in the history, if any. */
+  /** The part for the history and its acked messages, if any. */
   readonly historyBytes?: number;
-  /** The part of the disk space for copies that wait for other queues, if any. */
+  /** The part for copies that wait for other queues, if any. */
   readonly copyBytes?: number;
+  /** The part of the memory for the sequence numbers of producers, if any. Since 0.6.0. */
+  readonly producerBytes?: number;
+  /** The part of the memory for schedules, if any. Since 0.6.0. */
+  readonly scheduleBytes?: number;
+  /** The part for leased messages, if any. Since 0.6.0. */
+  readonly leaseBytes?: number;
+  /** The part of the memory for consumers, if any. Since 0.6.0. */
+  readonly consumerBytes?: number;
+  /** The part of the memory for job batches and their member lists, if any. Since 0.6.0. */
+  readonly batchBytes?: number;
+  /** The rest of the memory that a purge keeps, if any. Since 0.6.0. */
+  readonly otherBytes?: number;
   /** Present if the queues of a policy count as one owner. This queue is then their largest. */
   readonly tenant?: {
     /** The policy's name. */
@@ -112,6 +125,9 @@ export interface QueueMemory {
     readonly data: string;
   };
 }
+
+/** The parts of a queue's size that a plain purge keeps. `text/memory_use.ts` has advice for each. */
+export type RetainedBytes = { [Part in keyof QueueMemory & `${string}Bytes`]?: number };
 
 /** Upper bounds for numeric queue settings. A value that means "unlimited" is above any bound. */
 export type PolicyLimits = {
@@ -133,6 +149,14 @@ export interface Policy {
   readonly limits: PolicyLimits;
   /** The maximum number of queues and topics that it covers. 0 means no limit. */
   readonly maxQueues: number;
+  /** The memory that is reserved for its queues on each node. By default, an equal part of half. */
+  readonly memoryQuotaBytes?: number;
+  /** The most memory that its queues may use on each node. By default, what they can borrow. */
+  readonly maxMemoryBytes?: number;
+  /** The disk space that is reserved for its queues on each node. By default, none. */
+  readonly diskQuotaBytes?: number;
+  /** The most disk space that its queues may use on each node. By default, what they can borrow. */
+  readonly maxDiskBytes?: number;
 }
 
 /** A policy, and the queues that it covers. */
@@ -146,4 +170,30 @@ export interface PolicyInfo extends Policy {
    * only that name, if it is among them.
    */
   readonly exceedingQueues?: readonly string[];
+  /** The use of its quotas, if it is a tenant. Disk space is not always measured. Since 0.6.0. */
+  readonly usage?: readonly QuotaUse[];
+  /** Why the leader of shard 0 refuses the tenant's publishes, if it does. Since 0.6.0. */
+  readonly blocked?: readonly Verdict[];
+}
+
+/** The names of the quota and the maximum of each resource. */
+export const QUOTA_FIELDS = {
+  memory: ["memoryQuotaBytes", "maxMemoryBytes"],
+  disk: ["diskQuotaBytes", "maxDiskBytes"],
+} as const;
+
+export type QuotaName = typeof QUOTA_FIELDS[keyof typeof QUOTA_FIELDS][number];
+
+export const QUOTA_NAMES: readonly QuotaName[] = Object.values(QUOTA_FIELDS).flat();
+
+/** The quotas and maximums that are set, in a fixed order. */
+export function statedQuotas(
+  policy: { readonly [Name in QuotaName]?: number | undefined },
+): Pick<Policy, QuotaName> {
+  const names = QUOTA_NAMES.filter((name) => policy[name] !== undefined);
+  return Object.fromEntries(names.map((name) => [name, policy[name]]));
+}
+
+export function hasQuotas(policy: Policy): boolean {
+  return QUOTA_NAMES.some((name) => policy[name] !== undefined);
 }

@@ -23,8 +23,37 @@ export interface TokenRecord {
   readonly passwordHash?: string;
 }
 
+/** Limits on what a user's clients may have open. They require feature level 5. */
+export interface UserLimits {
+  /** The most connections to each node, of all protocols together. @default {no limit} */
+  readonly maxConnections?: number;
+  /** The most AMQP channels on each node. @default {no limit} */
+  readonly maxChannels?: number;
+  /** The most consumers, each counted once per partition. @default {no limit} */
+  readonly maxConsumers?: number;
+}
+
+/** The field that limits each resource. */
+export const USER_LIMITS = {
+  connections: "maxConnections",
+  channels: "maxChannels",
+  consumers: "maxConsumers",
+} as const;
+
+/** The limits that are set. In a change, 0 removes one. */
+export function limitsOf(user: UserLimits, isChange = false): UserLimits {
+  const fields = Object.values(USER_LIMITS).filter((field) =>
+    isChange ? user[field] !== undefined : user[field]
+  );
+  return Object.fromEntries(fields.map((field) => [field, user[field]]));
+}
+
+export function hasLimits(user: UserLimits): boolean {
+  return Object.keys(limitsOf(user, true)).length > 0;
+}
+
 /** A user. */
-export interface UserRecord {
+export interface UserRecord extends UserLimits {
   /** The user's name. */
   readonly name: string;
   /** Permissions such as `publish=orders.*`, sorted. */

@@ -26,6 +26,7 @@ import { type KeyTable, Place } from "./key_table.ts";
 import type { KeyTimes } from "../format/machine_snapshot.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
+import { sortedNumbers } from "../structures/large_collections.ts";
 
 /** The result of `next` on the turn of the unkeyed messages. */
 export const UNKEYED = -1;
@@ -94,15 +95,15 @@ export class KeyLine {
     this.#limits = limits;
     if (!limits.holds) this.#runs.clear();
     this.#throttled.clear();
-    const { hashes, places, refilledAtMs: restedAtMs } = this.#keys;
-    const free: number[] = [];
+    const { places, refilledAtMs: restedAtMs } = this.#keys;
     for (const key of this.#keys.slots()) {
       if (isRateNew) restedAtMs[key] = 0;
-      if (places[key] === Place.turns) continue;
-      places[key] = Place.none;
-      if (this.#isDeliverable(key)) free.push(key);
+      if (places[key] !== Place.turns) places[key] = Place.none;
     }
-    for (const key of free.sort((a, b) => hashes[a]! - hashes[b]!)) this.#enqueue(key);
+    const free = this.#sortedHashes((key) =>
+      places[key] === Place.none && this.#isDeliverable(key)
+    );
+    for (const hash of free) this.#enqueue(this.#keys.find(hash));
   }
 
   /**
@@ -181,16 +182,15 @@ export class KeyLine {
 
   /** The keys whose rate limit has not fully refilled, sorted by hash, and when each will have. */
   rates(nowMs: number): KeyTimes {
-    const { hashes, refilledAtMs: restedAtMs } = this.#keys;
-    const found: number[] = [];
-    if (this.#limits.ratePerSecond > 0) {
-      for (let key = 0; key < hashes.length; key++) if (restedAtMs[key]! > nowMs) found.push(key);
-    }
-    found.sort((a, b) => hashes[a]! - hashes[b]!);
-    return {
-      hash: Float64Array.from(found, (key) => hashes[key]!),
-      atMs: Float64Array.from(found, (key) => restedAtMs[key]!),
-    };
+    const { refilledAtMs: restedAtMs } = this.#keys;
+    const hash = this.#limits.ratePerSecond > 0
+      ? this.#sortedHashes((key) => restedAtMs[key]! > nowMs)
+      : new Float64Array();
+    return { hash, atMs: hash.map((one) => restedAtMs[this.#keys.find(one)]!) };
+  }
+
+  #sortedHashes(isWanted: (key: number) => boolean): Float64Array {
+    return sortedNumbers(this.#keys.slots().filter(isWanted).map((key) => this.#keys.hashes[key]!));
   }
 
   capture(): { readonly turns: RankHeap; readonly rests: RankHeap } {

@@ -11,6 +11,7 @@
 
 import { invariant } from "../structures/invariant.ts";
 import { NO_MAP, NO_NUMBERS } from "../structures/empty_collections.ts";
+import { LargeMap, sortedNumbers } from "../structures/large_collections.ts";
 
 export class KeyRuns {
   /** By key hash: the offsets of the delivered messages that are still live, ascending. */
@@ -27,9 +28,14 @@ export class KeyRuns {
     return this.#runs.size;
   }
 
+  /** The array of a run starts with space for 17 offsets. */
+  get memoryBytes(): number {
+    return this.#runs.size * 240;
+  }
+
   /** Adds a message, starting a run for its key if needed. */
   begin(hash: number, offset: number): void {
-    if (this.#runs === NO_MAP) this.#runs = new Map();
+    if (this.#runs === NO_MAP) this.#runs = new LargeMap();
     if (!this.#runs.has(hash)) this.#runs.set(hash, []);
     this.add(hash, offset);
   }
@@ -82,7 +88,7 @@ export class KeyRuns {
   /** The messages of all runs, ascending. */
   offsets(): Float64Array {
     if (this.#runs.size === 0) return NO_NUMBERS;
-    return Float64Array.from(this.#runs.values().flatMap((run) => run)).sort();
+    return sortedNumbers(this.#runs.values().flatMap((run) => run));
   }
 
   /** Checks that runs are sorted and not empty. */

@@ -7,7 +7,13 @@
  * @module
  */
 
-import { accessKeyIdOf, isPassword, type StoredUser, withoutSecrets } from "../format/users.ts";
+import {
+  accessKeyIdOf,
+  isPassword,
+  limitsOf,
+  type StoredUser,
+  withoutSecrets,
+} from "../format/users.ts";
 import { lastAdminExpiryMs, losesAccess, userProblem } from "../tables/access.ts";
 import type { CommandOf } from "../format/commands.ts";
 import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
@@ -48,7 +54,7 @@ export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Rep
       ...(addToken.secret === undefined ? {} : { accessKeyId: accessKeyIdOf(addToken.hash) }),
     }];
   }
-  const user = { name, allow, tokens };
+  const user = { name, allow, tokens, ...limitsOf({ ...before, ...limitsOf(command, true) }) };
   const problem = userProblem(user, tables.level);
   if (problem !== undefined) return refused("invalidArgument", problem);
   return applyUserChange(tables, name, user) ?? { kind: "user", user: withoutSecrets(user) };

@@ -253,3 +253,14 @@ Deno.test("a password replaces the previous one, and does not count as an admin'
   assertEquals(shard.find("ann"), before);
   assertEquals(idsAfter({ removeToken: "4" }), ["1", ["ann"]]);
 });
+
+Deno.test("a user's limits need feature level 5, and survive a restore and a snapshot", () => {
+  const shard = new Shard();
+  const users = [{ name: "ann", allow: ["admin"], tokens: [token("a")], maxChannels: 5 }];
+  shard.apply({ kind: "raiseLevel", level: 4 });
+  assertEquals(shard.outcome({ kind: "restoreUsers", users }), "invalidArgument");
+  shard.apply({ kind: "raiseLevel", level: 5 });
+  shard.apply({ kind: "restoreUsers", users });
+  shard.restart();
+  assertEquals(shard.find("ann"), users[0]);
+});

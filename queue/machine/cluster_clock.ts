@@ -55,6 +55,8 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
   }
   const getsShares = !tables.outbox.hasShares && hasFeature(level, "transitShares");
   tables.level = level;
+  // What a job table is charged depends on the level.
+  for (const partition of tables.partitions.busy) tables.resized(partition);
   // These may have waited for the transfers of another, blocked target.
   if (getsShares) tables.sendPending([]);
   if (becomesStrict) {

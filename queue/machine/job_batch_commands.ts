@@ -6,11 +6,11 @@
 
 import type { CommandMeta, CommandOf, CreateBatchCommand } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { JobBatchHeader, type MemberLabels, parseMembership } from "../format/job_batch.ts";
-import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
+import type { MemberLabels } from "../format/job_batch.ts";
+import { COMMAND_BOUNDS, isIntegerIn, rowsMaxOf } from "../format/limits.ts";
 import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
 import { isReplyQueue } from "../format/reply_queue.ts";
-import type { ArrivingMembers } from "../batches/batch_members.ts";
+import { type ArrivingMembers, countNewSources } from "../batches/batch_members.ts";
 import type { JobBatch } from "../batches/job_batch.ts";
 import { MemberCounts } from "../batches/member_counts.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -27,7 +27,7 @@ export function applyJobBatchCommand(
   meta: CommandMeta,
   command: JobBatchCommand,
 ): Reply {
-  if (!hasFeature(tables.level, "jobBatches")) return notUpgraded(tables);
+  if (!hasFeature(tables.level, "jobBatches")) return tables.notUpgraded();
   const partition = tables.partition(command.partitionId);
   if (partition === undefined) return tables.absentRejection(command.partitionId);
   tables.touch(partition);
@@ -62,6 +62,21 @@ export function batchNotFound(
   );
 }
 
+/** What counts against `batchSources`. A shard's sum would let one tenant fail the batches of another. */
+function countedSources(
+  tables: ShardTables,
+  { jobBatches: own }: Partition,
+): { readonly sources: number; readonly reports: number; readonly of: "shard" | "partition" } {
+  if (!hasFeature(tables.level, "partitionCaps")) {
+    return { ...tables.jobBatches.usage, of: "shard" };
+  }
+  return {
+    sources: own?.members.sources.size ?? 0,
+    reports: own?.reportCount ?? 0,
+    of: "partition",
+  };
+}
+
 /** Why a publish with batch members is rejected; `undefined` if it is admitted. */
 export function membersRejection(
   tables: ShardTables,
@@ -69,15 +84,17 @@ export function membersRejection(
   labels: MemberLabels,
   count: number,
 ): Reply | undefined {
-  if (!hasFeature(tables.level, "jobBatches")) return notUpgraded(tables);
-  const { batchSources } = tables.limits;
-  if (tables.jobBatches.usage.sources < batchSources) return undefined;
-  for (let position = 0; position < count; position++) {
-    const { ticket } = parseMembership(labels.headersOf(position)[JobBatchHeader.member]) ?? {};
-    if (ticket === undefined || partition.jobBatches?.members.sources.has(ticket)) continue;
-    return limitReached("batches with members in the partitions of a shard", batchSources);
+  if (!hasFeature(tables.level, "jobBatches")) return tables.notUpgraded();
+  // The rest is for transfers, which are never rejected.
+  const rangesMax = 0.75 * rowsMaxOf(tables);
+  if ((partition.jobBatches?.members.rangeCount ?? 0) >= rangesMax) {
+    return limitReached("runs of consecutive batch members in a partition", rangesMax);
   }
-  return undefined;
+  const { batchSources } = tables.limits;
+  const { sources, of } = countedSources(tables, partition);
+  if (sources < batchSources) return undefined;
+  if (countNewSources(partition.jobBatches?.members, labels, count) === 0) return undefined;
+  return limitReached(`batches with members in a ${of}`, batchSources);
 }
 
 /**
@@ -88,28 +105,32 @@ export function membersRejection(
  */
 export function arrivingMembers(
   tables: ShardTables,
+  partition: Partition,
   labels: MemberLabels,
   isTransfer: boolean,
   admitted: number,
 ): ArrivingMembers {
-  const sourcesMax = 2 * tables.limits.batchSources - tables.jobBatches.usage.sources;
+  const sourcesMax = 2 * tables.limits.batchSources - countedSources(tables, partition).sources;
   const countMax = hasFeature(tables.level, "rejectedMembers") ? admitted : Infinity;
   const areListed = hasFeature(tables.level, "memberLists");
-  if (areListed) evictListings(tables);
-  return { labels, isTransfer, sourcesMax, countMax, areListed };
+  if (areListed) evictListings(tables, partition);
+  return { labels, isTransfer, sourcesMax, rangesMax: rowsMaxOf(tables), countMax, areListed };
 }
 
 /**
- * Enforces the limits of what is kept only to list members, at the cost of the partition that uses
- * the most. Call it before adding to that: no job or batch is ever rejected for these limits.
+ * Enforces the limits of what is kept only to list members. A limit of the shard evicts from the
+ * partition that uses the most. Call it before adding to `partition`: no job or batch is ever
+ * rejected for these limits.
  */
-function evictListings(tables: ShardTables): void {
+function evictListings(tables: ShardTables, partition: Partition): void {
   const { jobBatches: index, limits } = tables;
-  const excessBytes = index.usage.listBytes - limits.jobRecordBytes / 8;
+  const isOwn = hasFeature(tables.level, "partitionCaps");
+  const bytes = isOwn ? partition.jobBatches?.members.lists.bytes ?? 0 : index.usage.listBytes;
+  const excessBytes = bytes - limits.jobRecordBytes / 8;
   if (excessBytes > 0) {
-    const largest = index.largest("listBytes")!;
-    largest.jobBatches!.members.lists.evict(excessBytes);
-    tables.touch(largest);
+    const owner = isOwn ? partition : index.largest("listBytes")!;
+    owner.jobBatches!.members.lists.evict(excessBytes);
+    tables.touch(owner);
   }
   const excessPlaces = index.usage.places - 2 * limits.batchSources;
   if (excessPlaces > 0) {
@@ -117,10 +138,6 @@ function evictListings(tables: ShardTables): void {
     largest.jobBatches!.places.evict(excessPlaces);
     tables.touch(largest);
   }
-}
-
-export function notUpgraded({ shard }: ShardTables): Reply {
-  return refused("overloaded", `Shard ${shard} is being upgraded`);
 }
 
 function create(
@@ -223,18 +240,19 @@ function report(
   if (!MemberCounts.isValid(command.counts)) {
     return refused("invalidArgument", "A batch report has a number out of range");
   }
-  const { jobBatches: index, limits } = tables;
+  const { limits } = tables;
   if (batch !== undefined && !batch.sources.has(command.source)) {
-    evictListings(tables);
+    evictListings(tables, partition);
     partition.jobBatches!.places.add(batch.offset, command, batch.isFinished);
   }
   if (batch?.isFinished === false) {
     const { batchSourcesMax } = COMMAND_BOUNDS;
     const isNew = !batch.sources.has(command.source);
+    const { reports, of } = countedSources(tables, partition);
     const reason = isNew && batch.sources.size >= batchSourcesMax
       ? `Its members are in more than ${batchSourcesMax} partitions`
-      : isNew && index.usage.reports >= 2 * limits.batchSources
-      ? `The batches of its shard have members in more than ${2 * limits.batchSources} partitions`
+      : isNew && reports >= 2 * limits.batchSources
+      ? `The batches of its ${of} have members in more than ${2 * limits.batchSources} partitions`
       : undefined;
     if (reason === undefined) partition.jobBatches!.report(batch, command);
     else partition.jobBatches!.finish(batch, "failed", reason);

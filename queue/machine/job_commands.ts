@@ -89,9 +89,7 @@ export function customIdsRejection({ jobs, identity }: Partition): Reply | undef
 /** Stores the progress of jobs for their lease holder. */
 export function reportProgress(tables: ShardTables, command: CommandOf<"reportProgress">): Reply {
   const { partitionId, sessionId = 0, consumerId, offsets, deliveryCounts, values } = command;
-  if (!hasFeature(tables.level, "jobRecords")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "jobRecords")) return tables.notUpgraded();
   const session = tables.sessions.get(sessionId);
   if (session === undefined && sessionId !== 0) return sessionNotFound(sessionId);
   if (
@@ -117,7 +115,14 @@ export function reportProgress(tables: ShardTables, command: CommandOf<"reportPr
       statuses[at] = partition.lifecycle.lostStatus(offset);
     } else if (!jobs.annotate(offset, { progress: values[at]! })) hasFit = false;
   }
-  return hasFit ? { kind: "settled", statuses } : recordsFull(tables, "jobRecordsFull");
+  tables.resized(partition);
+  if (hasFit) return { kind: "settled", statuses };
+  if (!hasFeature(tables.level, "throttles")) return recordsFull(tables, "jobRecordsFull");
+  return refused(
+    "jobRecordsFull",
+    `Queue "${queueName}" has no memory for the progress of jobs. Consume or purge its backlog, ` +
+      "or lower its resultTtlMs or maxResults",
+  );
 }
 
 /** Notifies the consumers of a partition if a change of its queue affects how they run jobs. */

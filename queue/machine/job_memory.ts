@@ -4,14 +4,14 @@
  * @module
  */
 
-import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../format/job_memory.ts";
-import { hasFeature } from "../format/feature_level.ts";
+import { isNearlyFull, type JobMemory, type JobMemoryPool } from "../format/resources.ts";
+import { type Feature, hasFeature } from "../format/feature_level.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
 const QUEUES_MAX = 3;
 
-type PoolField = "ackedBytes" | "otherBytes" | "customIdBytes";
+type PoolField = "ackedBytes" | "otherBytes" | "customIdBytes" | "packedIdBytes";
 
 /** `undefined` if no memory is in use. Visits the partitions only for a pool that is nearly full. */
 export function measureJobMemory(
@@ -19,19 +19,20 @@ export function measureJobMemory(
   stateBytesMax: number,
 ): JobMemory | undefined {
   if (budget.ackedBytes + budget.otherBytes + budget.customIdBytes === 0) return undefined;
-  const pool = (field: PoolField, bytesMax: number): JobMemoryPool => {
-    const use = { bytes: budget[field], bytesMax };
+  const shared = {
+    bytesMax: Math.min(stateBytesMax, Number.MAX_SAFE_INTEGER),
+    hasBackpressure: true,
+  };
+  const pool = (field: PoolField, bytesMax: number, sharedFrom: Feature): JobMemoryPool => {
+    const use = { bytes: budget[field], bytesMax, ...hasFeature(level, sharedFrom) && shared };
     return { ...use, queues: isNearlyFull(use) ? largestQueues(partitions.busy, field) : [] };
   };
+  const idField = hasFeature(level, "throttles") ? "packedIdBytes" : "customIdBytes";
   return {
-    completed: hasFeature(level, "storedResults")
-      ? {
-        ...pool("ackedBytes", Math.min(stateBytesMax, Number.MAX_SAFE_INTEGER)),
-        hasBackpressure: true,
-      }
-      : pool("ackedBytes", budget.bytesMax),
-    other: pool("otherBytes", budget.failureBytesMax),
-    ...(budget.customIdBytes > 0 && { customIds: pool("customIdBytes", budget.customIdBytesMax) }),
+    completed: pool("ackedBytes", budget.bytesMax, "storedResults"),
+    other: pool("otherBytes", budget.failureBytesMax, "throttles"),
+    ...(budget.customIdBytes > 0 &&
+      { customIds: pool(idField, budget.customIdBytesMax, "throttles") }),
   };
 }
 

@@ -31,8 +31,14 @@ import {
 import type { MemberList } from "../format/member_list.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
-import type { LastBackups, RetiredPartition, SnapshotPart } from "../format/machine_snapshot.ts";
-import type { JobMemory } from "../format/job_memory.ts";
+import type {
+  LastBackups,
+  RetiredPartition,
+  SnapshotPart,
+  Throttles,
+} from "../format/machine_snapshot.ts";
+import type { JobMemory } from "../format/resources.ts";
+import type { Partition } from "../partition/partition.ts";
 import { measureJobMemory } from "./job_memory.ts";
 import { countLive, type LiveCounts } from "../partition/live_counts.ts";
 import type { PartitionFlow } from "../partition/message_view.ts";
@@ -69,11 +75,11 @@ import {
   settle,
   shortenWindows,
   skipPublish,
+  throttlePartition,
   updatePartition,
 } from "./partition_commands.ts";
 import type { PartitionView } from "../partition/partition_view.ts";
 import type { PartitionStats } from "../partition/partition_stats.ts";
-import type { PartitionIdentity, QueueInfo } from "../format/queue_info.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import { cancelRedrive, failRedrive, moveDeadLetters, startRedrive } from "./redrive_commands.ts";
 import type { RedriveTable } from "../tables/redrive_table.ts";
@@ -96,6 +102,7 @@ import {
   expireSessions,
   openSession,
   ownerRejection,
+  removeProducers,
 } from "./session_commands.ts";
 import type { SessionInfo } from "../sessions/session_table.ts";
 import { changeMembers } from "./member_commands.ts";
@@ -106,6 +113,7 @@ import { ShardTables } from "./shard_tables.ts";
 import { NULL_TALLY, type Tally } from "../messages/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { hasQuotas, type PartitionIdentity, type QueueInfo } from "../format/queue_info.ts";
 import { reportProgress } from "./job_commands.ts";
 import { applyJobBatchCommand } from "./job_batch_commands.ts";
 import type { JobBatchIndex } from "./job_batch_index.ts";
@@ -306,6 +314,7 @@ export class ShardMachine {
   get access(): Pick<
     AccessTable,
     | "isOpen"
+    | "size"
     | "find"
     | "list"
     | "listWithSecrets"
@@ -324,6 +333,11 @@ export class ShardMachine {
 
   session(id: number): SessionInfo | undefined {
     return this.#tables.sessions.get(id)?.info(this.#tables.publishers.count(id));
+  }
+
+  /** The number of a user's consumers in this shard. */
+  consumersOf(user: string): number {
+    return this.#tables.sessions.consumersOf(user);
   }
 
   /** All sessions, in order of opening or arrival. */
@@ -413,6 +427,22 @@ export class ShardMachine {
     return measureJobMemory(this.#tables, stateBytesMax);
   }
 
+  get throttles(): Throttles {
+    return this.#tables.throttles;
+  }
+
+  /** The ids of the partitions that have changed. Not replicated: the leader removes those it has checked. */
+  get changedPartitions(): Set<number> {
+    return this.#tables.changedPartitions;
+  }
+
+  /** What decides a partition's throttle, beside its memory; `undefined` if it is idle or absent. */
+  activityOf(
+    partitionId: number,
+  ): Pick<Partition, "delivered" | "leased" | "jobs" | "optionalBytes"> | undefined {
+    return this.#tables.partitions.findBusy(partitionId);
+  }
+
   /** Sets the tally that counts message events from now on. Without an argument, stops counting. */
   setTally(tally: Tally = NULL_TALLY): void {
     this.#tables.tally = tally;
@@ -498,6 +528,8 @@ export class ShardMachine {
     | "mayBeCongested"
     | "isCongested"
     | "isSaturated"
+    | "hasShares"
+    | "fullTargetOf"
   > {
     return this.#tables.outbox;
   }
@@ -736,6 +768,8 @@ export class ShardMachine {
         return openSession(tables, meta, command);
       case "attachSession":
         return attachSession(tables, meta, command);
+      case "removeProducers":
+        return removeProducers(tables, command);
       case "detachSession":
         return detachSession(tables, command);
       case "closeSession":
@@ -780,6 +814,8 @@ export class ShardMachine {
         return inheritTexts(tables, command);
       case "shortenWindows":
         return shortenWindows(tables, command);
+      case "throttlePartition":
+        return throttlePartition(tables, command);
       case "purgePartition":
         return purgePartition(tables, command);
       case "purgeIncoming":
@@ -797,6 +833,9 @@ export class ShardMachine {
           notCatalog(this.shard);
       case "setPolicy":
         if (!hasFeature(tables.level, "policies")) return refused("overloaded", NO_POLICIES_YET);
+        if (hasQuotas(command.policy) && !hasFeature(tables.level, "policyQuotas")) {
+          return refused("overloaded", "Quotas require FlowMQ 0.6.0 or later on all nodes");
+        }
         return tables.catalog?.policies.set(command.policy) ?? notCatalog(this.shard);
       case "deletePolicy":
         return tables.catalog?.policies.delete(command.name) ?? notCatalog(this.shard);

@@ -1,5 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { BatchShard } from "../_model/batch_shard.ts";
+import { BatchShard, ticketOf } from "../_model/batch_shard.ts";
+import { JobBatchHeader } from "../format/job_batch.ts";
+import { queueSettings } from "../format/settings.ts";
 
 const RECORDS = { resultTtlMs: 5_000 };
 
@@ -76,4 +78,20 @@ Deno.test("finished batches keep the places of their members, also late ones, up
   const sourcesOf = (offset: number) =>
     shard.machine.jobBatches.placesOf(1, offset)?.map(({ source }) => source);
   assertEquals([0, 1, 2].map(sourcesOf), [undefined, undefined, ["early", "late"]]);
+});
+
+Deno.test("from level 5, the lists of other partitions evict no list", () => {
+  for (const level of [4, 5]) {
+    const shard = new BatchShard(RECORDS, { jobRecordBytes: 8 * 1_000, level });
+    for (const batch of [1, 2]) shard.add(batch, [{}]);
+    const batch = { sessionId: shard.session(60_000), baseSequence: 0, count: 1, bytes: 1 };
+    const batchMembers = { headersOf: () => ({ [JobBatchHeader.member]: `0:${ticketOf(3)}` }) };
+    for (const id of [2, 3, 4]) {
+      const identity = { partitionId: id, queueId: id, queueName: `q${id}`, partitionNumber: 0 };
+      shard.apply({ kind: "createPartition", ...identity, settings: queueSettings(RECORDS) });
+      shard.apply({ kind: "publish", partitionId: id, ...batch, batchMembers });
+    }
+    shard.restart();
+    assertEquals(listOf(shard, 1), level === 5 ? [0] : undefined);
+  }
 });

@@ -13,7 +13,7 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import type { Command, CommandMeta } from "../format/commands.ts";
 import type { Effects } from "../messages/effects.ts";
-import { FEATURE_LEVEL } from "../format/feature_level.ts";
+import { FEATURE_LEVEL, hasFeature } from "../format/feature_level.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 import { searchSize } from "../../tests/search_size.ts";
@@ -84,6 +84,7 @@ class Pair {
       return this.apply({ kind: "tick" });
     }
     this.#clockMs += step.passMs;
+    if (this.#mayDeleteSender) this.apply({ kind: "tick" });
     const command = commandOf(step, this.model, this.#index);
     const queueOf = (id: number) => this.machine.identity(id)?.queueName;
     if (command !== undefined) this.apply(withJobs(command, this.#index, queueOf));
@@ -114,6 +115,17 @@ class Pair {
       return false;
     }
     return partition.messages.length > 0 && partition.number >= command.growingFrom;
+  }
+
+  /**
+   * Below `finalDeletions`, a partition goes on sending if the command that frees the outbox also
+   * deletes it. Old logs must replay that way, but no snapshot has it, so it cannot be modeled.
+   */
+  get #mayDeleteSender(): boolean {
+    const { level, outbox, partitions } = this.model;
+    return !hasFeature(level, "finalDeletions") && outbox.transfers.length > 0 &&
+      partitions.some(({ settings }) => settings.autoDelete) &&
+      (this.model.nextDeadlineMs() ?? Infinity) <= this.#clockMs;
   }
 
   #compareAnswers(): void {
@@ -556,3 +568,23 @@ for (const [source, [step, dropped]] of Object.entries(SOURCES)) {
     assertEquals([stats.published, stats.dropped], [21, 2 * LIMITS.dueAtOnce + dropped]);
   });
 }
+
+Deno.test("a partition that an expired session deletes sends no more copies", () => {
+  const pair = new Pair();
+  const settings = queueSettings({ autoDelete: true, feeds: [{ queue: "next" }] });
+  for (const command of setUp(settings)) pair.apply(command);
+  pair.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
+  const labels = { headersOf: () => ({}), partitionOf: () => 0, keyOf: () => undefined };
+  pair.apply({
+    kind: "publish",
+    sessionId: 3,
+    partitionId: 1,
+    baseSequence: 0,
+    count: 3,
+    bytes: 30,
+    labels,
+  });
+  pair.apply({ kind: "beginTerm" });
+  pair.take({ kind: "transferDone", count: 1, passMs: 500 });
+  assertEquals([pair.machine.retired.has(1), pair.machine.outbox.size], [true, 0]);
+});

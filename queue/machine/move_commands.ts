@@ -151,9 +151,7 @@ export function arriveResults(
   meta: CommandMeta,
   command: ArriveResultsCommand,
 ): Reply {
-  if (!hasFeature(tables.level, "storedResults")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "storedResults")) return tables.notUpgraded();
   const { after, end, bytes } = command;
   if (end <= after || bytes <= 0) {
     return refused("invalidArgument", "The results of a moving partition are empty");
@@ -167,9 +165,7 @@ export function arriveResults(
 
 /** Stores job records of a partition that is moving to this shard. The reply has their progress. */
 export function arriveRecords(tables: ShardTables, command: CommandOf<"arriveRecords">): Reply {
-  if (!hasFeature(tables.level, "copiedRecords")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "copiedRecords")) return tables.notUpgraded();
   const arrival = arrivalOf(tables, command);
   if (!(arrival instanceof Arrival)) return arrival;
   arrival.addRecords(command);
@@ -256,9 +252,7 @@ function arrivalOf(
     | CommandOf<"arriveRecords">
     | ArriveStateCommand,
 ): Arrival | Reply {
-  if (!hasFeature(tables.level, "queueMoves")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "queueMoves")) return tables.notUpgraded();
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
   const { arrivals, departures, partitions } = tables;
   const departure = departures.find(partitionId);

@@ -19,6 +19,7 @@ import { fittingCount, hasMovedKey, queueFull } from "./admission.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
+import type { TransferLane } from "../tables/outbox.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import {
@@ -27,7 +28,7 @@ import {
   customIdsRejection,
   resultsToRecord,
 } from "./job_commands.ts";
-import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
+import { arrivingMembers } from "./job_batch_commands.ts";
 import { withScopedKeys } from "../messages/member_keys.ts";
 
 /**
@@ -135,12 +136,18 @@ function shareRejection(
 ): Reply | undefined {
   const full = outbox.hasShares ? outbox.fullTargetOf(targets) : undefined;
   if (full === undefined) return undefined;
-  const { transfers: { size }, bytes } = outbox.lane(full)!;
-  return refused(
-    "overloaded",
-    `Queue "${full.queue}" is full or slow: ${size} messages with ${bytes} bytes are already in ` +
-      "transit to it. Consume or purge that queue, or raise its limit",
-  );
+  const { problem, fix } = describeFullLane(outbox.lane(full)!);
+  return refused("overloaded", `${problem}. ${fix}`);
+}
+
+export function describeFullLane(
+  { target, transfers, bytes }: TransferLane,
+): { problem: string; fix: string } {
+  return {
+    problem: `Queue "${target.queue}" is full or slow: ${transfers.size} messages with ${bytes} ` +
+      "bytes are already in transit to it",
+    fix: "Consume or purge that queue, or raise its limit",
+  };
 }
 
 /**
@@ -190,7 +197,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
   }
   const { batchMembers } = command;
   if (batchMembers !== undefined && !hasFeature(tables.level, "jobBatches")) {
-    return notUpgraded(tables);
+    return tables.notUpgraded();
   }
   if (partition.isFull) return queueFull(partition.identity);
   const customIds = arrivingCustomIds(
@@ -220,7 +227,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
     term,
     details,
     labels: command.labels ?? (partition.identity.isTopic ? returningLabels(command) : undefined),
-    members: batchMembers && arrivingMembers(tables, batchMembers, true, count),
+    members: batchMembers && arrivingMembers(tables, partition, batchMembers, true, count),
   }, tables.nowMs);
   if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   if (customIds !== undefined) partition.identifyJobs(firstOffset, customIds);
@@ -250,9 +257,7 @@ export function transferDone(tables: ShardTables, command: CommandOf<"transferDo
  * their batch waits for their target to report them.
  */
 export function purgeIncoming(tables: ShardTables, { queue }: CommandOf<"purgeIncoming">): Reply {
-  if (!hasFeature(tables.level, "transitPurges")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "transitPurges")) return tables.notUpgraded();
   let count = tables.outbox.drop(queue, ({ as }) => as !== "member");
   for (const { copies } of tables.waitingForOutbox) count += copies?.discard(queue) ?? 0;
   tables.sendPending([queue]);
@@ -264,9 +269,7 @@ export function rerouteTransfers(
   tables: ShardTables,
   { queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">,
 ): Reply {
-  if (!hasFeature(tables.level, "keyRouting")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "keyRouting")) return tables.notUpgraded();
   if (!isIntegerIn(to, from + 1, QUEUE_SETTINGS.partitions.max - 1)) {
     return refused("invalidArgument", `Cannot reroute keys from partition ${from} to ${to}`);
   }
@@ -280,9 +283,7 @@ export function divertDeadLetters(
   tables: ShardTables,
   { ids, queues }: CommandOf<"divertDeadLetters">,
 ): Reply {
-  if (!hasFeature(tables.level, "deadLetterRoutes")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "deadLetterRoutes")) return tables.notUpgraded();
   if (ids.length !== queues.length || queues.some((name) => name && queueNameProblem(name))) {
     return refused("invalidArgument", "Each diverted dead letter needs a valid queue name");
   }

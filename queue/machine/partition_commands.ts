@@ -125,7 +125,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
     details: stored > admitted ? detailsBelow(admitted, details) : details,
     sessionId,
     labels: command.labels,
-    members: batchMembers && arrivingMembers(tables, batchMembers, false, admitted),
+    members: batchMembers && arrivingMembers(tables, partition, batchMembers, false, admitted),
   }, tables.nowMs);
   const firstOffset = batch?.firstOffset ?? partition.nextOffset;
   let repeats = batch?.repeats;
@@ -171,9 +171,7 @@ export function skipPublish(tables: ShardTables, given: PublishCommand): void {
 /** Leases ready messages without a session. */
 export function receive(tables: ShardTables, command: CommandOf<"receive">): Reply {
   const { partitionId, countMax, leaseMs } = command;
-  if (!hasFeature(tables.level, "sessionlessLeases")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
-  }
+  if (!hasFeature(tables.level, "sessionlessLeases")) return tables.notUpgraded();
   const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
   if (!isIntegerIn(countMax, 1, receiveCountMax)) {
     return refused(
@@ -386,6 +384,24 @@ export function shortenWindows(tables: ShardTables, command: CommandOf<"shortenW
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   partition.lifecycle.features.get(DEDUPLICATION)?.shortenWindows(keys, tables.nowMs + forMs);
+  tables.touch(partition);
+  return OK;
+}
+
+export function throttlePartition(
+  tables: ShardTables,
+  { partitionId, isThrottled, deliveries, historyBytes: shortened }: CommandOf<"throttlePartition">,
+): Reply {
+  const { throttles, level } = tables;
+  if (!hasFeature(level, "throttles")) return tables.notUpgraded();
+  const partition = tables.partition(partitionId);
+  if (partition === undefined) return tables.absentRejection(partitionId);
+  const history = partition.features.get(HISTORY);
+  const historyBytes = shortened ?? throttles.get(partitionId)?.historyBytes ?? history?.bytes ?? 0;
+  const pace = deliveries !== undefined && { deliveredMax: partition.delivered + deliveries };
+  if (isThrottled) throttles.set(partitionId, { partitionId, historyBytes, ...pace });
+  else throttles.delete(partitionId);
+  history?.trim();
   tables.touch(partition);
   return OK;
 }

@@ -271,3 +271,16 @@ Deno.test("an id stays selected until its dead letter is moved or skipped", () =
   const redrive = shard.redrive("a");
   assertEquals([redrive.moved, redrive.ids, redrive.skipped], [1, ["mail/0/1"], skipped]);
 });
+
+Deno.test("a redrive is charged to its partition, and less once it has ended", () => {
+  const shard = new Shard(3);
+  const { memory } = shard.machine;
+  const [own, total] = [memory.bytesOf(1), memory.bytes];
+  shard.start("a");
+  const running = memory.bytesOf(1) - own;
+  assertEquals(memory.bytes - total, running);
+  shard.apply({ kind: "cancelRedrive", partitionId: 1, id: "a" });
+  const ended = memory.bytesOf(1) - own;
+  assert(ended > 0 && running > 4 * ended, `${running}, ${ended}`);
+  assertEquals(memory.retainedBy(1).otherBytes, ended);
+});

@@ -144,6 +144,22 @@ export function closeSession(tables: ShardTables, sessionId: number): Reply {
   return OK;
 }
 
+/** A detached session is kept, because every connected producer has one during a failover. */
+export function removeProducers(
+  tables: ShardTables,
+  { user }: CommandOf<"removeProducers">,
+): Reply {
+  if (!hasFeature(tables.level, "producerRemoval")) return tables.notUpgraded();
+  let count = 0;
+  for (const session of tables.sessions.values()) {
+    if (session.producer === undefined || session.state !== "ended") continue;
+    if (user !== undefined && session.user !== user) continue;
+    deleteSession(tables, session);
+    if (++count === COMMAND_BOUNDS.removedProducersMax) break;
+  }
+  return { kind: "purged", count };
+}
+
 /**
  * Creates, resumes or updates a consumer. If it holds more messages than its new prefetch, it gets
  * none until it is below the limit.
@@ -155,7 +171,7 @@ export function attachConsumer(
   const { sessionId, consumerId, partitionId, prefetch, drain, leaseMs = 0 } = command;
   const control = command.kind === "controlConsumer" ? command : undefined;
   if (control !== undefined && !hasFeature(tables.level, "consumerControl")) {
-    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+    return tables.notUpgraded();
   }
   const session = tables.sessions.get(sessionId);
   if (session === undefined) return sessionNotFound(sessionId);

@@ -27,6 +27,7 @@ import {
   type ShardPart,
   SNAPSHOT_VERSION,
   SNAPSHOT_VERSION_0,
+  type Throttle,
 } from "../format/machine_snapshot.ts";
 import { MemberTable } from "../tables/member_table.ts";
 import { Outbox } from "../tables/outbox.ts";
@@ -107,6 +108,9 @@ export class ShardTables {
   readonly terms = new TermHistory();
   /** The deleted partitions whose queues the catalog has yet to delete, by id. */
   readonly retired = new Map<number, RetiredPartition>();
+  readonly throttles = new Map<number, Throttle>();
+  /** See {@linkcode ShardMachine.changedPartitions}. */
+  readonly changedPartitions = new Set<number>();
   appliedIndex = 0;
   /** Log time. */
   nowMs = 0;
@@ -141,7 +145,7 @@ export class ShardTables {
       this,
       limits.outboxQueueBytes,
     );
-    this.historyBudget = new HistoryBudget(limits.historyBytes);
+    this.historyBudget = new HistoryBudget(limits.historyBytes, this);
     this.dedupBudget = new DedupBudget(limits.rememberedBytes);
     this.jobBudget = new JobBudget(limits.jobRecordBytes);
     this.catalog = shard === 0 ? new Catalog(limits, this) : undefined;
@@ -200,6 +204,8 @@ export class ShardTables {
   sendPending(freed: readonly string[]): void {
     // A deadline may have parked messages earlier in this command, after the index was updated.
     for (const partition of this.#touched) {
+      // An expired session may also have deleted the partition (`autoDelete`).
+      if (!partition.isBusy && hasFeature(this.level, "finalDeletions")) continue;
       if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     }
     if (this.#waitingForOutbox.size === 0) return;
@@ -226,6 +232,11 @@ export class ShardTables {
       if (copies instanceof TopicCopies && copies.discard(queue) > 0) isDropped = true;
     }
     if (isDropped) this.sendPending([]);
+  }
+
+  /** The rejection for a command that needs a higher feature level. */
+  notUpgraded(): Reply {
+    return refused("overloaded", `Shard ${this.shard} is being upgraded`);
   }
 
   /** The rejection for a partition that is not in this shard. */
@@ -324,6 +335,8 @@ export class ShardTables {
     const { id } = partition.identity;
     this.partitions.delete(partition);
     this.memory.changed(partition);
+    this.changedPartitions.delete(id);
+    this.throttles.delete(id);
     partition.features.notify("release");
     this.#draining.delete(partition);
     this.#moving.delete(partition);
@@ -339,6 +352,12 @@ export class ShardTables {
     if (partition.touched) return;
     partition.touched = true;
     this.#touched.push(partition);
+  }
+
+  /** Records that a partition's memory may have changed. A dispatch does so too. */
+  resized(partition: Partition): void {
+    this.memory.changed(partition);
+    this.changedPartitions.add(partition.identity.id);
   }
 
   /** Delivers the ready messages of the touched partitions. */
@@ -423,6 +442,7 @@ export class ShardTables {
       ...(hasFeature(this.level, "termHistory") ? { terms: this.terms.capture() } : {}),
       ...(this.sinceSlice === undefined ? {} : { sinceSlice: this.sinceSlice }),
       ...(this.retired.size === 0 ? {} : { retired: [...this.retired.values()] }),
+      ...(this.throttles.size === 0 ? {} : { throttles: [...this.throttles.values()] }),
     };
     return new MachineCapture([
       [head],
@@ -452,6 +472,7 @@ export class ShardTables {
     this.sinceSlice = part.sinceSlice;
     this.terms.restore(part.terms ?? []);
     for (const one of part.retired ?? []) this.retired.set(one.partitionId, one);
+    for (const one of part.throttles ?? []) this.throttles.set(one.partitionId, one);
     this.tombstones.restore(part);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);
@@ -492,6 +513,9 @@ export class ShardTables {
     for (const id of this.arrivals.keys()) {
       invariant(!this.partitions.has(id), "An arriving partition is not active yet");
     }
+    for (const id of this.throttles.keys()) {
+      invariant(this.partitions.has(id), "Only an active partition is throttled");
+    }
     this.#watch.checkInvariants(this.partitions.busy);
     let consumers = 0;
     let checkedBytes = 0;
@@ -519,7 +543,7 @@ export class ShardTables {
 
   /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #watchOrQuiesce(partition: Partition): void {
-    this.memory.changed(partition);
+    this.resized(partition);
     if (partition.jobBatches !== undefined) this.jobBatches.update(partition);
     if (partition.features.waitsForOutbox) this.#waitingForOutbox.add(partition);
     else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);

@@ -62,6 +62,36 @@ Deno.test("an ack is never rejected for memory, and needs none that its publishe
   assertEquals(shard.machine.jobMemory()!.completed.bytes, 50 * (64 + 52));
 });
 
+Deno.test("enabling job records charges nothing, and at feature level 4 at most maxResults", () => {
+  const { shard } = setUp(1_000);
+  let revision = 0;
+  const bytesWith = (change: Partial<typeof settings>): number => {
+    const state = { revision: ++revision, settings: { ...settings, ...change }, paused: false };
+    shard.apply({ kind: "updatePartition", partitionId: 1, ...state });
+    return shard.machine.memory.bytesOf(1);
+  };
+  const plain = bytesWith({ resultTtlMs: 0 });
+  assertEquals(bytesWith({ maxResults: 10 }), plain + 10 * 64);
+  shard.apply({ kind: "raiseLevel", level: 5 });
+  assertEquals(bytesWith({}), plain);
+});
+
+Deno.test("from feature level 5, progress is charged at once, and only a throttle limits it", () => {
+  const { shard, report, ack, job } = setUp(1_000);
+  shard.apply({ kind: "raiseLevel", level: 5 });
+  const before = shard.machine.memory.bytes;
+  assertEquals([report(0, 900), shard.machine.memory.bytes - before], ["settled", 1_020]);
+  shard.apply({ kind: "throttlePartition", partitionId: 1, isThrottled: true });
+  shard.restart();
+  assertEquals([report(1, 9), report(0, 9), report(1, 9, 2)], [
+    "jobRecordsFull",
+    "settled",
+    "settled",
+  ]);
+  ack(0, 9);
+  assertEquals([job(0).state, job(0).progress], ["completed", undefined]);
+});
+
 Deno.test("the entry of a result is live until its record expires", () => {
   const { shard, ack } = setUp(1 << 20);
   shard.apply({ kind: "deletePartition", partitionId: 2 });

@@ -1,6 +1,6 @@
 /**
  * Charges the memory of a shard's state to its queues, so that the leader can make the queue that
- * exceeds its share wait (`docs/design/memory.md`).
+ * exceeds its share wait (`docs/design/quotas.md`).
  *
  * The figures are estimates, and depend on the layout of each replica's tables. They are not part of
  * the state, and no command may depend on them.
@@ -14,16 +14,15 @@ import type { Departures } from "../moves/departures.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionTable } from "../partition/partition_table.ts";
 import type { PublisherTable } from "../sessions/publisher_table.ts";
+import type { RedriveTable } from "../tables/redrive_table.ts";
 import type { ScheduleTable } from "../tables/schedule_table.ts";
-import { costOf, type MemoryCost, ROW_BYTES } from "./memory_costs.ts";
+import { ROW_BYTES } from "./memory_costs.ts";
 import type { SessionTable } from "../sessions/session_table.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { Counts } from "../structures/counts.ts";
-import type { Command } from "../format/commands.ts";
-import { jobBatchUseOf, type TableUse, tableUseOf } from "./table_shares.ts";
+import { TableRows } from "./table_shares.ts";
 import type { QueueMemory } from "../format/queue_info.ts";
-import { DEDUPLICATION } from "../features/deduplication.ts";
-import type { JobBudget } from "../features/job_budget.ts";
+import type { Outbox } from "../tables/outbox.ts";
 import type { Tenants } from "../policies/tenants.ts";
 import { type Owner, TenantLedger } from "./tenant_ledger.ts";
 
@@ -33,20 +32,21 @@ export interface ChargedTables {
   readonly partitions: PartitionTable;
   readonly publishers: PublisherTable;
   readonly schedules: ScheduleTable;
+  readonly redrives: RedriveTable;
   readonly departures: Departures;
   readonly arrivals: ReadonlyMap<number, Arrival>;
   readonly catalog: Catalog | undefined;
   readonly sessions: SessionTable;
   readonly limits: MachineLimits;
-  readonly jobBudget: JobBudget;
-  readonly jobBatches: { readonly usage: { readonly live: number } };
-  readonly outbox: { readonly size: number };
+  readonly jobBatches: { readonly usage: { readonly live: number; readonly sources: number } };
+  readonly outbox: Pick<Outbox, "size" | "lanes">;
 }
 
 /** The key slots that one call of `reclaim` visits. */
 const RECLAIM_SLOTS = 32_768;
 
 export class MemoryLedger {
+  readonly rows: TableRows;
   readonly #tables: ChargedTables;
   /** By id: the charges of the partitions that are not idle. */
   readonly #charges = new Counts<number>();
@@ -58,6 +58,12 @@ export class MemoryLedger {
 
   constructor(tables: ChargedTables) {
     this.#tables = tables;
+    this.rows = new TableRows(tables);
+  }
+
+  /** Sessions are charged to their users. */
+  get sessions(): Pick<SessionTable, "get" | "named" | "bytesOf" | "userCount"> {
+    return this.#tables.sessions;
   }
 
   /** Called after a command has changed, created or removed a partition. */
@@ -70,9 +76,11 @@ export class MemoryLedger {
   /** The memory of the whole shard. The cost is linear in the partitions that have changed. */
   get bytes(): number {
     this.#chargeChanged();
-    const { publishers, schedules, departures, arrivals, sessions, outbox } = this.#tables;
+    const { publishers, schedules, redrives, departures, arrivals, sessions, outbox } =
+      this.#tables;
     let bytes = this.#charges.total + publishers.charges.total + schedules.charges.total +
-      this.definitionBytes + sessions.size * ROW_BYTES.session + outbox.size * ROW_BYTES.transfer;
+      redrives.charges.total + this.definitionBytes + sessions.memoryBytes +
+      outbox.size * ROW_BYTES.transfer;
     for (const { partition } of departures.closed) bytes += partition.memoryBytes;
     for (const arrival of arrivals.values()) bytes += arrival.memoryBytes;
     return bytes;
@@ -85,6 +93,7 @@ export class MemoryLedger {
   reclaim(): void {
     // This keeps its list of changes short.
     this.#byTenant?.chargeChanged();
+    this.#byTenant?.chargeTransfers();
     const [id] = this.#reclaimable;
     if (id === undefined) return;
     this.#reclaimable.delete(id);
@@ -109,7 +118,7 @@ export class MemoryLedger {
       2 * characters + catalog.policies.memoryBytes;
   }
 
-  /** The memory of a partition, with its schedules and producer windows. */
+  /** The memory of a partition, with its schedules, redrives and producer windows. */
   bytesOf(partitionId: number): number {
     this.#charge(partitionId);
     return this.#chargeOf(partitionId) + (this.#tables.arrivals.get(partitionId)?.memoryBytes ?? 0);
@@ -117,16 +126,16 @@ export class MemoryLedger {
 
   /**
    * The charges by tenant; `undefined` if there are no tenants. The first call with these tenants
-   * visits all queues, so callers wait until a resource is half full.
+   * visits all queues.
    */
   byTenant(tenants: Tenants): TenantLedger | undefined {
     this.#chargeChanged();
     const wanted = tenants.policies.length === 0 ? undefined : tenants;
     if (this.#byTenant?.tenants === wanted) return this.#byTenant;
-    const { publishers, schedules, catalog } = this.#tables;
+    const { catalog } = this.#tables;
     const ledger = wanted && new TenantLedger(wanted, this.#tables, (id) => this.#chargeOf(id));
     const changed = ledger && ((owner: Owner): void => ledger.changed(owner));
-    for (const charges of [this.#charges, publishers.charges, schedules.charges]) {
+    for (const charges of this.#allCharges) {
       charges.observer = changed;
       if (changed) charges.keys().forEach(changed);
     }
@@ -138,31 +147,26 @@ export class MemoryLedger {
     return this.#byTenant = ledger;
   }
 
-  /** The pool for custom job ids, if it is half full and the partition can add to it. */
-  crowdedCustomIds(partitionId: number): Pick<TableUse, "used" | "capacity"> | undefined {
-    const { customIdBytes: used, customIdBytesMax: capacity } = this.#tables.jobBudget;
-    if (used < capacity / 2) return undefined;
-    const recordsJobs = this.#tables.partitions.identity(partitionId)?.settings.resultTtlMs;
-    return recordsJobs ? { used, capacity } : undefined;
+  /** The memory of all definitions of the same tenant as a queue, or of all without a tenant. */
+  definitionBytesBeside(name: string, tenants: Tenants): number {
+    const tenant = tenants.of(name);
+    const bytes = this.byTenant(tenants)?.useOf(tenant).definitionBytes ?? 0;
+    return tenant === undefined ? Math.max(0, this.definitionBytes - bytes) : bytes;
   }
 
-  /** The parts of a partition's memory that consuming its messages does not free. */
-  retainedBy(partitionId: number): Pick<QueueMemory, "dedupBytes" | "resultBytes" | "resultCount"> {
-    const partition = this.#tables.partitions.findBusy(partitionId);
+  /** The parts of a partition's memory that a plain purge does not free. */
+  retainedBy(partitionId: number): Omit<QueueMemory, "name" | "bytes"> {
+    const { partitions, publishers, schedules, redrives } = this.#tables;
+    const partition = partitions.findBusy(partitionId);
+    const retained = partition?.retainedBytes;
+    const otherBytes = (retained?.otherBytes ?? 0) + redrives.charges.of(partitionId);
     return {
-      dedupBytes: partition?.features.get(DEDUPLICATION)?.windowBytes ?? 0,
-      resultBytes: partition?.jobs?.bytes.ackedBytes ?? 0,
+      producerBytes: publishers.charges.of(partitionId),
+      scheduleBytes: schedules.charges.of(partitionId),
+      ...retained,
+      ...otherBytes > 0 && { otherBytes },
       resultCount: partition?.jobs?.recordCount ?? 0,
     };
-  }
-
-  /** The memory that a client's command would add, if any. */
-  costOf(command: Command): MemoryCost | undefined {
-    return costOf(this.#tables, command);
-  }
-
-  tableUseOf(command: Command): TableUse | undefined {
-    return tableUseOf(this.#tables, command);
   }
 
   /** The rows and the capacity of each table of fixed size. */
@@ -180,26 +184,23 @@ export class MemoryLedger {
     };
   }
 
-  jobBatchUseOf(partitionId: number): TableUse {
-    return jobBatchUseOf(this.#tables, partitionId);
-  }
-
   /** The memory of each partition that uses any, under the name of its queue. */
   *partitionUses(): Generator<QueueMemory> {
-    const { partitions, publishers, schedules } = this.#tables;
+    const { partitions } = this.#tables;
     this.#chargeChanged();
-    for (const charges of [this.#charges, publishers.charges, schedules.charges]) {
-      for (const id of charges.keys()) {
-        const name = partitions.identity(id)?.queueName;
-        if (name === undefined) continue;
-        yield { name, bytes: charges.of(id), ...charges === this.#charges && this.retainedBy(id) };
-      }
+    for (const id of new Set(this.#allCharges.flatMap((charges) => [...charges.keys()]))) {
+      const name = partitions.identity(id)?.queueName;
+      if (name !== undefined) yield { name, bytes: this.#chargeOf(id), ...this.retainedBy(id) };
     }
   }
 
+  get #allCharges(): readonly Counts<number>[] {
+    const { publishers, schedules, redrives } = this.#tables;
+    return [this.#charges, publishers.charges, schedules.charges, redrives.charges];
+  }
+
   #chargeOf(id: number): number {
-    const { publishers, schedules } = this.#tables;
-    return this.#charges.of(id) + publishers.charges.of(id) + schedules.charges.of(id);
+    return this.#allCharges.reduce((sum, charges) => sum + charges.of(id), 0);
   }
 
   #chargeChanged(): void {

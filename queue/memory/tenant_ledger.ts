@@ -15,8 +15,9 @@ const NOTHING = {
   bytes: 0,
   /** Its queues and topics, and the subscriptions that they receive from. */
   definitionBytes: 0,
-  customIdBytes: 0,
   /** The partitions that use memory. */
+  busyPartitions: 0,
+  queues: 0,
   partitions: 0,
   schedules: 0,
   subscriptions: 0,
@@ -38,6 +39,8 @@ export class TenantLedger {
   readonly #total = { ...NOTHING };
   readonly #charges = new Map<Owner, { readonly tenant: number; readonly use: TenantUse }>();
   readonly #changed = new Set<Owner>();
+  /** By tenant: the charge for the messages in transit to its queues. */
+  readonly #transfers = new Map<number, number>();
 
   constructor(tenants: Tenants, tables: ChargedTables, bytesOf: (partitionId: number) => number) {
     this.tenants = tenants;
@@ -50,7 +53,7 @@ export class TenantLedger {
     this.#changed.add(owner);
   }
 
-  tenantOf(owner: Owner): number | undefined {
+  #tenantOf(owner: Owner): number | undefined {
     const charged = this.#charges.get(owner);
     if (charged !== undefined) return charged.tenant;
     const name = typeof owner === "string"
@@ -68,7 +71,7 @@ export class TenantLedger {
   chargeChanged(): void {
     if (this.#changed.size === 0) return;
     for (const owner of this.#changed) {
-      const tenant = this.tenantOf(owner);
+      const tenant = this.#tenantOf(owner);
       if (tenant === undefined) continue;
       const before = this.#charges.get(owner)?.use ?? NOTHING;
       const use = typeof owner === "string" ? this.#entryUse(owner) : this.#partitionUse(owner);
@@ -82,15 +85,27 @@ export class TenantLedger {
     this.#changed.clear();
   }
 
+  /** Visits every lane of the outbox, so it is only called periodically. */
+  chargeTransfers(): void {
+    for (const [tenant, bytes] of this.#transfers) this.#uses[tenant]!.bytes -= bytes;
+    this.#transfers.clear();
+    for (const { target, transfers } of this.#tables.outbox.lanes) {
+      const tenant = this.tenants.of(target.queue);
+      if (tenant === undefined) continue;
+      const bytes = transfers.size * ROW_BYTES.transfer;
+      this.#transfers.set(tenant, (this.#transfers.get(tenant) ?? 0) + bytes);
+      this.#uses[tenant]!.bytes += bytes;
+    }
+  }
+
   #partitionUse(id: number): TenantUse {
     const bytes = this.#bytesOf(id);
     if (bytes === 0) return NOTHING;
-    const { jobs, jobBatches } = this.#tables.partitions.findBusy(id) ?? {};
+    const { jobBatches } = this.#tables.partitions.findBusy(id) ?? {};
     return {
       ...NOTHING,
       bytes,
-      partitions: 1,
-      customIdBytes: jobs?.bytes.customIdBytes ?? 0,
+      busyPartitions: 1,
       schedules: this.#tables.schedules.sizeOf(id),
       jobBatches: jobBatches === undefined ? 0 : jobBatches.batches.size - jobBatches.retainedCount,
     };
@@ -105,6 +120,7 @@ export class TenantLedger {
     const bytes = ROW_BYTES.queue + settings.partitions * ROW_BYTES.idlePartition +
       textSettingsBytes(settings) + subscriptions * ROW_BYTES.subscription +
       2 * table.charactersByTarget.of(name);
-    return { ...NOTHING, bytes, definitionBytes: bytes, subscriptions };
+    const { partitions } = settings;
+    return { ...NOTHING, bytes, definitionBytes: bytes, queues: 1, partitions, subscriptions };
   }
 }

@@ -17,9 +17,13 @@ import { invariant } from "../structures/invariant.ts";
 import type { ConsumerSnapshot } from "../format/machine_snapshot.ts";
 import { NO_SET, NO_WORDS } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
+import { LargeSet } from "../structures/large_collections.ts";
 
 /** The `poisonCandidate` of a consumer that has none. */
 export const NO_POISON_CANDIDATE = -1;
+
+/** The memory of a consumer, with its entries in the indexes of its partition and session. */
+export const CONSUMER_BYTES = 400;
 
 /** The head and tail of a linked list of leases. The links are in the lease table. */
 export class SlotList {
@@ -223,7 +227,7 @@ export class PartitionConsumers {
   /** Adds a consumer, but not to the ring. */
   add(consumer: Consumer): void {
     invariant(!this.#all.has(consumer), "A consumer is attached once");
-    if (this.#all === NO_SET) this.#all = new Set();
+    if (this.#all === NO_SET) this.#all = new LargeSet();
     if (consumer.isStopped) this.#stoppedCount++;
     else consumer.isStandby = this.#isSingleActive && this.count > 0;
     this.#hasExclusive ||= consumer.isExclusive;

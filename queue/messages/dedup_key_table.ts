@@ -18,37 +18,25 @@
  * @module
  */
 
+import { type DedupKeyOwner, KeyRows, type PackedKey, packKey } from "../dedup/key_rows.ts";
+import { chunkIdOf, handleOf, NO_ROW, rowOf, WindowIndex } from "../dedup/window_index.ts";
 import { invariant } from "../structures/invariant.ts";
-import { stringBytes } from "../structures/string_bytes.ts";
 import type { DedupKeySnapshot } from "../format/machine_snapshot.ts";
 
-const CHUNK = 256;
+export type { DedupKeyOwner };
+
+const PART_ENTRIES = 256;
 const SWEPT_AT_ONCE = 2;
 
 /** `shrink` sweeps this many entries, unless the list is short. */
 const SWEPT_TO_SHRINK = 8;
-const SIZE_KEPT = CHUNK;
+const SIZE_KEPT = 256;
 
-/** The measured memory of an entry without its key, with the map at its emptiest. */
-const ENTRY_BYTES = 130;
+/** A new chunk has this much space, or a sixteenth of the table's, so small tables stay small. */
+const CHUNK_BYTES_MIN = 1_024;
 
-/** A message with a deduplication key. */
-export interface DedupKeyOwner {
-  readonly offset: number;
-  /** The Raft term of the log entry that contains the message. */
-  readonly term: number;
-  /** Whether its key applies only until its first delivery. */
-  readonly endsAtDelivery?: true;
-  /** If it is debounced: when the first message of its burst was published. */
-  readonly burstAtMs?: number;
-}
-
-/** Consecutive entries of the list. New ones are appended to the last chunk. */
-interface Chunk {
-  readonly texts: string[];
-  readonly messages: DedupKeyOwner[];
-  bytes: number;
-}
+/** The measured memory of an empty table without its index. */
+const TABLE_BYTES = 600;
 
 /** A point-in-time capture of the list. */
 export interface DedupKeyCapture {
@@ -56,36 +44,42 @@ export interface DedupKeyCapture {
 }
 
 export class DedupKeyTable {
-  /** The position of each key in the list. */
-  readonly #places = new Map<string, number>();
-  readonly #chunks: Chunk[] = [];
-  /** The position of the first chunk's first entry. */
-  #base = 0;
+  /** In list order. */
+  readonly #chunks: KeyRows[] = [];
+  readonly #chunksById: (KeyRows | undefined)[] = [undefined];
+  readonly #freeIds: number[] = [];
+  /** The entries that are not superseded. */
+  readonly #index = new WindowIndex<string>(this.#chunksById);
+  /** The number of swept entries in the first chunk. */
   #start = 0;
-  #end = 0;
-  #bytes = 0;
+  #size = 0;
+  #chunkBytes = 0;
 
   /** Includes the swept entries of the first chunk. */
   get memoryBytes(): number {
-    return this.#bytes;
+    return TABLE_BYTES + this.#chunkBytes + this.#index.memoryBytes + 16 * this.#chunksById.length;
   }
 
   /** The length of the list. */
   get size(): number {
-    return this.#end - this.#start;
+    return this.#size;
   }
 
   /** The last message stored with a deduplication key. The message may be gone. */
   find(text: string): DedupKeyOwner | undefined {
-    const place = this.#places.get(text);
-    return place === undefined ? undefined : this.#messageAt(place);
+    const handle = this.#index.find(text, packKey(text).hash);
+    return this.#chunksById[chunkIdOf(handle)]?.owner(rowOf(handle));
   }
 
-  /** Makes a new message the owner of a key. */
+  /**
+   * Makes a new message the owner of a key. That message counts as active in this call's sweep,
+   * because its expiry time may not be recorded yet.
+   */
   add(text: string, message: DedupKeyOwner, isActive: (message: DedupKeyOwner) => boolean): void {
-    this.#append(text, message);
-    for (let swept = 0; swept < SWEPT_AT_ONCE && this.#start < this.#end - 1; swept++) {
-      this.#sweep(isActive);
+    const olderCount = this.#size;
+    this.#assign(text, message);
+    for (let swept = 0; swept < SWEPT_AT_ONCE && this.#size > 1; swept++) {
+      this.#sweep(swept < olderCount ? isActive : () => true);
     }
   }
 
@@ -98,14 +92,13 @@ export class DedupKeyTable {
 
   /** Whether any message matches. Scans all of them. */
   some(isWanted: (message: DedupKeyOwner) => boolean): boolean {
-    return this.#places.values().some((place) => isWanted(this.#messageAt(place)));
+    return entriesOf(this.#chunks, this.#start, this.#size)
+      .some(({ chunk, row }) => !chunk.isSuperseded(row) && isWanted(chunk.owner(row)));
   }
 
   capture(): DedupKeyCapture {
-    const chunks = this.#chunks.slice();
-    const start = this.#start - this.#base;
-    const end = this.#end - this.#base;
-    return { parts: () => partsOf(chunks, start, end) };
+    const [chunks, start, size] = [this.#chunks.slice(), this.#start, this.#size];
+    return { parts: () => partsOf(entriesOf(chunks, start, size), size) };
   }
 
   /** Appends the entries of a snapshot part. */
@@ -115,55 +108,70 @@ export class DedupKeyTable {
       const burst = burstMs === Infinity ? {} : { burstAtMs: burstMs };
       const message = { offset: offset[at]!, term: term[at]!, ...burst };
       const isShort = untilDelivery?.[at] === 1;
-      this.#append(texts[at]!, isShort ? { ...message, endsAtDelivery: true } : message);
+      this.#assign(texts[at]!, isShort ? { ...message, endsAtDelivery: true } : message);
     }
   }
 
   /** Checks that every key is at its position in the list. */
   checkInvariants(): void {
-    invariant(this.#places.size <= this.size, "Each deduplication key has its own position");
-    for (const [text, place] of this.#places) {
-      invariant(place >= this.#start && place < this.#end, "A key's position is within the list");
-      const chunk = this.#chunks[Math.floor((place - this.#base) / CHUNK)]!;
-      invariant(
-        chunk.texts[(place - this.#base) % CHUNK] === text,
-        "A key is at its indexed position",
-      );
+    let count = 0;
+    for (const { chunk, row } of entriesOf(this.#chunks, this.#start, this.#size)) {
+      if (chunk.isSuperseded(row)) continue;
+      count++;
+      const handle = this.#index.find(chunk.text(row), chunk.word(row));
+      invariant(handle === handleOf(chunk.id, row), "A key is at its indexed position");
     }
+    invariant(count === this.#index.size, "Every indexed key is in the list");
   }
 
-  #messageAt(place: number): DedupKeyOwner {
-    const at = place - this.#base;
-    return this.#chunks[Math.floor(at / CHUNK)]!.messages[at % CHUNK]!;
+  #assign(text: string, message: DedupKeyOwner): void {
+    const key = packKey(text);
+    const old = this.#index.find(text, key.hash);
+    if (old !== NO_ROW) {
+      this.#index.remove(old);
+      this.#chunksById[chunkIdOf(old)]!.supersede(rowOf(old));
+    }
+    this.#append(key, message);
   }
 
-  #append(text: string, message: DedupKeyOwner): void {
-    const at = this.#end - this.#base;
-    if (at % CHUNK === 0) this.#chunks.push({ texts: [], messages: [], bytes: 0 });
-    const chunk = this.#chunks[this.#chunks.length - 1]!;
-    chunk.texts.push(text);
-    chunk.messages.push(message);
-    const bytes = ENTRY_BYTES + stringBytes(text);
-    chunk.bytes += bytes;
-    this.#bytes += bytes;
-    this.#places.set(text, this.#end++);
+  #append(key: PackedKey, message: DedupKeyOwner): void {
+    let chunk = this.#chunks.at(-1);
+    if (!chunk?.fits(key)) {
+      const id = this.#freeIds.pop() ?? this.#chunksById.length;
+      chunk = new KeyRows(id, key, Math.max(CHUNK_BYTES_MIN, Math.floor(this.#chunkBytes / 16)));
+      this.#chunks.push(this.#chunksById[id] = chunk);
+      this.#chunkBytes += chunk.memoryBytes;
+    }
+    this.#index.add(handleOf(chunk.id, chunk.append(key, message)));
+    this.#size++;
   }
 
   /** Drops the oldest entry, or moves it to the end of the list if its key still applies. */
   #sweep(isActive: (message: DedupKeyOwner) => boolean): void {
-    const place = this.#start++;
-    const { texts, messages } = this.#chunks[0]!;
-    const at = place - this.#base;
-    const text = texts[at]!;
-    const message = messages[at]!;
-    // A newer message may have taken over the key, which makes this entry stale.
-    const isCurrent = this.#places.get(text) === place;
-    if (isCurrent && isActive(message)) this.#append(text, message);
-    else if (isCurrent) this.#places.delete(text);
-    if (at === CHUNK - 1) {
-      this.#bytes -= this.#chunks.shift()!.bytes;
-      this.#base += CHUNK;
+    const chunk = this.#chunks[0]!;
+    const row = this.#start++;
+    this.#size--;
+    if (!chunk.isSuperseded(row)) {
+      this.#index.remove(handleOf(chunk.id, row));
+      const message = chunk.owner(row);
+      if (isActive(message)) this.#append(chunk.key(row), message);
     }
+    if (this.#start < chunk.count) return;
+    this.#chunks.shift();
+    this.#chunksById[chunk.id] = undefined;
+    this.#freeIds.push(chunk.id);
+    this.#chunkBytes -= chunk.memoryBytes;
+    this.#start = 0;
+  }
+}
+
+type Entries = Generator<{ readonly chunk: KeyRows; readonly row: number }>;
+
+/** Generates `count` entries, from a row of the first chunk on. */
+function* entriesOf(chunks: readonly KeyRows[], row: number, count: number): Entries {
+  for (const chunk of chunks) {
+    for (; row < chunk.count && count > 0; row++, count--) yield { chunk, row };
+    row = 0;
   }
 }
 
@@ -171,18 +179,14 @@ export class DedupKeyTable {
  * Generates equally sized parts regardless of chunk boundaries, so that they match on every
  * replica.
  */
-function* partsOf(
-  chunks: readonly Chunk[],
-  start: number,
-  end: number,
-): Generator<DedupKeySnapshot> {
-  for (let first = start; first < end; first += CHUNK) {
+function* partsOf(entries: Entries, count: number): Generator<DedupKeySnapshot> {
+  for (; count > 0; count -= PART_ENTRIES) {
     const texts: string[] = [];
     const messages: DedupKeyOwner[] = [];
-    for (let at = first; at < Math.min(first + CHUNK, end); at++) {
-      const chunk = chunks[Math.floor(at / CHUNK)]!;
-      texts.push(chunk.texts[at % CHUNK]!);
-      messages.push(chunk.messages[at % CHUNK]!);
+    while (texts.length < Math.min(count, PART_ENTRIES)) {
+      const { chunk, row } = entries.next().value;
+      texts.push(chunk.text(row));
+      messages.push(chunk.owner(row));
     }
     yield {
       texts,

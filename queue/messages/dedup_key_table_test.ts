@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { packKey } from "../dedup/key_rows.ts";
 import { type DedupKeyOwner, DedupKeyTable } from "./dedup_key_table.ts";
 
 function restored(table: DedupKeyTable): DedupKeyTable {
@@ -87,4 +88,22 @@ Deno.test("DedupKeyTable restores which keys apply only until the first delivery
   const copy = restored(table);
   assertEquals(copy.find("a"), { offset: 1, term: 1 });
   assertEquals(copy.find("b"), { offset: 2, term: 1, endsAtDelivery: true });
+});
+
+Deno.test("DedupKeyTable keeps keys apart that have the same hash or the same UTF-8", () => {
+  const colliding = ["69235", "95303"] as const;
+  assertEquals(packKey(colliding[0]).hash, packKey(colliding[1]).hash);
+  const texts = [...colliding, "", "\ufeff", "\ud800", "\ufffd", '"\\ud800"', "€".repeat(30_000)];
+  const table = new DedupKeyTable();
+  texts.forEach((text, offset) => table.add(text, { offset, term: 1 }, () => true));
+  for (const one of [table, restored(table)]) {
+    assertEquals(texts.map((text) => one.find(text)?.offset), [...texts.keys()]);
+  }
+});
+
+Deno.test("DedupKeyTable does not sweep the message that is being added", () => {
+  const table = new DedupKeyTable();
+  table.add("a", { offset: 1, term: 1 }, () => false);
+  table.add("b", { offset: 2, term: 1 }, ({ offset }) => offset === 1);
+  assertEquals(line(table), ["a@1/1", "b@2/1"]);
 });

@@ -15,6 +15,7 @@ import { hashKey } from "../structures/key_hash.ts";
 import { type DedupWindowSnapshot, PART_ITEMS_MAX } from "../format/machine_snapshot.ts";
 import { jobOrigin } from "../format/job_record.ts";
 import { unscopedKey } from "./member_keys.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The approximate memory use of an entry, excluding the characters of its key and digest. */
 const ENTRY_BYTES = 180;
@@ -64,7 +65,7 @@ export class DedupWindows {
   /** Sorted by `dueMs`. */
   readonly #spans: Span[] = [];
   /** The entries of job batch members, by the `jobOrigin` of their message. */
-  readonly #scoped = new Map<number, DedupWindow>();
+  readonly #scoped = new LargeMap<number, DedupWindow>();
   /** Its usage of the memory budget. */
   #bytes = 0;
 
@@ -150,7 +151,7 @@ export class DedupWindows {
   checkInvariants(): void {
     let bytes = 0;
     let dueMs = -1;
-    const texts = new Set<string>();
+    const texts = new LargeSet<string>();
     for (const span of this.#spans) {
       invariant(span.dueMs > dueMs, "Window lists are sorted by expiry");
       invariant((span.start ?? 0) < span.items.length, "A window list is not empty");
@@ -167,7 +168,7 @@ export class DedupWindows {
   }
 
   #tableOf(text: string): Map<string, DedupWindow> {
-    return this.#tables[hashKey(text) % TABLES] ??= new Map();
+    return this.#tables[hashKey(text) % TABLES] ??= new LargeMap();
   }
 
   #charge(bytes: number): void {

@@ -176,9 +176,7 @@ export class Deduplicator {
 
   /** Makes a message of the batch being published the owner of a key without a window. */
   assign(text: string, message: DedupKeyOwner, nowMs: number): void {
-    // The new message always counts as active in the sweep, because its expiry time may not be
-    // recorded yet.
-    this.liveKeys.add(text, message, (one) => one === message || this.#isActive(one, nowMs));
+    this.liveKeys.add(text, message, (one) => this.#isActive(one, nowMs));
   }
 
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */

@@ -16,6 +16,7 @@ import { invariant } from "../structures/invariant.ts";
 import { DelayKind, type MessageTable } from "./message_table.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** A heap is swept only while it has more stale entries than this. */
 const STALE_MIN = 4_096;
@@ -176,7 +177,7 @@ export class DelayedMessages {
     let total = 0;
     for (const { kind, heap, size } of this.#delays) {
       heap.checkInvariants();
-      const valid = new Set<number>();
+      const valid = new LargeSet<number>();
       for (const { id, rank } of heap) if (table.isDelayed(id, kind, rank)) valid.add(id);
       invariant(valid.size === size, "Every delayed message is in the heap");
       total += size;
@@ -196,7 +197,7 @@ export class DelayedMessages {
   #rewrite(delays: Delays, laterMs: number): void {
     const table = this.#table;
     const { kind, heap: before } = delays;
-    const dueMsByOffset = new Map<number, number>();
+    const dueMsByOffset = new LargeMap<number, number>();
     for (const { id, rank } of before) {
       if (table.isDelayed(id, kind, rank)) dueMsByOffset.set(id, table.dueMsOf(id)! + laterMs);
     }

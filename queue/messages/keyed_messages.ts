@@ -22,6 +22,7 @@ import { OffsetSet } from "../structures/offset_set.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
 import { PRIORITY_MAX } from "./ready_lists.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The snapshot parts for keys. */
 export type KeysPart = Extract<
@@ -77,7 +78,8 @@ export class KeyedMessages {
   }
 
   get memoryBytes(): number {
-    return this.#keys.memoryBytes + this.#links.memoryBytes + this.#keys.size * 8;
+    return this.#keys.memoryBytes + this.#links.memoryBytes + this.#keys.size * 8 +
+      this.#runs.memoryBytes;
   }
 
   /** The number of ready messages, including those blocked by their key. */
@@ -323,7 +325,7 @@ export class KeyedMessages {
   checkInvariants(): void {
     const table = this.#table;
     this.#keys.checkInvariants();
-    const counted = new Map<number, number[]>();
+    const counted = new LargeMap<number, number[]>();
     let size = 0;
     let all = 0;
     for (const offset of table.offsets()) {

@@ -27,6 +27,7 @@ import { NO_NUMBERS, NO_WORDS } from "../structures/empty_collections.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { Spares } from "../structures/spares.ts";
+import { LargeSet } from "../structures/large_collections.ts";
 
 /** An empty table of up to this capacity returns its slots to the pool. */
 const CAPACITY_POOLED = 16;
@@ -340,7 +341,7 @@ export class LeaseTable {
   #checkSessionless(): number {
     this.#sessionless.checkInvariants();
     const held = this.#sessionlessSize;
-    const inHeap = new Set<number>();
+    const inHeap = new LargeSet<number>();
     for (const { id, rank } of this.#sessionless) if (this.#isSessionless(id, rank)) inHeap.add(id);
     const slots = [...this.#sessionlessSlots()];
     invariant(

@@ -208,13 +208,12 @@ export class Messages {
   }
 
   /**
-   * The next deadline: a lease expires, a message is due or expires, or a throttled key resumes.
+   * The next deadline: a lease expires, a message is due, or a throttled key resumes.
    */
   get firstDeadlineMs(): number {
     return Math.min(
       this.leases.firstDeadlineMs ?? Infinity,
       this.#delayed.firstDueMs,
-      this.#ranges.expiries.firstDueMs() ?? Infinity,
       this.#keyed?.firstDueMs ?? Infinity,
     );
   }

@@ -14,7 +14,7 @@
  * longer.
  *
  * Each lease, also that of a waiting poison candidate, counts against the queue's concurrency limit
- * (`concurrency_limit.ts`).
+ * (`concurrency_limit.ts`). The leader can also limit the number of deliveries (`Throttle`).
  *
  * @module
  */
@@ -38,6 +38,7 @@ import type { ReceivedMessage } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { NumberRange } from "../structures/range_index.ts";
 import type { Tally } from "../messages/tally.ts";
+import { rowsMaxOf } from "../format/limits.ts";
 
 /** The partition whose messages are delivered. */
 interface Owner extends LimitedPartition {
@@ -106,6 +107,16 @@ export class Dispatcher {
       this.#messages.leases.size >= this.concurrencyShare;
   }
 
+  /** How many more deliveries its throttle and its lease table allow. */
+  get #allowance(): number {
+    if (this.#lifecycle.hasOverdueExpiry) return 0;
+    const { shard } = this.#lifecycle;
+    const freeRows = Math.max(0, rowsMaxOf(shard) - this.#messages.leases.size);
+    if (shard.throttles.size === 0) return freeRows;
+    const deliveredMax = shard.throttles.get(this.#partition.identity.id)?.deliveredMax ?? Infinity;
+    return Math.min(freeRows, Math.max(0, deliveredMax - this.delivered));
+  }
+
   /** See {@linkcode PartitionRate.set}. */
   setRate(settings: QueueSettings, partitions: number, number: number, level: number): void {
     if (settings.ratePerSecond === 0 && this.#rate === NO_RATE) return;
@@ -172,7 +183,8 @@ export class Dispatcher {
     const { batches } = this.#ranges;
     const messages = this.#messages;
     let batch = NO_BATCH;
-    for (let left = messages.freshInLine; left > 0 && ring.head !== undefined; left--) {
+    const count = Math.min(messages.freshInLine, this.#allowance);
+    for (let left = count; left > 0 && ring.head !== undefined; left--) {
       const consumer = ring.head;
       const offset = messages.leaseFresh(consumer, nowMs);
       this.delivered++;
@@ -200,7 +212,8 @@ export class Dispatcher {
     const isThrottled = this.rate.restsUntilMs < Infinity;
     const { paused, settings } = this.#partition.identity;
     if (isThrottled || paused || this.#partition.hasBulkChange) return 0;
-    const { available, leases } = this.#messages;
+    const { leases } = this.#messages;
+    const available = Math.min(this.#messages.available, this.#allowance);
     if (settings.maxConcurrency === 0) return available;
     return Math.max(0, Math.min(available, this.concurrencyShare - leases.size));
   }
@@ -260,7 +273,7 @@ export class Dispatcher {
     invariant(
       !this.#messages.hasTurns || this.#consumers.ring.head === undefined || paused ||
         this.rate.restsUntilMs < Infinity || this.isAtConcurrencyLimit ||
-        this.#partition.hasBulkChange,
+        this.#partition.hasBulkChange || this.#allowance === 0,
       "No message is deliverable while a consumer has credit",
     );
   }
@@ -326,9 +339,10 @@ export class Dispatcher {
     return this.#limitsAllow(nowMs) ? this.#messages.next(starvationLimit, nowMs) : undefined;
   }
 
-  /** Whether the queue's concurrency limit and rate limit allow a delivery, and no bulk change is in progress. */
+  /** Whether the queue's limits and the throttle allow a delivery, and no bulk change is in progress. */
   #limitsAllow(nowMs: number): boolean {
     if (this.isAtConcurrencyLimit || this.#partition.hasBulkChange) return false;
+    if (this.#allowance === 0) return false;
     return !this.rate.isLimited || this.rate.allows(nowMs);
   }
 

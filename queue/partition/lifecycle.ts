@@ -42,7 +42,7 @@ import { hasFeature } from "../format/feature_level.ts";
 import { appliedDelayMs } from "../ports/exchange_delay.ts";
 import type { JobResult } from "../format/job_record.ts";
 import { jobOrigin } from "../format/job_record.ts";
-import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { COMMAND_BOUNDS, rowsMaxOf } from "../format/limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { QueueSettings } from "../format/settings.ts";
@@ -60,6 +60,7 @@ import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { sliceOf } from "./bulk_change.ts";
 import { Features } from "./features.ts";
 import { dropUnneeded, freeLocations, hasRetention } from "./retention.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 /** The state of a live message. Clients see `held` and `parked` as delayed, and `reserved` as leased. */
 export type LifecycleState =
@@ -114,6 +115,9 @@ export const ENDINGS = {
   rejectedDeadLetter: { ...DROPPED, discardedBy: "A reject in a dead-letter queue" },
   unrouted: { ...DROPPED, discardedBy: "A topic without a matching subscription" },
 } as const satisfies Record<string, Ending>;
+
+/** Expiry is never postponed while a partition has at most this many delayed and parked messages. */
+const PROMPT_EXPIRIES_MAX = 16_384;
 
 /** Who claims a lease. Session 0 stands for sessionless leases. */
 export interface Claimant {
@@ -478,7 +482,10 @@ export class Lifecycle implements FeatureHost {
   /** Requeues a delivered message without counting a failure. */
   #release(offset: number, by: Consumer, nowMs: number, reason?: string, delayMs = 0): void {
     this.#released(offset, by, reason);
-    this.#setReleaseCount(offset, this.releasesOf(offset) + 1);
+    const count = this.releasesOf(offset);
+    if (count > 0 || this.#hasFreeRow(this.#releaseCounts)) {
+      this.#setReleaseCount(offset, count + 1);
+    }
     this.#requeueAfter(offset, nowMs, delayMs);
   }
 
@@ -507,7 +514,9 @@ export class Lifecycle implements FeatureHost {
     const isCauseUnknown = isLost && canDeadLetter && maxDeliveries > 1 &&
       hasFeature(this.shard.level, "poisonCandidates");
     const isSpared = isCauseUnknown && !this.poisonCandidates.has(offset);
-    if (isCauseUnknown && failures >= maxDeliveries - 1) this.#markPoisonCandidate(offset);
+    if (
+      isCauseUnknown && failures >= maxDeliveries - 1 && this.#hasFreeRow(this.poisonCandidates)
+    ) this.#markPoisonCandidate(offset);
     if (canDeadLetter && failures >= maxDeliveries && !isSpared) {
       if (this.#deadLetter(offset, deliveryCount, "maxDeliveries", nowMs, detail, stack)) return;
       waitMs = FULL_RETRY_MS;
@@ -557,7 +566,7 @@ export class Lifecycle implements FeatureHost {
     }
     messages.resumeThrottledKeys(nowMs);
     count += this.releaseDue(nowMs, countMax - count);
-    while (count < countMax) {
+    while (count < countMax && this.nextExpiryMs <= nowMs) {
       const expired = messages.expired(nowMs);
       if (expired === undefined) break;
       for (const offset of expired) this.#expireWaiting(offset, nowMs);
@@ -566,6 +575,24 @@ export class Lifecycle implements FeatureHost {
     count += this.features.advanceTime(nowMs, countMax - count);
     this.freeEnded();
     return count;
+  }
+
+  /**
+   * When waiting messages expire next. A parked message takes more memory than a waiting one, so a
+   * paced partition (`Throttle`) first waits for its dead letters to leave.
+   */
+  get nextExpiryMs(): number {
+    const isPostponed = this.messages.delayed > PROMPT_EXPIRIES_MAX &&
+      this.shard.throttles.get(this.identity.id)?.deliveredMax !== undefined &&
+      this.identity.settings.deadLetterExpired && this.features.get(PARKING) !== undefined;
+    return isPostponed ? Infinity : this.ranges.expiries.firstDueMs() ?? Infinity;
+  }
+
+  /** Whether deliveries must wait, because messages whose expiry may be postponed are still ready. */
+  get hasOverdueExpiry(): boolean {
+    const { level, nowMs } = this.shard;
+    return this.identity.settings.deadLetterExpired && this.messages.count > PROMPT_EXPIRIES_MAX &&
+      hasFeature(level, "throttles") && (this.ranges.expiries.firstDueMs() ?? Infinity) < nowMs;
   }
 
   /** Makes up to `countMax` due messages ready, and returns their number. */
@@ -891,13 +918,18 @@ export class Lifecycle implements FeatureHost {
     return this.ranges.held.bytesOf(offset) ?? this.messages.averageBytes;
   }
 
+  /** Release counts and poison candidates share a snapshot part, so each gets half of the rows. */
+  #hasFreeRow(table: { readonly size: number }): boolean {
+    return table.size < rowsMaxOf(this.shard) / 2;
+  }
+
   #setReleaseCount(offset: number, count: number): void {
-    if (this.#releaseCounts === NO_MAP) this.#releaseCounts = new Map();
+    if (this.#releaseCounts === NO_MAP) this.#releaseCounts = new LargeMap();
     this.#releaseCounts.set(offset, count);
   }
 
   #markPoisonCandidate(offset: number): void {
-    if (this.poisonCandidates === NO_SET) this.poisonCandidates = new Set();
+    if (this.poisonCandidates === NO_SET) this.poisonCandidates = new LargeSet();
     this.poisonCandidates.add(offset);
   }
 }

@@ -16,6 +16,7 @@ import { Debouncer } from "../features/debounce.ts";
 import { FAN_OUT } from "../features/fan_out.ts";
 import type { Failure, NewMessages, PublishedBatch } from "../features/feature.ts";
 import { NO_SHARD, type PartitionShard } from "../features/history.ts";
+import { HISTORY } from "../features/history_feature.ts";
 import type { JobTable } from "../features/job_table.ts";
 import { JOBS } from "../features/jobs.ts";
 import { PARKING } from "../features/parked_messages.ts";
@@ -24,10 +25,10 @@ import { hasFeature } from "../format/feature_level.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
+import type { PartitionIdentity, RetainedBytes } from "../format/queue_info.ts";
 import { isDeadLetterQueue } from "../format/queue_name.ts";
 import { hasSizeLimit, type QueueSettings, sharedSettings } from "../format/settings.ts";
-import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
+import { type Consumer, CONSUMER_BYTES, PartitionConsumers } from "../messages/consumer.ts";
 import { MessageRanges } from "../messages/message_ranges.ts";
 import type { VisibleKeys } from "../messages/keyed_messages.ts";
 import { Messages } from "../messages/messages.ts";
@@ -57,9 +58,8 @@ export type QueueState = Pick<
   "settings" | "paused" | "revision" | "growingFrom" | "movingTo" | "feedPartitions"
 >;
 
-/** The memory of a partition without messages that is not idle, and of a consumer. */
-const PARTITION_BYTES = 1_500;
-const CONSUMER_BYTES = 400;
+/** The memory of a partition without messages that is not idle. */
+const PARTITION_BYTES = 1_800;
 
 export class Partition {
   #identity: PartitionIdentity;
@@ -187,6 +187,33 @@ export class Partition {
       this.#ranges.memoryBytes + this.lifecycle.memoryBytes;
   }
 
+  /** The parts of it that a plain purge keeps: all but the proportion of the waiting messages. */
+  get retainedBytes(): RetainedBytes {
+    const retained: RetainedBytes = {};
+    let rest = this.memoryBytes - PARTITION_BYTES;
+    const add = (parts: RetainedBytes = {}): void => {
+      for (const [part, bytes] of Object.entries(parts) as [keyof RetainedBytes, number][]) {
+        retained[part] = (retained[part] ?? 0) + bytes;
+        rest = Math.max(0, rest - bytes);
+      }
+    };
+    for (const { feature, state } of this.features.active) {
+      add(feature.retainedBytes?.(state, this.lifecycle));
+    }
+    const { count, leases } = this.#messages;
+    add({ consumerBytes: this.consumers.size * CONSUMER_BYTES });
+    if (this.leased > 0) add({ leaseBytes: leases.memoryBytes });
+    add(count > 0 ? { leaseBytes: Math.floor(rest * this.leased / count) } : { otherBytes: rest });
+    return retained;
+  }
+
+  /** The part of it that a throttle keeps from growing; `undefined` if it records nothing optional. */
+  get optionalBytes(): number | undefined {
+    const historyBytes = this.features.get(HISTORY)?.bytes;
+    const bytes = this.jobs?.bytes;
+    return bytes ? bytes.otherBytes + bytes.detailBytes + (historyBytes ?? 0) : historyBytes;
+  }
+
   /** Its keys, if many of them only use memory until their rate limit has refilled. */
   get unusedKeys(): Pick<VisibleKeys, "freeUnusedKeys"> | undefined {
     const { keyed } = this.#messages;
@@ -266,6 +293,7 @@ export class Partition {
   get firstDeadlineMs(): number | undefined {
     const first = Math.min(
       this.#messages.firstDeadlineMs,
+      this.lifecycle.nextExpiryMs,
       this.features.firstDeadlineMs,
       this.dispatcher.rate.restsUntilMs,
       this.#bulk === undefined ? Infinity : this.#shard.nowMs,

@@ -15,6 +15,7 @@ import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { MessageState } from "../messages/message_table.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
+import { LargeSet } from "../structures/large_collections.ts";
 
 /** The growth fields of the partition's snapshot header. */
 type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom">;
@@ -33,7 +34,7 @@ export class PartitionGrowth {
    * In a new partition: the numbers of the old partitions that have sent all their deduplication
    * windows.
    */
-  readonly #inheritedFrom = new Set<number>();
+  readonly #inheritedFrom = new LargeSet<number>();
   /**
    * Earlier checks found only exempt messages below this offset. One that has become due since is
    * treated like one that becomes due after the growth. This is not part of the replicated state.

@@ -17,12 +17,13 @@ import { flowOf, type PartitionStats, statsOf } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { sharedSettings } from "../format/settings.ts";
 import { hasFeatureFields } from "./features.ts";
+import { LargeMap, LargeSet } from "../structures/large_collections.ts";
 
 export class PartitionTable {
   /** In the order of their creation in this shard. */
-  readonly #partitions = new Map<number, Partition | PartitionPart>();
+  readonly #partitions = new LargeMap<number, Partition | PartitionPart>();
   /** The partitions that are not idle. The order is not significant. */
-  readonly #busy = new Set<Partition>();
+  readonly #busy = new LargeSet<Partition>();
   readonly #restore: (part: PartitionPart) => Partition;
 
   constructor(restore: (part: PartitionPart) => Partition) {

@@ -47,6 +47,7 @@ import type { FeatureStates } from "../features/feature.ts";
 import { HISTORY } from "../features/history_feature.ts";
 import type { Lifecycle, LifecycleState } from "./lifecycle.ts";
 import { neededOffsets } from "./retention.ts";
+import { LargeMap } from "../structures/large_collections.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
 const STEPS_MAX = 16_384;
@@ -463,7 +464,7 @@ export class PartitionView {
   /** For each key, the message that has been leased longest. */
   #longestHeld(): ReadonlyMap<number, KeyBlockView> {
     const { table, leases } = this.#lifecycle.messages;
-    const longest = new Map<number, KeyBlockView & { readonly by: "leased" }>();
+    const longest = new LargeMap<number, KeyBlockView & { readonly by: "leased" }>();
     for (const offset of leases.offsets()) {
       const hash = table.hashOf(offset);
       const lease = this.#leaseView(table.leaseOf(offset));
@@ -477,7 +478,7 @@ export class PartitionView {
   /** For each key, the delayed retry that is due last. */
   #lastToReturn(offsets: Iterable<number>): ReadonlyMap<number, KeyBlockView> {
     const { table } = this.#lifecycle.messages;
-    const last = new Map<number, KeyBlockView & { readonly by: "returned" }>();
+    const last = new LargeMap<number, KeyBlockView & { readonly by: "returned" }>();
     for (const offset of offsets) {
       const untilMs = this.#dueMsOf(offset)!;
       const other = last.get(table.hashOf(offset));

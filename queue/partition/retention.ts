@@ -9,6 +9,7 @@ import type { IsNeeded, MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { Features } from "./features.ts";
+import { LargeSet, sortedNumbers } from "../structures/large_collections.ts";
 
 interface RetentionTables {
   readonly messages: Messages;
@@ -43,7 +44,7 @@ export function neededOffsets(
   fromOffset: number,
   countMax: number,
 ): number[] {
-  const offsets = new Set(messages.offsets(fromOffset).take(countMax));
+  const offsets = new LargeSet(messages.offsets(fromOffset).take(countMax));
   for (const { feature: { retention }, state } of features.active) {
     for (let from = fromOffset, left = countMax; retention !== null && left > 0; left--) {
       const offset = retention.next(state, from, messages.nextOffset);
@@ -68,7 +69,7 @@ export function checkRetention(tables: RetentionTables): void {
 function dropGaps({ messages, ranges, features }: RetentionTables): void {
   const retained = features.active.values()
     .flatMap(({ feature, state }) => feature.retention?.offsets(state) ?? []);
-  const known = Float64Array.from([...messages.table.offsets(), ...retained]).sort();
+  const known = sortedNumbers(messages.table.offsets(), retained);
   const isNeeded = (): IsNeeded => {
     let next = 0;
     return (start, end) => {

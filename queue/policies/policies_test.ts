@@ -201,3 +201,15 @@ Deno.test("a local policy covers only its own virtual host, also after a restart
   rig.create("shop/jobs");
   assertEquals([rig.settings("jobs").leaseMs, rig.settings("shop/jobs").leaseMs], [500, 30_000]);
 });
+
+Deno.test("quotas need their feature level, a prefix, and a maximum that is not below them", () => {
+  const quotas = { memoryQuotaBytes: 0, maxMemoryBytes: 5, diskQuotaBytes: 7, maxDiskBytes: 7 };
+  assertMatch(textOf(new Rig(FEATURES.policyQuotas - 1).set("a", "a*", quotas)), /0\.6\.0/);
+  const rig = new Rig();
+  assertMatch(textOf(rig.set("a", "*a", quotas)), /needs a pattern with a prefix/);
+  assertMatch(textOf(rig.set("a", "a*", { ...quotas, diskQuotaBytes: 8 })), /at most maxDiskBytes/);
+  assertMatch(textOf(rig.set("a", "a*", { maxMemoryBytes: 0 })), /cannot be 0/);
+  rig.set("a", "a*");
+  assertEquals(rig.set("a", "a*", quotas), { kind: "policy", changed: true });
+  assertEquals(rig.set("a", "a*", quotas), { kind: "policy", changed: false });
+});

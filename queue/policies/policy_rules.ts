@@ -4,7 +4,13 @@
  * @module
  */
 
-import type { Policy, PolicyLimits } from "../format/queue_info.ts";
+import {
+  hasQuotas,
+  type Policy,
+  type PolicyLimits,
+  QUOTA_FIELDS,
+  statedQuotas,
+} from "../format/queue_info.ts";
 import { nameProblem, sourceQueueOf } from "../format/queue_name.ts";
 import { withoutReplyPrefix } from "../format/reply_queue.ts";
 import {
@@ -86,7 +92,7 @@ export function bySpecificity(a: Policy, b: Policy): number {
 
 /** Puts the fields of a valid policy in a fixed order, so that equal policies encode identically. */
 export function normalPolicy(
-  { name, pattern, local, defaults, limits, maxQueues }: Policy,
+  { name, pattern, local, defaults, limits, maxQueues, ...others }: Policy,
 ): Policy {
   const ordered = <T extends Partial<QueueSettings>>(values: T): T =>
     Object.fromEntries(
@@ -99,11 +105,13 @@ export function normalPolicy(
     defaults: ordered(defaults),
     limits: ordered(limits),
     maxQueues,
+    ...statedQuotas(others),
   };
 }
 
 /** Validates a policy. Returns an error message, or `undefined` if it is valid. */
-export function policyProblem({ name, pattern, defaults, limits }: Policy): string | undefined {
+export function policyProblem(policy: Policy): string | undefined {
+  const { name, pattern, defaults, limits } = policy;
   // The character set is restricted, because names appear in logs, metrics and shell commands.
   if (!/^[A-Za-z0-9][\w.-]{0,99}$/.test(name)) {
     return `${JSON.stringify(name.slice(0, 100))} is not a valid policy name: use 1 to 100 ASCII ` +
@@ -113,10 +121,25 @@ export function policyProblem({ name, pattern, defaults, limits }: Policy): stri
     namesProblem("default", defaults, POLICY_DEFAULT_NAMES) ??
     namesProblem("limit", limits, POLICY_LIMIT_NAMES) ??
     queueSettingsProblem(defaults) ?? queueSettingsProblem(limits) ??
-    limitsProblem(defaults, limits) ??
+    limitsProblem(defaults, limits) ?? quotasProblem(policy) ??
     partitionsProblem(
       queueSettings({ maxConcurrency: limits.maxConcurrency ?? 0, ...defaults }),
     );
+}
+
+function quotasProblem(policy: Policy): string | undefined {
+  if (hasQuotas(policy) && policy.pattern.startsWith("*")) {
+    return 'A quota or maximum needs a pattern with a prefix, such as "shop.*": ' +
+      `current value is ${JSON.stringify(policy.pattern)}`;
+  }
+  for (const [quotaName, maxName] of Object.values(QUOTA_FIELDS)) {
+    const { [quotaName]: quota = 0, [maxName]: max = Infinity } = policy;
+    if (max === 0) return `${maxName} cannot be 0. For no maximum, omit it`;
+    if (quota > max) {
+      return `${quotaName} must be at most ${maxName} (${max}): current value is ${quota}`;
+    }
+  }
+  return undefined;
 }
 
 function namesProblem(kind: string, values: object, known: readonly string[]): string | undefined {

@@ -10,9 +10,10 @@
  */
 
 interface TrieNode<T> {
-  /** Whether the edge to this node is `#`, so that the node can consume any word. */
-  readonly repeats: boolean;
-  children: Map<string, TrieNode<T>> | undefined;
+  /** The edge to this node. After `#`, the node can consume any word. */
+  readonly word: string;
+  /** An only child needs no map, which would take most of the memory of a long pattern. */
+  children: Map<string, TrieNode<T>> | TrieNode<T> | undefined;
   value: T | undefined;
   /** The last lookup step that reached this node. */
   step: number;
@@ -27,17 +28,13 @@ export class PatternTrie<T> {
 
   get(pattern: string): T | undefined {
     let node: TrieNode<T> | undefined = this.#root;
-    for (const word of wordsOf(pattern)) node = node?.children?.get(word);
+    for (const word of wordsOf(pattern)) node = node && childOf(node, word);
     return node?.value;
   }
 
   set(pattern: string, value: T): void {
     let node = this.#root;
-    for (const word of wordsOf(pattern)) {
-      const children = node.children ??= new Map();
-      if (!children.has(word)) children.set(word, newNode(word));
-      node = children.get(word)!;
-    }
+    for (const word of wordsOf(pattern)) node = childOf(node, word) ?? addChild(node, word);
     node.value = value;
   }
 
@@ -45,13 +42,14 @@ export class PatternTrie<T> {
   delete(pattern: string): void {
     const words = wordsOf(pattern);
     const path = [this.#root];
-    for (const word of words) path.push(path.at(-1)!.children!.get(word)!);
+    for (const word of words) path.push(childOf(path.at(-1)!, word)!);
     let node = path.pop()!;
     node.value = undefined;
     while (path.length > 0 && node.value === undefined && node.children === undefined) {
       node = path.pop()!;
-      node.children!.delete(words.pop()!);
-      if (node.children!.size === 0) node.children = undefined;
+      const word = words.pop()!;
+      if (node.children instanceof Map && node.children.size > 1) node.children.delete(word);
+      else node.children = undefined;
     }
   }
 
@@ -63,9 +61,9 @@ export class PatternTrie<T> {
     const firstStep = ++this.#step;
     // Adds a node, and the nodes behind it that `#` reaches without consuming a word.
     const reach = (node: TrieNode<T> | undefined, reached: TrieNode<T>[]): void => {
-      for (; node !== undefined && node.step !== this.#step; node = node.children?.get("#")) {
+      for (; node !== undefined && node.step !== this.#step; node = childOf(node, "#")) {
         // A trailing `#` matches whatever follows, so it takes no further steps.
-        if (!node.repeats || node.children !== undefined) reached.push(node);
+        if (node.word !== "#" || node.children !== undefined) reached.push(node);
         else if (node.step < firstStep) values.push(node.value!);
         node.step = this.#step;
       }
@@ -75,9 +73,9 @@ export class PatternTrie<T> {
       const next: TrieNode<T>[] = [];
       this.#step++;
       for (const node of active) {
-        if (node.repeats) reach(node, next);
-        reach(node.children?.get(word), next);
-        reach(node.children?.get("*"), next);
+        if (node.word === "#") reach(node, next);
+        reach(childOf(node, word), next);
+        reach(childOf(node, "*"), next);
       }
       if (next.length === 0) return values;
       active = next;
@@ -87,8 +85,20 @@ export class PatternTrie<T> {
   }
 }
 
+function childOf<T>({ children }: TrieNode<T>, word: string): TrieNode<T> | undefined {
+  if (children instanceof Map) return children.get(word);
+  return children?.word === word ? children : undefined;
+}
+
+function addChild<T>(node: TrieNode<T>, word: string): TrieNode<T> {
+  const [child, { children }] = [newNode<T>(word), node];
+  if (children instanceof Map) children.set(word, child);
+  else node.children = children ? new Map([[children.word, children], [word, child]]) : child;
+  return child;
+}
+
 function newNode<T>(word: string): TrieNode<T> {
-  return { repeats: word === "#", children: undefined, value: undefined, step: 0 };
+  return { word, children: undefined, value: undefined, step: 0 };
 }
 
 function wordsOf(text: string): string[] {

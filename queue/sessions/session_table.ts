@@ -19,7 +19,7 @@
  * @module
  */
 
-import type { Consumer } from "../messages/consumer.ts";
+import { type Consumer, CONSUMER_BYTES } from "../messages/consumer.ts";
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { isForeign } from "../tables/foreign_ids.ts";
 import { invariant, unreachable } from "../structures/invariant.ts";
@@ -27,6 +27,12 @@ import type { MachineLimits } from "../format/limits.ts";
 import type { SessionSnapshot, SessionState } from "../format/machine_snapshot.ts";
 import { SettleWindow } from "./settle_window.ts";
 import { Counts } from "../structures/counts.ts";
+
+/** The memory of a session without its names. */
+const SESSION_BYTES = 700;
+
+/** An amount for each user; `undefined` stands for clients without authentication. */
+type ByUser = Counts<string | undefined>;
 
 /** A description of a session, for the broker and for display. */
 export interface SessionInfo {
@@ -64,6 +70,7 @@ export class Session {
   /** By partition: its only consumer, as is usual, or a map by consumer id. */
   readonly #consumers = new Map<number, Consumer | Map<number, Consumer>>();
   #consumerCount = 0;
+  readonly #consumersByUser: ByUser;
 
   /** Creates an attached session. */
   constructor(
@@ -73,6 +80,7 @@ export class Session {
     producer: string | undefined,
     user: string | undefined,
     attachIndex: number,
+    consumersByUser: ByUser,
   ) {
     this.id = id;
     this.clientName = clientName;
@@ -80,6 +88,13 @@ export class Session {
     this.producer = producer;
     this.user = user;
     this.attachIndex = attachIndex;
+    this.#consumersByUser = consumersByUser;
+  }
+
+  /** Without its consumers and producer windows. A character takes up to two bytes. */
+  get memoryBytes(): number {
+    const { clientName, producer = "", user = "" } = this;
+    return SESSION_BYTES + 2 * (clientName.length + producer.length + user.length);
   }
 
   get consumerCount(): number {
@@ -115,6 +130,7 @@ export class Session {
       this.#consumers.set(partitionId, both);
     }
     this.#consumerCount++;
+    this.#consumersByUser.add(this.user, 1);
   }
 
   removeConsumer(consumer: Consumer): void {
@@ -127,6 +143,7 @@ export class Session {
     if (found instanceof Map && found.size > 1) found.delete(consumerId);
     else this.#consumers.delete(partitionId);
     this.#consumerCount--;
+    this.#consumersByUser.add(this.user, -1);
   }
 
   /** `producers` is the number of partitions that it publishes to. */
@@ -154,7 +171,10 @@ export class SessionTable {
   /** The newest session of each named producer. */
   readonly #named = new Map<string, Session>();
   /** The number of sessions of each user. */
-  readonly byUser = new Counts<string | undefined>();
+  readonly byUser: ByUser = new Counts();
+  readonly #namedBytes: ByUser = new Counts();
+  readonly #unnamedBytes: ByUser = new Counts();
+  readonly #consumers: ByUser = new Counts();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
@@ -163,6 +183,26 @@ export class SessionTable {
   /** The number of sessions, including ended ones. */
   get size(): number {
     return this.#sessions.size;
+  }
+
+  /** The number of users that have sessions. Clients without authentication count as one. */
+  get userCount(): number {
+    return this.byUser.size;
+  }
+
+  /** An estimate, without consumers and producer windows, which their partitions are charged for. */
+  get memoryBytes(): number {
+    return this.#namedBytes.total + this.#unnamedBytes.total;
+  }
+
+  consumersOf(user: string): number {
+    return this.#consumers.of(user);
+  }
+
+  /** The memory of a user's named producers, or of its other sessions and all its consumers. */
+  bytesOf(user: string | undefined, isNamed: boolean): number {
+    if (isNamed) return this.#namedBytes.of(user);
+    return this.#unnamedBytes.of(user) + this.#consumers.of(user) * CONSUMER_BYTES;
   }
 
   /** When the next session ends or is deleted, if ever. */
@@ -194,9 +234,9 @@ export class SessionTable {
     // A returning named producer replaces its last session, so the limit does not apply to it.
     const isReturning = producer !== undefined && this.#named.has(producer);
     if (!isReturning && this.#sessions.size >= this.#limits.sessions) return undefined;
-    const session = new Session(id, clientName, timeoutMs, producer, user, attachIndex);
-    this.#add(session);
-    return session;
+    return this.#add(
+      new Session(id, clientName, timeoutMs, producer, user, attachIndex, this.#consumers),
+    );
   }
 
   /** The session of a named producer. */
@@ -235,7 +275,7 @@ export class SessionTable {
     invariant(session.consumerCount === 0, "A deleted session has no consumers");
     this.#deadlines.delete(session.id);
     this.#sessions.delete(session.id);
-    this.byUser.add(session.user, -1);
+    this.#count(session, -1);
     const { producer } = session;
     if (producer !== undefined && this.#named.get(producer) === session) {
       this.#named.delete(producer);
@@ -276,13 +316,13 @@ export class SessionTable {
 
   /** Restores a session from a snapshot. Sessions must be restored in snapshot order. */
   restore(saved: SessionSnapshot): void {
-    const { sessionId, clientName, timeoutMs, producer, user } = saved;
-    const { attachIndex } = saved;
-    const session = new Session(sessionId, clientName, timeoutMs, producer, user, attachIndex);
+    const { sessionId, clientName, timeoutMs, producer, user, attachIndex } = saved;
+    const session = this.#add(
+      new Session(sessionId, clientName, timeoutMs, producer, user, attachIndex, this.#consumers),
+    );
     session.state = saved.state;
     if (saved.settles !== undefined) session.settles.restore(saved.settles);
     if (saved.state !== "attached") this.#schedule(session, saved.deadlineMs);
-    this.#add(session);
   }
 
   /** Checks every session against its state. */
@@ -321,10 +361,17 @@ export class SessionTable {
     invariant(named === this.#named.size, "Every producer name belongs to a session");
   }
 
-  #add(session: Session): void {
+  #add(session: Session): Session {
     this.#sessions.set(session.id, session);
-    this.byUser.add(session.user, 1);
+    this.#count(session, 1);
     if (session.producer !== undefined) this.#named.set(session.producer, session);
+    return session;
+  }
+
+  #count({ user, producer, memoryBytes }: Session, change: 1 | -1): void {
+    this.byUser.add(user, change);
+    const bytes = producer === undefined ? this.#unnamedBytes : this.#namedBytes;
+    bytes.add(user, change * memoryBytes);
   }
 
   #schedule(session: Session, deadlineMs: number): void {

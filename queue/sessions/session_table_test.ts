@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { Consumer } from "../messages/consumer.ts";
+import { Consumer, CONSUMER_BYTES } from "../messages/consumer.ts";
 import { InvariantError } from "../structures/invariant.ts";
 import { resolveLimits } from "../format/limits.ts";
 import { SessionTable } from "./session_table.ts";
@@ -85,4 +85,23 @@ Deno.test("Session has each consumer id once per partition", () => {
   assertEquals(session.consumerCount, 1);
   assertThrows(() => session.addConsumer(there), InvariantError);
   assertThrows(() => session.removeConsumer(here), InvariantError);
+});
+
+Deno.test("SessionTable charges sessions and consumers to their user", () => {
+  const table = new SessionTable(LIMITS);
+  const plain = table.open(1, "web", 100, undefined, "shop")!;
+  const named = table.open(2, "web", 100, "p".repeat(200), "shop")!;
+  const anonymous = table.open(3, "web", 100)!;
+  const consumer = new Consumer(1, 5, 10, 1);
+  plain.addConsumer(consumer);
+  assertEquals(table.bytesOf("shop", true), plain.memoryBytes + 400);
+  assertEquals(table.bytesOf("shop", false), plain.memoryBytes + CONSUMER_BYTES);
+  assertEquals(table.bytesOf(undefined, false), anonymous.memoryBytes);
+  assertEquals(table.memoryBytes, plain.memoryBytes + named.memoryBytes + anonymous.memoryBytes);
+  const restored = new SessionTable(LIMITS);
+  for (const saved of table.capture()) restored.restore(saved);
+  assertEquals([restored.memoryBytes, restored.userCount], [table.memoryBytes, 2]);
+  plain.removeConsumer(consumer);
+  for (const session of [plain, named, anonymous]) table.delete(session);
+  assertEquals([table.bytesOf("shop", false), table.memoryBytes, table.userCount], [0, 0, 0]);
 });

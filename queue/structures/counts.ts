@@ -4,14 +4,21 @@
  * @module
  */
 
+import { LargeMap } from "./large_collections.ts";
+
 export class Counts<Key> {
   /** Called for every `add`, even if it changes nothing. */
   observer: ((key: Key) => void) | undefined;
-  readonly #counts = new Map<Key, number>();
+  readonly #counts = new LargeMap<Key, number>();
   #total = 0;
 
   get total(): number {
     return this.#total;
+  }
+
+  /** The number of keys whose amount is not 0. */
+  get size(): number {
+    return this.#counts.size;
   }
 
   of(key: Key): number {

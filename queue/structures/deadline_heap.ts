@@ -9,13 +9,14 @@
 
 import { invariant } from "./invariant.ts";
 import { RankHeap } from "./rank_heap.ts";
+import { LargeMap, LargeSet } from "./large_collections.ts";
 
 /** The heap is rebuilt only when it has more stale entries than live ones, by this margin. */
 const STALE_MIN = 1_024;
 
 /** Ids (non-negative safe integers), each with a deadline. */
 export class DeadlineHeap {
-  readonly #deadlines = new Map<number, number>();
+  readonly #deadlines = new LargeMap<number, number>();
   readonly #heap = new RankHeap();
 
   get size(): number {
@@ -52,7 +53,7 @@ export class DeadlineHeap {
   /** Checks that every deadline is in the heap, and that the first entry is valid. */
   checkInvariants(): void {
     this.#heap.checkInvariants();
-    const found = new Set<number>();
+    const found = new LargeSet<number>();
     for (const { id, rank } of this.#heap) if (this.#deadlines.get(id) === rank) found.add(id);
     invariant(found.size === this.size, "Every deadline is in the heap");
     invariant(this.#heap.size === 0 || this.#isFirstKept, "The first heap entry is not stale");

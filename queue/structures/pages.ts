@@ -8,6 +8,7 @@
  */
 
 import { NO_MAP } from "./empty_collections.ts";
+import { LargeMap } from "./large_collections.ts";
 
 /** Not -1, for the same reason as `NO_OFFSET` in `message_table.ts`. */
 const NO_PAGE = NaN;
@@ -65,7 +66,7 @@ export class Pages<P extends Page> {
     const own = this.#make(number, this.#generation, page);
     if (this.#pages !== NO_MAP) this.#pages.set(number, own);
     else if (page === undefined && this.#near !== undefined) {
-      this.#pages = new Map([[this.#nearNumber, this.#near], [number, own]]);
+      this.#pages = new LargeMap([[this.#nearNumber, this.#near], [number, own]]);
     }
     this.#nearNumber = number;
     return this.#near = own;
@@ -86,7 +87,7 @@ export class Pages<P extends Page> {
 
   capture(): Pages<P> {
     const copy = new Pages(this.#make);
-    if (this.#pages !== NO_MAP) copy.#pages = new Map(this.#pages);
+    if (this.#pages !== NO_MAP) copy.#pages = new LargeMap(this.#pages);
     copy.#near = this.#near;
     copy.#nearNumber = this.#nearNumber;
     // A new generation makes both instances copy a page before they change it.

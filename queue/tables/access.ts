@@ -32,6 +32,7 @@
 
 import { matches, matchesLocally } from "../routing/glob.ts";
 import {
+  hasLimits,
   isPassword,
   passwordHashProblem,
   type StoredUser,
@@ -407,10 +408,8 @@ export function losesAccess(before: UserRecord, after: UserRecord | undefined): 
 }
 
 /** Validates a user at a feature level. Returns an error message, or `undefined` if it is valid. */
-export function userProblem(
-  { name, allow, tokens }: UserRecord,
-  level: number,
-): string | undefined {
+export function userProblem(user: UserRecord, level: number): string | undefined {
+  const { name, allow, tokens } = user;
   const { permissionsMax, tokensMax, labelLengthMax } = COMMAND_BOUNDS;
   if (allow.length > permissionsMax) {
     return `A user can have at most ${permissionsMax} permissions: ${name} would have ${allow.length}`;
@@ -436,14 +435,18 @@ export function userProblem(
     return `The permission ${JSON.stringify(tooNew)} requires FlowMQ 0.5.0 or later on all ` +
       "nodes: finish the upgrade first";
   }
-  return userNameProblem(name) ?? passwordsProblem({ name, allow, tokens }, level) ??
+  return userNameProblem(name) ?? newerFieldsProblem(user, level) ??
     allow.filter((permission) => !joins.includes(permission)).map(permissionProblem).find((
       problem,
     ) => problem !== undefined);
 }
 
-/** Validates a user's password, if there is one. */
-export function passwordsProblem({ name, tokens }: UserRecord, level: number): string | undefined {
+/** Validates a user's limits and password, which older versions would ignore. */
+export function newerFieldsProblem(user: UserRecord, level: number): string | undefined {
+  const { name, tokens } = user;
+  if (hasLimits(user) && !hasFeature(level, "userLimits")) {
+    return "User limits require FlowMQ 0.6.0 or later on all nodes: finish the upgrade first";
+  }
   const [password, another] = tokens.filter(isPassword);
   if (password === undefined) return undefined;
   if (!hasFeature(level, "passwords")) {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { Counts } from "../structures/counts.ts";
 import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { Redrive } from "../format/redrive.ts";
@@ -11,7 +12,12 @@ import type { Redrive } from "../format/redrive.ts";
 /** The number of ended background redrives that are kept per partition. */
 export const ENDED_REDRIVES_MAX = 10;
 
+/** A running redrive includes its step on the leader. */
+const BYTES = { running: 5_000, ended: 400, id: 32, skipped: 8 } as const;
+
 export class RedriveTable {
+  /** The memory by partition. */
+  readonly charges: Counts<number> = new Counts();
   /** By partition, in start order. */
   readonly #redrives = new Map<number, readonly Redrive[]>();
   /** By partition. Has no empty lists, so that an idle shard has nothing to iterate over. */
@@ -52,11 +58,23 @@ export class RedriveTable {
     const endOf = ({ endedAtMs = 0 }: Redrive): number => endedAtMs;
     const dropped = ended.sort((a, b) => endOf(a) - endOf(b)).slice(0, -endedMax);
     this.#redrives.set(partitionId, all.filter((one) => !dropped.includes(one)));
+    this.#charge(partitionId);
   }
 
   deletePartition(partitionId: number): void {
     this.#redrives.delete(partitionId);
     this.#running.delete(partitionId);
+    this.#charge(partitionId);
+  }
+
+  #charge(partitionId: number): void {
+    let bytes = 0;
+    for (const redrive of this.list(partitionId)) {
+      bytes += isRunning(redrive) ? BYTES.running : BYTES.ended;
+      for (const id of redrive.ids ?? []) bytes += BYTES.id + id.length;
+      for (const { offsets } of redrive.skipped ?? []) bytes += BYTES.skipped * offsets.length;
+    }
+    this.charges.add(partitionId, bytes - this.charges.of(partitionId));
   }
 
   /** All redrives, by partition, in start order. */

@@ -31,9 +31,13 @@ export function cgroupMemoryLimit(read: (path: string) => string): number {
         ...isVersion2 ? [] : ["memory"],
         ...names.slice(0, depth),
       ];
-      const file = isVersion2 ? "memory.max" : "memory.limit_in_bytes";
+      const file = (name: string): string => read([...directory, `memory.${name}`].join("/"));
+      // Above `high`, the kernel throttles the process. `stat` includes ancestors outside the mount.
+      const limits = isVersion2
+        ? [file("max"), file("high")]
+        : [file("limit_in_bytes"), /^hierarchical_memory_limit (\d+)/m.exec(file("stat"))?.[1]];
       // "max" and a missing file mean no limit.
-      lowest = Math.min(lowest, Number(read([...directory, file].join("/"))) || Infinity);
+      for (const limit of limits) lowest = Math.min(lowest, Number(limit) || Infinity);
     }
   }
   return lowest;

@@ -24,6 +24,27 @@ Deno.test("a container of cgroup version 1 has its limit at the root of the moun
   );
 });
 
+Deno.test("the lower of memory.high and memory.max is the memory limit", () => {
+  for (const [high, max] of [["1024", "max"], ["1024", "4096"], ["max", "1024"]]) {
+    const files = {
+      "/sys/fs/cgroup/a/memory.high": `${high}\n`,
+      "/sys/fs/cgroup/a/memory.max": `${max}\n`,
+    };
+    assertEquals(limitOf({ "/proc/self/cgroup": "0::/a/b\n", ...files }), 1_024);
+  }
+});
+
+Deno.test("the hierarchical limit of cgroup version 1 applies, as for a task of Amazon ECS", () => {
+  assertEquals(
+    limitOf({
+      "/proc/self/cgroup": "4:memory:/ecs/task/container\n",
+      "/sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
+      "/sys/fs/cgroup/memory/memory.stat": "rss 4096\nhierarchical_memory_limit 536870912\n",
+    }),
+    2 ** 29,
+  );
+});
+
 Deno.test("there is no memory limit without cgroups", () => {
   assertEquals(limitOf({}), Infinity);
 });

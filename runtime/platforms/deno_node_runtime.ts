@@ -6,6 +6,7 @@
 
 import { denoClientRuntime, denoClock, denoDialers, denoTcp } from "./deno_client_runtime.ts";
 import { denoFileSystem } from "./deno_file_system.ts";
+import { collectGarbage, heapBytesMax } from "./deno_heap.ts";
 import { giveBackMemory } from "./deno_libc.ts";
 import { denoListen } from "./deno_listener.ts";
 import { startThread } from "./deno_threads.ts";
@@ -28,8 +29,8 @@ export function denoNodeRuntime(): NodeRuntime {
     startThread,
     memoryBytes: () => Deno.memoryUsage().rss,
     memoryBytesMax: memoryLimit(),
-    // Defined by `--expose-gc` (`cli/node/memory.ts`).
-    collectGarbage: () => (globalThis as { gc?(): void }).gc?.(),
+    heapBytesMax,
+    collectGarbage,
     ...(Deno.build.os === "linux" && { giveBackMemory }),
     ...files,
   };

@@ -31,6 +31,8 @@ const stepBytesMax = 1024 * 1024;
 const stepsMin = 4;
 
 export class Trash {
+  /** The bytes freed so far, including those of the current step. */
+  freedBytes = 0;
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #stepBytes: number;
@@ -106,14 +108,17 @@ export class Trash {
     try {
       const step = this.#stepBytes;
       let size = file.size();
-      if (size <= step || !attempt("lock", path, () => file.tryLock())) return;
-      while (size > step && !this.#isStopped) {
+      const mayShrink = size > step && attempt("lock", path, () => file.tryLock());
+      while (mayShrink && size > step && !this.#isStopped) {
         // Truncate at multiples of the step to free whole blocks. A partly freed block would be
         // rewritten.
-        size = (Math.ceil(size / step) - 1) * step;
+        const rest = (Math.ceil(size / step) - 1) * step;
+        this.freedBytes += size - rest;
+        size = rest;
         await attemptAsync("truncate", path, () => file.truncate(size));
         await attemptAsync("sync", path, () => file.syncData());
       }
+      this.freedBytes += size;
     } finally {
       file.close();
     }

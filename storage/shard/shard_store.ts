@@ -274,6 +274,11 @@ export class ShardStore implements LogStorage {
     return this.#current.compactor.bytes + this.#current.log.bytes;
   }
 
+  /** The bytes of obsolete files that the current log has freed. */
+  get freedBytes(): number {
+    return this.#current.log.trash.freedBytes;
+  }
+
   /** Log bytes that are not yet written or not yet durable. */
   get pendingBytes(): number {
     return this.#current.log.pendingBytes;

@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { CopySender } from "../../amqp/publish/copy_sender.ts";
+import { QueueCache } from "../../client/cluster/queue_cache.ts";
 import type { Client } from "../../mod.ts";
 import { until, within } from "../waiting.ts";
 import { AmqpCluster } from "./amqp_cluster.ts";
@@ -99,6 +100,21 @@ Deno.test("AMQP publishing", async (t) => {
     CopySender.prototype.send = send;
     assertEquals([confirm, pending.length], ["ack", 24]);
     assert(Math.max(...pending) < 20, pending.join());
+  });
+
+  await t.step("bounds the lookups of missing queues that run at once", async () => {
+    const { refresh } = QueueCache.prototype;
+    let [running, most] = [0, 0];
+    QueueCache.prototype.refresh = function (...args) {
+      most = Math.max(most, ++running);
+      return refresh.apply(this, args).finally(() => running--);
+    };
+    const confirms = await Promise.all(
+      Array.from({ length: 1_000 }, (_, at) => publish(channel, "", `missing${at}`, "x")),
+    );
+    QueueCache.prototype.refresh = refresh;
+    assertEquals(new Set(confirms), new Set(["ack"]));
+    assert(most > 1 && most <= 256, `${most}`);
   });
 
   await t.step("returns unroutable messages before the ack, and creates no queue", async () => {

@@ -6,7 +6,13 @@ import {
   assertRejects,
   assertStringIncludes,
 } from "@std/assert";
-import { diskShare, tenantDiskShare } from "../../broker/common/disk_shares.ts";
+import {
+  DISK_SHARES,
+  diskCapacity,
+  type DiskUse,
+  smallestShare,
+} from "../../broker/common/disk_shares.ts";
+import { fairShare } from "../../broker/common/shares.ts";
 import { diskProblems } from "../../health/disk.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";
@@ -41,6 +47,10 @@ function publisher(client: Client, queue: string, timeoutMs = 1_000) {
   return () => client.queue(queue).publish(BODY, { timeoutMs });
 }
 
+function diskShare(use: DiskUse): number {
+  return DISK_SHARES * fairShare(use.logBytes, diskCapacity(use));
+}
+
 Deno.test("one partition alone may use 96% of a large disk, and a hundred leave some", () => {
   const [capacity, reserveBytes] = [2 ** 40, 64 * MIB];
   const shareAt = (logBytes: number) =>
@@ -57,8 +67,8 @@ Deno.test("a large reserve does not keep a second one of its size from the share
 
 Deno.test("a tenant of moderate size keeps room after another has overshot its share", () => {
   const use = { logBytes: 320 * MIB, roomBytes: 50 * MIB, reserveBytes: 64 * MIB };
-  assert(tenantDiskShare(use, 12 * MIB, 1).shareBytes > 12 * MIB);
-  assertEquals(tenantDiskShare(use, 308 * MIB, 1).shareBytes, 0);
+  assert(smallestShare(use) > 12 * MIB);
+  assertEquals(diskShare(use), 0);
 });
 
 /** Fills the disk with 24 queues of the tenant `lab`, each far below 1 MiB. Returns their errors. */
@@ -365,4 +375,51 @@ Deno.test("each rejected ack extends a sessionless lease, so that its job runs o
   await ack();
   assertEquals(await client.waitForJob(id), RESULT);
   assertEquals((await client.job(id)).attempts, 1);
+});
+
+Deno.test("the errors of a tenant at its share do not take another's quota for snapshots", async () => {
+  await using cluster = await TestCluster.start(1, { ...SETTINGS, shards: 1 });
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*" });
+  await client.policies.set("bank", { pattern: "bank.*", diskQuotaBytes: 10 * MIB });
+  const hourMs = 3_600_000;
+  await client.createQueue("shop.jobs", {
+    resultTtlMs: hourMs,
+    backoffFirstMs: hourMs,
+    backoffMaxMs: hourMs,
+  });
+  const jobs = client.queue("shop.jobs");
+  await jobs.publishBatch(Array(12_000).fill({ body: "a" }));
+  cluster.ignoreStalls();
+  cluster.disk(1).capacityBytes = cluster.disk(1).usedBytes + 24 * MIB;
+  await cluster.advance(1_000);
+  await fill(cluster, publisher(client, "shop.backlog"));
+  const failure = { operation: "nack", reason: "x".repeat(1_000) } as const;
+  for (let i = 0; i < 60; i++) {
+    const received = await jobs.receive({ max: 200 });
+    await jobs.settle(received.map(({ leaseId }) => ({ leaseId, ...failure })));
+    await cluster.advance(100);
+    await cluster.advanceDuring(client.queue("bank.a").publish("a", { timeoutMs: 500 }));
+  }
+});
+
+Deno.test("a tenant within its quota can add a little while snapshots make the disk low", async () => {
+  await using cluster = await TestCluster.start(1, { ...SETTINGS, shards: 1 });
+  await using client = await cluster.connect();
+  await client.policies.set("bank", { pattern: "bank.*", diskQuotaBytes: 2 * MIB });
+  await client.createQueue("bank.a");
+  await client.createQueue("other");
+  for (let i = 0; i < 100; i++) {
+    await client.createQueue(`q${i}`, { tags: { tag: `${i}`.padEnd(30_000) } });
+    await publisher(client, "other")();
+  }
+  cluster.ignoreStalls();
+  await cluster.advance(3_000);
+  const disk = cluster.disk(1);
+  disk.capacityBytes = disk.usedBytes + 2.5 * MIB;
+  await cluster.advance(11_000);
+  assertEquals((await fill(cluster, publisher(client, "other"))).count, 0);
+  const { count, error } = await fill(cluster, publisher(client, "bank.a"));
+  assertEquals(count, 1);
+  assertStringIncludes(error.message, "is nearly full");
 });

@@ -123,6 +123,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   getPolicy: ["GET /v1/policies/all", 200],
   deletePolicy: ["DELETE /v1/policies/all", 204],
   listConnections: ["GET /v1/connections?protocol=http&node=1&max=1", 200],
+  removeProducers: ["DELETE /v1/producers?user=ann", 200],
   closeConnection: ["DELETE /v1/connections/1-0-a-1", 404],
   getCluster: ["GET /v1/cluster", 200],
   listNodes: ["GET /v1/nodes", 200],

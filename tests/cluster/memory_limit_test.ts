@@ -100,6 +100,20 @@ Deno.test("while the process is close to its limit, publishes wait and acks cont
   await cluster.advanceDuring(queue.publish("c"));
 });
 
+Deno.test("a tenant within its quota can add a little while the process is low on memory", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("bank", { pattern: "bank.*" });
+  cluster.residentBytes = 0.95 * memoryLimitBytes;
+  await cluster.advance(1_000);
+  await client.createQueue("bank.a", { order: "key" });
+  await client.queue("bank.a").publish("a");
+  await fill(cluster, keyed(client, "bank.a"));
+  const { stateBytes, stateBytesMax } = await client.cluster.nodeStatus();
+  assert(stateBytes! < stateBytesMax! / 4);
+});
+
 Deno.test("the status, the findings and explain name the queue that fills memory", async () => {
   await using cluster = await TestCluster.start(1, { memoryLimitBytes });
   cluster.ignoreStalls();

@@ -78,6 +78,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
       }),
   ],
   "ClusterAdmin.edit": [(_, client) => client.cluster.edit({ shards: 1 })],
+  "ClusterAdmin.removeProducers": [(_, client) => client.cluster.removeProducers({ user: "gone" })],
   "ClusterAdmin.finishUpgrade": [(_, client) => client.cluster.finishUpgrade()],
   "ClusterAdmin.nodes": [(_, client) => client.cluster.nodes(), "monitor"],
   // Node 2 has already left, so the removal succeeds and changes nothing.
@@ -239,6 +240,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Users.list": [(_, { users }) => users.list()],
   "Users.add": [({ name }, { users }) => users.add(`${name}-new`, ["monitor"])],
   "Users.edit": [({ name }, { users }) => users.edit(name, ["consume"])],
+  "Users.setLimits": [({ name }, { users }) => users.setLimits(name, { maxChannels: 9 })],
   "Users.remove": [({ name }, { users }) => users.remove(name)],
   "Users.addToken": [({ name }, { users }) => users.addToken(name)],
   "Users.setPassword": [({ name }, { users }) => users.setPassword(name, `md5:${"A".repeat(27)}=`)],

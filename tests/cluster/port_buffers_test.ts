@@ -2,6 +2,8 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import type { PortConnection, RunningNode } from "../../broker/mod.ts";
+import { coreOf } from "../../client/internal.ts";
+import { peekBackward } from "../../client/manage/peek.ts";
 import { type Client, connect } from "../../mod.ts";
 import { localDialer } from "../../runtime/local_streams.ts";
 import { denoTcp } from "../../runtime/platforms/deno_client_runtime.ts";
@@ -275,4 +277,120 @@ Deno.test("HTTP and SQS report a shortage after a second if the waiting requests
   assert(cluster.now() - startMs < 10_000);
   await client.queue("large").purge();
   await cluster.advanceDuring(Promise.all(waiting));
+});
+
+Deno.test("concurrent HTTP receives of large messages wait for buffers instead of failing", async () => {
+  await using http = await HttpNode.start({ memoryLimitBytes: 256 << 20 });
+  await using client = await http.cluster.connect();
+  await publishLarge(client, "large", 300, new Uint8Array(200_000).fill(97));
+  const statuses = await Promise.all(Array.from({ length: 60 }, async () => {
+    const url = `${http.url}/v1/queues/large/messages:receive?max=5&timeout=30s`;
+    const response = await fetch(url, {
+      method: "POST",
+      headers: { "accept-encoding": "identity" },
+    });
+    await response.bytes();
+    return response.status;
+  }));
+  assertEquals(new Set(statuses), new Set([200]));
+});
+
+Deno.test("HTTP requests that each read many partitions are refused beyond their token's limit", async () => {
+  await using http = await HttpNode.start(SMALL_NODE);
+  await using client = await http.cluster.connect();
+  await client.createQueue("wide", { partitions: 64, resultTtlMs: 60_000 });
+  const find = async () => (await (await fetch(`${http.url}/v1/queues/wide/jobs/a`)).json()).detail;
+  await until(
+    "a burst is refused",
+    async () =>
+      (await Promise.all(Array.from({ length: 100 }, find))).join().includes(
+        "fewer concurrent requests",
+      ),
+  );
+  await until("a single request is served", async () => (await find()).includes("not found"));
+});
+
+Deno.test("the waits for one large result are answered as fast as their client reads", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  cluster.ignoreStalls();
+  const node = cluster.nodes.get(1)!;
+  await using worker = await cluster.connect();
+  await worker.createQueue("jobs", { resultTtlMs: 600_000 });
+  const { id } = await worker.queue("jobs").publish("a");
+  const slow = await connectAs(cluster, node, "slow");
+  await using client = slow.client;
+  await client.job(id);
+  const waits = Array.from({ length: 600 }, () => client.waitForJob(id, { timeoutMs: 60_000 }));
+  await client.job(id);
+  slow.stall();
+  await worker.queue("jobs").work(() => BODY, { maxJobs: 1 });
+  const { bytes } = node.buffers;
+  slow.resume();
+  await Promise.all(waits);
+  assert(bytes < 300 * BODY.length, `${bytes}`);
+});
+
+Deno.test("an ack is charged for its parsed messages, and fits into an idle port", async () => {
+  await using http = await HttpNode.start(SMALL_NODE);
+  await using client = await http.cluster.connect();
+  await client.createQueue("full", { maxMessages: 1 });
+  await client.queue("jobs").publish("a");
+  const { leaseId } = (await client.queue("jobs").receive())[0]!;
+  const { buffers } = http.cluster.nodes.get(1)!;
+  const { record } = buffers;
+  let most = 0;
+  buffers.record = (account, bytes) => {
+    most = Math.max(most, bytes);
+    record.call(buffers, account, bytes);
+  };
+  const body = [{
+    leaseId,
+    operation: "ack",
+    publish: Array(1_000).fill({ queue: "full", body: "a" }),
+  }];
+  assert((await http.ask("POST /v1/queues/jobs/messages:settle", { body })).ok);
+  assert(most > 10 * JSON.stringify(body).length, `${most}`);
+});
+
+Deno.test("with tenants, a port's client gets its frames in parts, and other work runs between", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  await using admin = await cluster.connect();
+  await admin.policies.set("shop", { pattern: "shop.*" });
+  const { token } = await admin.users.add("root", ["admin"]);
+  await cluster.advance(1_000);
+  const body = new Uint8Array(900_000).map((_, at) => at % 251);
+  await admin.queue("shop.a").publish(body);
+  const events: string[] = [];
+  const dialer = localDialer("port", (stream) => {
+    const write = (bytes: Uint8Array) => {
+      if (bytes.length > 100_000) {
+        events.push("part");
+        cluster.sleep(0).then(() => events.push("other"));
+      }
+      return stream.write(bytes);
+    };
+    void cluster.nodes.get(1)!.serveClient({ ...stream, write });
+  });
+  await using port = await connect("127.0.0.1:7400", {
+    token,
+    runtime: { ...cluster.portRuntime, dialer },
+  });
+  const [message] = await port.queue("shop.a").receive();
+  assert(Buffer.from(message!.body).equals(body));
+  assertMatch(events.join(" "), /^(part other ){3}part/);
+});
+
+Deno.test("a scan is charged for its last page while it waits for the next", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  await using client = await cluster.connect();
+  await publishLarge(client, "large", 100);
+  const core = coreOf(client);
+  const [partition] = (await core.queues.find("large")).partitions;
+  const held = [0];
+  const hold = (bytes: number) => held.push(held.at(-1)! + bytes);
+  const messages = await Array.fromAsync(
+    peekBackward(core, "large", partition!, 100, { pageSize: 100 }, hold),
+  );
+  assertEquals([messages.length, held.indexOf(0, 1)], [100, held.length - 1]);
+  assert(held.length > 3);
 });

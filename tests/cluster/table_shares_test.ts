@@ -3,6 +3,7 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { coreOf } from "../../client/internal.ts";
 import { type Client, connect, FlowMQError } from "../../mod.ts";
+import { localDialer } from "../../runtime/local_streams.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -74,10 +75,35 @@ Deno.test("one queue cannot fill the table of running job batches", async () => 
   await add("small");
 });
 
-Deno.test("one queue cannot take all the memory for custom job ids", async () => {
+Deno.test("members that one tenant's acks add neither block nor fail another's batch", async () => {
+  await using cluster = await TestCluster.start(1, {
+    shards: 1,
+    limits: { machine: { batchSources: 4 } },
+  });
+  await using client = await cluster.connect();
+  const create = (queue: string) => client.batches.create({ completion: { queue, body: "done" } });
+  const [shop, bank] = [await create("shop.done"), await create("bank.done")];
+  await shop.add("shop.parent", "x");
+  const publish = [..."abcdefg"].map((name) => ({
+    queue: `shop.${name}`,
+    body: "x",
+    joinBatch: true,
+  }));
+  await client.queue("shop.parent").work((job) => job.ack({ publish }), { maxJobs: 1 });
+  await cluster.advance(3_000);
+  for (const { queue } of publish) assertEquals((await client.queue(queue).info()).ready, 1);
+  await bank.add("bank.jobs", "x");
+  await bank.seal();
+  await client.queue("bank.jobs").work(() => {}, { maxJobs: 1 });
+  assertEquals((await client.batches.wait(bank.id)).state, "completed");
+});
+
+Deno.test("at feature level 4, one queue cannot take all the memory for custom job ids", async () => {
   await using cluster = await TestCluster.start(1, {
     shards: 1,
     limits: { machine: { jobRecordBytes: 8_000 } },
+    holdsUpgrade: true,
+    heldLevel: 4,
   });
   await using client = await cluster.connect();
   for (const name of ["large", "small"]) await client.createQueue(name, { resultTtlMs: 60_000 });
@@ -123,3 +149,43 @@ for (const [rows, requestOf] of Object.entries(WAITS)) {
     }
   });
 }
+
+for (const [rows, limit] of [["queues", "queues"], ["partitions", "partitionsPerShard"]] as const) {
+  Deno.test(`one tenant cannot fill the table of ${rows}`, async () => {
+    await using cluster = await TestCluster.start(1, {
+      shards: 1,
+      limits: { machine: { [limit]: ROWS } },
+    });
+    await using client = await cluster.connect();
+    for (const name of ["shop", "bank"]) await client.policies.set(name, { pattern: `${name}.*` });
+    await cluster.advance(1_000);
+    const [count, message] = await fill((i) => client.createQueue(`shop.${i}`));
+    assertStringIncludes(message, `has reached its share of the shard's ${rows}`);
+    assertEquals(count, SHARE);
+    await client.ensureQueue("shop.0");
+    await client.createQueue("bank.0");
+  });
+}
+
+Deno.test("a tenant's new queue does not wait for another's thousands of partitions", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  for (const name of ["shop", "bank"]) await client.policies.set(name, { pattern: `${name}.*` });
+  await cluster.advance(1_000);
+  const names = [...Array.from({ length: 12 }, (_, i) => `shop.${i}`), "bank.a"];
+  // With a local connection each, all requests arrive before the work starts.
+  const dialer = localDialer("test", (stream) => void cluster.nodes.get(1)!.serveClient(stream));
+  await using stack = new AsyncDisposableStack();
+  const clients = await Promise.all(
+    names.map(async () =>
+      stack.use(await connect("127.0.0.1:7400", { runtime: { ...cluster.portRuntime, dialer } }))
+    ),
+  );
+  const ready: string[] = [];
+  await Promise.all(names.map(async (name, i) => {
+    await clients[i]!.createQueue(name, { partitions: 256, timeoutMs: 60_000 });
+    ready.push(name);
+  }));
+  assert(ready.indexOf("bank.a") < 9, ready.join());
+});

@@ -131,11 +131,11 @@ Deno.test("guarantees are measured once per check, and not for policies that ref
       }),
     ),
   );
-  for (let i = 0; i < 10; i++) assertEquals(memory.reservedForOthers(i % 2, 1_000), 150);
-  assertEquals(measured, 2);
+  for (let i = 0; i < 10; i++) assertEquals(memory.usage(1_000, i % 2, 0).reserved, 150);
+  assertEquals(measured, 2 + 10, "each call measures only its own tenant");
   bytes = 300;
-  memory.check(1_000);
-  assertEquals(memory.reservedForOthers(0, 1_000), 0);
+  memory.check();
+  assertEquals(memory.usage(1_000, 0, 0).reserved, 0);
 });
 
 Deno.test("a tenant's queues and subscriptions leave memory for those of others", async () => {
@@ -185,19 +185,20 @@ Deno.test("a tenant's schedules in many queues leave rows for others", async () 
   for (let i = 0; i < 10; i++) await add("bank", i);
 });
 
-Deno.test("a tenant's custom job ids in many queues leave some of their pool for others", async () => {
-  await using cluster = await TestCluster.start(1, {
-    limits: { machine: { jobRecordBytes: 100_000 } },
-  });
+Deno.test("a tenant's custom job ids in many queues leave memory for those of others", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes });
   cluster.ignoreStalls();
   await using client = await cluster.connect();
   await client.policies.set("shop", { pattern: "shop.*" });
   await cluster.advance(1_000);
   const add = (queue: string, i: number) =>
-    client.queue(queue).publish("a", { jobId: `job-${i}`.padEnd(100, "a"), timeoutMs: 200 });
-  for (const name of ["shop.1", "shop.2", "shop.3", "shop.4", "bank"]) {
+    client.queue(queue).publishBatch(
+      Array.from({ length: 50 }, (_, j) => ({ body: "a", jobId: `${i}-${j}-`.padEnd(100, "a") })),
+      { timeoutMs: 200 },
+    );
+  for (const name of ["shop.1", "shop.2", "shop.3", "bank"]) {
     await client.createQueue(name, { resultTtlMs: 60_000 });
-    if (name !== "bank") assertMatch(await fill(cluster, (i) => add(name, i)), /custom job ids/);
+    if (name !== "bank") assertMatch(await fill(cluster, (i) => add(name, i)), /share of memory/);
   }
   for (let i = 0; i < 5; i++) await cluster.advanceDuring(add("bank", i));
 });
@@ -244,7 +245,10 @@ Deno.test("an error blames the queues that fill memory, and names only visible o
     await fill(cluster, (i) => bank.createQueue(`bank.${i}`, { tags })),
   ];
   assertMatch(errors[0]!, /waits for memory that other queues have/);
-  assertMatch(errors[1]!, /more queues or subscriptions: queues use/);
+  assertMatch(
+    errors[1]!,
+    /more queues or subscriptions: queues use .* Free memory in the largest queues/,
+  );
   assert(!errors.join().includes("secret"));
   assertStringIncludes(await publish(admin), 'Largest queues: "secret"');
 });
@@ -267,8 +271,8 @@ Deno.test("reports of memory rank a tenant's many queues above another's larger 
   await shop.createQueue("shop.orders", { order: "key" });
   await cluster.advance(1_000);
   await fill(cluster, (i) => deduplicated(admin, names[i % names.length]!)(i));
-  // With an earlier policy, its guarantee would make it a major owner too.
-  await admin.policies.set("shop", { pattern: "shop.*" });
+  // The default quota would make it a major owner too.
+  await admin.policies.set("shop", { pattern: "shop.*", memoryQuotaBytes: 1_024 });
   await cluster.advance(1_000);
   const reports = async (client: Client): Promise<string[]> => [
     await fill(cluster, (i) =>
@@ -307,6 +311,27 @@ Deno.test("a tenant has one share across threads", () => {
     memory.setPolicies(policies);
     return memory;
   });
-  second!.check(second!.budgets.stateBytes);
+  second!.check();
   assertEquals([first!.measureState(), first!.measureTenant(0)], [2 << 20, 3 << 10]);
+});
+
+Deno.test("connections borrow only memory that is neither used nor reserved", () => {
+  const MIB = 1 << 20;
+  let residentBytes = 0;
+  const memory = new NodeMemory({
+    runtime: { clock: { monotonic: () => 0 } as Clock, memoryBytes: () => residentBytes },
+    limitBytes: 2_048 * MIB,
+    thread: 0,
+    counters: threadCounters(1),
+    stateBytes: () => 0,
+    tenantBytes: () => 0,
+    log: { debug() {}, info() {}, warn() {}, error() {} },
+    changed() {},
+  });
+  assert(memory.hasSpare(1_000 * MIB));
+  memory.setPolicies([{ name: "a", pattern: "a.*", defaults: {}, limits: {}, maxQueues: 0 }]);
+  assertEquals([memory.hasSpare(500 * MIB), memory.hasSpare(600 * MIB)], [true, false]);
+  residentBytes = 800 * MIB;
+  memory.check();
+  assert(!memory.hasSpare(500 * MIB));
 });

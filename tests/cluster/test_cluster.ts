@@ -205,10 +205,11 @@ export class TestCluster implements AsyncDisposable {
 
   /**
    * Moves the clock of the nodes, and of the clients from `connect()`, forward. Resolves when the
-   * timers that became due have run.
+   * timers that became due have run. A test that moves the clock depends on it, so stalls are
+   * ignored from then on.
    */
   async advance(ms: number): Promise<void> {
-    this.#checkInMemory();
+    this.ignoreStalls();
     // Small steps let heartbeats through, so that the jump is not mistaken for an outage.
     const stepMs = this.#configs.size === 1 ? SINGLE_NODE_STEP_MS : STEP_MS;
     for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
@@ -225,6 +226,7 @@ export class TestCluster implements AsyncDisposable {
     condition: () => boolean | Promise<boolean>,
     stepMs = STEP_MS,
   ): Promise<void> {
+    this.ignoreStalls();
     return until(what, async () => await condition() || this.advance(stepMs).then(() => false));
   }
 

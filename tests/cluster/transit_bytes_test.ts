@@ -24,7 +24,8 @@ async function drain(cluster: TestCluster, queue: Queue, maxJobs: number): Promi
 
 Deno.test("acks wait once the bytes in transit to their target reach its share", async () => {
   await using cluster = await TestCluster.start(1, SMALL);
-  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 2_000 });
+  // An ack that must succeed can wait for the outbox's longest backoff, of 2 seconds.
+  await using client = await cluster.connect(1, "test", { requestTimeoutMs: 5_000 });
   const [source, full] = [client.queue("source"), client.queue("full")];
   await client.createQueue("full", { maxMessages: 1 });
   await client.createQueue("healthy");

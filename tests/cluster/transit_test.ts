@@ -1,6 +1,7 @@
 /** End-to-end tests of the limits on messages in transit, and of how they are reported. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { InternalClient } from "../../broker/cluster/internal_client.ts";
 import type { Shard } from "../../broker/shard/shard.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { nodeMetrics } from "../../http/health/metrics.ts";
@@ -124,7 +125,10 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
   await client.topics.edit("events", { maxPendingBytes: 1 << 20 });
   const isFull = async () => (await topic.info()).backpressure !== undefined;
   const body = "x".repeat(60_000);
-  let published = 0;
+  // Otherwise a copy that is about to arrive could be what reaches the limit.
+  await topic.publish(body);
+  await until("it has arrived", async () => (await topic.info()).pendingCopies === 0);
+  let published = 1;
   for (; !await isFull(); published++) {
     assert(published < 20, "The limit was not reached");
     await topic.publish(body);
@@ -135,6 +139,8 @@ Deno.test("a topic applies backpressure at its byte limit, also after a failover
     Error,
     "--max-pending-bytes",
   );
+  // The new leader measures again, and its estimate can be lower by a message.
+  await client.topics.edit("events", { maxPendingBytes: 3 << 18 });
   await cluster.stopNode(await cluster.leader());
   await until("it is full again", () => cluster.advanceDuring(isFull()));
   assertMatch((await client.explain("topic:events")).at(-1)!.sentence, /^Publishes wait/);
@@ -170,15 +176,16 @@ Deno.test("the byte limit holds while all copies of a topic are in the outbox", 
 });
 
 Deno.test("a queue with feeds applies backpressure before its copies fill the disk", async () => {
-  // With this reserve on a disk of 64 GiB, the limit is at its minimum of 4 MiB.
-  await using cluster = await TestCluster.start(1, { shards: 1, diskReserveBytes: 52 * 2 ** 30 });
+  // This leaves 160 MiB of 64 GiB to write, so the copies reach their limit before the disk share.
+  const diskReserveBytes = Math.floor((64 * 2 ** 30 - (160 << 20)) / 1.25);
+  await using cluster = await TestCluster.start(1, { shards: 1, diskReserveBytes });
   await using client = await cluster.connect();
   await client.createQueue("slow", { maxMessages: 1 });
   await client.createQueue("source", { feeds: [{ queue: "slow" }], feedsOnly: true });
   const publish = (queue: string) =>
     cluster.advanceDuring(client.queue(queue).publish("x".repeat(900_000), { timeoutMs: 500 }));
   const flood = async () => {
-    for (let at = 0; at < 8; at++) await publish("source");
+    for (let at = 0; at < 50; at++) await publish("source");
   };
   await assertRejects(flood, Error, 'Queue "source" is full: copies');
   await publish("other");
@@ -232,4 +239,22 @@ Deno.test("the lanes that a purge has suspended leave their slots to other queue
   assertEquals((await client.queue("wide").info()).ready, 0);
   resume();
   await until("the rest arrives", async () => (await client.queue("wide").info()).ready === 40);
+});
+
+Deno.test("only a few large transfers are in memory at once", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  await using client = await cluster.connect();
+  const queues = await Promise.all([..."abcdefghijkl"].map((name) => subscribe(client, name)));
+  const { transfer } = InternalClient.prototype;
+  using _restore = { [Symbol.dispose]: () => void (InternalClient.prototype.transfer = transfer) };
+  let [running, most] = [0, 0];
+  InternalClient.prototype.transfer = function (...args) {
+    most = Math.max(most, ++running);
+    return transfer.apply(this, args).finally(() => running--);
+  };
+  await client.topic("events").publish("x".repeat(900_000));
+  for (const queue of queues) {
+    await until("it arrives", async () => (await queue.info()).ready === 1);
+  }
+  assert(most > 0 && most <= 5, `${most}`);
 });

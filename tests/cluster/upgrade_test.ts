@@ -161,3 +161,43 @@ Deno.test("a node that is too old for the stored data is rejected, and logs the 
   await cluster.startNode(3);
   await until("node 3 takes part again", () => cluster.nodes.get(3)!.status().takesPart === true);
 });
+
+for (const [nodes, threads, remedy] of [[1, 2, "finish"], [3, 1, "purge"]] as const) {
+  Deno.test(`a cluster of ${nodes} above its memory budget defers finalization until a ${remedy}`, async () => {
+    // The level is two behind, so that a rollback to an older release must stay possible too.
+    const heldLevel = FEATURE_LEVEL - 2;
+    const settings = { shards: 2, threads, holdsUpgrade: true, heldLevel };
+    await using cluster = await TestCluster.start(nodes, settings);
+    if (threads === 1) cluster.ignoreStalls();
+    await using before = await cluster.connect();
+    await before.createQueue("empty");
+    await before.createQueue("large", { order: "key" });
+    await before.queue("large").publishBatch(
+      Array.from({ length: 30_000 }, (_, i) => ({ body: "a", key: `${i}` })),
+    );
+    await before.close();
+    for (let node = 1; node <= nodes; node++) {
+      await cluster.stopNode(node);
+      await cluster.startNode(node, { holdsUpgrade: false, memoryLimitBytes: 8 << 20 });
+    }
+    await using client = await cluster.connect();
+    const call = (words: string) => flowmq([...words.split(" "), "-s", cluster.server(1)]);
+    const isAt = async (level: number): Promise<boolean> =>
+      (await client.cluster.nodeStatus()).shards.every(({ featureLevel }) =>
+        featureLevel === level
+      );
+    await until("the check passes with a warning", async () => {
+      const { code, stdout } = await call("cluster upgrade check");
+      return code === ExitCode.ok && stdout.includes("Warning: Queues use");
+    });
+    const { uptimeMs } = await client.cluster.nodeStatus();
+    await until("leaders have had time to raise the level", async () => {
+      return (await client.cluster.nodeStatus()).uptimeMs > uptimeMs + 1_500;
+    });
+    assertEquals(await isAt(heldLevel), true);
+    assertMatch((await call("cluster status")).stdout, /deferred while queues exceed their memory/);
+    if (remedy === "finish") assertEquals((await call("cluster upgrade finish")).code, ExitCode.ok);
+    else await client.queue("large").purge();
+    await until("the upgrade is final", () => isAt(FEATURE_LEVEL));
+  });
+}

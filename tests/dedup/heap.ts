@@ -29,9 +29,11 @@ function measure(count: number, build: (count: number) => { memoryBytes: number 
   // Compiled code would count as the table's memory.
   build(count / 4);
   const before = heapBytes();
+  const { heapUsed } = Deno.memoryUsage();
   const table = build(count);
   const measured = (heapBytes() - before) / count;
-  return { measured, estimated: table.memoryBytes / count };
+  const onHeap = (Deno.memoryUsage().heapUsed - heapUsed) / count;
+  return { measured, onHeap, estimated: table.memoryBytes / count };
 }
 
 function windows(batchSize: number, batchMs: number, more?: (n: number) => Partial<HashedWindow>) {

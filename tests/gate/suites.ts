@@ -198,6 +198,12 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
       command: "deno task test:tenants",
       runs: "alone",
     }),
+    on("bundle", { name: "repeat:nodes", command: "deno task test:repeat", runs: "alone" }),
+    on("bundle", {
+      name: "repeat:threads",
+      command: "deno task test:repeat --nodes 1 --threads 2",
+      runs: "alone",
+    }),
     on("bundle", {
       name: "soak",
       command: `deno task test:soak --minutes ${Math.min(12 * scale, 60)}`,

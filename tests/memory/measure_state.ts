@@ -8,7 +8,9 @@
 import type { Command, MessageDetails } from "../../queue/format/commands.ts";
 import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
 import { type GivenSettings, queueSettings } from "../../queue/format/settings.ts";
-import { ShardMachine } from "../../queue/machine/machine.ts";
+import { SettleOperation, ShardMachine } from "../../queue/mod.ts";
+import { JobBatchHeader } from "../../queue/format/job_batch.ts";
+import { ticketOf } from "../../queue/_model/batch_shard.ts";
 
 const COUNT = 200_000;
 const BATCH = 500;
@@ -117,6 +119,11 @@ const LOADS: Record<string, (load: Load) => void> = {
     load.publish({ order: "key" }, (i) => ({ key: `${i}` }));
     load.ack(0.9 * COUNT);
   },
+  "key runs": (load) => {
+    load.publish({ order: "key" }, (i) => ({ key: `${i >> 1}` }));
+    const receive = { partitionId: 1, countMax: BATCH, leaseMs: 0, keyRuns: true };
+    times(COUNT / BATCH, () => load.apply({ kind: "receive", ...receive }));
+  },
   delayed: (load) => load.publish({}, (i) => ({ delayMs: HOUR_MS + i * 7919 % HOUR_MS })),
   prioritized: (load) => load.publish({}, (i) => ({ priority: 1 + i % 9 })),
   "a TTL per message": (load) => load.publish({}, (i) => ({ ttlMs: HOUR_MS + i * 7919 % HOUR_MS })),
@@ -131,9 +138,39 @@ const LOADS: Record<string, (load: Load) => void> = {
     load.publish({ historyMs: HOUR_MS });
     load.ack(COUNT);
   },
+  "short histories with evicted errors": (load) => {
+    const sessionId = load.session();
+    times(100, (partitionId) => {
+      load.partition({ historyMs: HOUR_MS, leaseMs: HOUR_MS }, partitionId);
+      load.apply({
+        kind: "throttlePartition",
+        partitionId,
+        isThrottled: true,
+        historyBytes: 100_000,
+      });
+      load.apply({ kind: "publish", sessionId, partitionId, baseSequence: 0, count: 1, bytes: 1 });
+      load.attach(1, 1, partitionId);
+      const lease = { sessionId, consumerId: 1, partitionId, offsets: [0] };
+      times(600, (count) => {
+        const failure = {
+          operation: SettleOperation.return,
+          reason: text(count, 1_000).replace("k", "\u2192"),
+        };
+        load.apply({ kind: "settle", ...lease, ...failure, deliveryCounts: [count] });
+      });
+    });
+  },
   "job records": (load) => {
     load.publish({ resultTtlMs: HOUR_MS });
     load.ack(COUNT);
+  },
+  "interleaved batch members": (load) => {
+    load.partition({});
+    const headersOf = (at: number) => ({ [JobBatchHeader.member]: `0:${ticketOf(at % 2)}` });
+    const batch = { sessionId: load.session(), partitionId: 1, count: BATCH, bytes: BATCH };
+    for (let baseSequence = 0; baseSequence < COUNT; baseSequence += BATCH) {
+      load.apply({ kind: "publish", ...batch, baseSequence, batchMembers: { headersOf } });
+    }
   },
   queues: (load) =>
     times(10_000, (id) => {
@@ -168,6 +205,14 @@ const LOADS: Record<string, (load: Load) => void> = {
         bytes: 1,
         details,
       });
+    });
+  },
+  "queues with one deduplication key": (load) => {
+    const details = { hasOptions: true, at: () => ({ unique: "a" }) };
+    const batch = { sessionId: load.session(), baseSequence: 0, count: 1, bytes: 1, details };
+    times(2_000, (partitionId) => {
+      load.partition({}, partitionId);
+      load.apply({ kind: "publish", partitionId, ...batch });
     });
   },
   publishers: (load) => {

@@ -79,7 +79,7 @@ export const AMQP_MUTANTS: readonly Mutant[] = [
     breaks: "a queue gets a channel's messages in order, across exchanges",
     edits: [{
       file: "amqp/publish/channel_publisher.ts",
-      find: "(this.#isRouting ? undefined : this.#routing.knownTarget(publication));",
+      find: "this.#isRouting ? undefined : this.#routing.knownTarget(publication);",
       replace: "this.#routing.knownTarget(publication);",
     }],
     foundBy: "amqp",

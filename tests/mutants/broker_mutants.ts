@@ -64,8 +64,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     edits: [{
       file: "broker/requests/packed_requests.ts",
       find: "  shard.propose(frame.payload, (outcome) => {\n" +
-        "    backpressure.reserve(-bytes);\n" +
-        "    if (copiedBytes > 0) copyLimits.reserve(partitionId, -copiedBytes);\n" +
+        "    release();\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +
         '    if (reply.kind !== "published")',
@@ -83,8 +82,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         "    frame.correlationId,\n" +
         "  ));\n" +
         "  shard.propose(frame.payload, (outcome) => {\n" +
-        "    backpressure.reserve(-bytes);\n" +
-        "    if (copiedBytes > 0) copyLimits.reserve(partitionId, -copiedBytes);\n" +
+        "    release();\n" +
         "    if (early >= 0) return;\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +
@@ -109,7 +107,8 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       find: "    this.deliveries.forget(sessionId);\n",
       replace: "",
     }],
-    foundBy: "cluster",
+    foundBy: { file: "broker/clients/delivery_sender_test.ts" },
+    why: "Few seeds attach a client in the turn in which a new leader replays its log.",
   },
   {
     name: "takes-the-log-of-a-snapshot-without-its-state",

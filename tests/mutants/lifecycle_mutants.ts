@@ -158,8 +158,8 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     breaks: "a release does not count toward dead-lettering",
     edits: [{
       file: "queue/partition/lifecycle.ts",
-      find: "this.#setReleaseCount(offset, this.releasesOf(offset) + 1);",
-      replace: "if (delayMs === 0) this.#setReleaseCount(offset, this.releasesOf(offset) + 1);",
+      find: "this.#setReleaseCount(offset, count + 1);",
+      replace: "if (delayMs === 0) this.#setReleaseCount(offset, count + 1);",
     }],
     foundBy: MODEL_TEST,
     why: "few of its seeds reach this case",

@@ -6,6 +6,7 @@
  */
 
 import { silentLogger } from "../../broker/common/logger.ts";
+import { testLedger } from "../../broker/listeners/_testing.ts";
 import { BufferPool } from "../../broker/listeners/buffer_pool.ts";
 import { ConnectionRegistry } from "../../broker/listeners/connection_registry.ts";
 import { Port } from "../../broker/listeners/port.ts";
@@ -38,6 +39,7 @@ void new Port(
     name: "http",
     nodeId: 1,
     capacity: () => 1_000,
+    ledger: testLedger(),
     registry: new ConnectionRegistry(),
     clock,
     log: silentLogger,

@@ -16,6 +16,7 @@ export interface ExpectedDifference {
 
 const TAGS_ACCEPTED = "Reserved tags take effect, as in 0.4.0, so they cause no warning.";
 const TAGS_REPORTED = "Port settings are also reported as tags, which programs of 0.4.0 read.";
+const NO_POOL = "Custom job ids count toward the memory budget, so their small pool never fills.";
 
 export const EXPECTED_DIFFERENCES: readonly ExpectedDifference[] = [
   {
@@ -53,6 +54,30 @@ export const EXPECTED_DIFFERENCES: readonly ExpectedDifference[] = [
     test: "results survive a recovery, and a cluster at level 3 rejects their backup",
     error: /LaterVersionError.*inspectSurvivor/s,
     reason: "The test calls the release's offline recovery, which rejects a later feature level.",
+  },
+  {
+    file: "tests/cluster/http_api_test.ts",
+    test: "the API implements every operation of /openapi.json, and responses match its schemas",
+    error: /^(?!.*\n\+ ).*- +"removeProducers"/s,
+    reason: "The API has a new operation, and lacks none.",
+  },
+  {
+    file: "tests/cluster/table_shares_test.ts",
+    test: "one queue cannot take all the memory for custom job ids",
+    error: /never filled/,
+    reason: NO_POOL,
+  },
+  {
+    file: "tests/cluster/tenant_shares_test.ts",
+    test: "a tenant's custom job ids in many queues leave some of their pool for others",
+    error: /never filled/,
+    reason: NO_POOL,
+  },
+  {
+    file: "tests/cluster/tenant_shares_test.ts",
+    test: "reports of memory rank a tenant's many queues above another's larger queue",
+    error: /has reached its share.*to not match: "\/or purge/s,
+    reason: "A new tenant gets its whole quota, so purging its own queue is now the right advice.",
   },
 ];
 

@@ -56,3 +56,15 @@ Deno.test("the release's fixtures connect the released client to the current nod
   assertInstanceOf(client, (await import(`file://${root}client/client.ts`)).Client);
   assertNotInstanceOf(client, Client);
 });
+
+// A timeout that its test awaits later must fail only that attempt, not the whole process.
+const unhandled = new Map<Promise<unknown>, unknown>();
+addEventListener("unhandledrejection", (event) => {
+  if (event.reason?.name !== "RequestTimeoutError") return;
+  event.preventDefault();
+  unhandled.set(event.promise, event.reason);
+});
+addEventListener("rejectionhandled", ({ promise }) => void unhandled.delete(promise));
+addEventListener("unload", () => {
+  if (unhandled.size > 0) throw new AggregateError(unhandled.values(), "Unhandled rejections");
+});

@@ -14,6 +14,7 @@ import { type CommandDeclaration, COMMANDS } from "../../queue/format/command_ta
 import type { Command, CommandMeta } from "../../queue/format/commands.ts";
 import { FEATURES } from "../../queue/format/feature_level.ts";
 import type { SnapshotPart } from "../../queue/format/machine_snapshot.ts";
+import { hasQuotas } from "../../queue/format/queue_info.ts";
 import { levelOfSettings, type QueueSettings, queueSettings } from "../../queue/format/settings.ts";
 import { ShardMachine } from "../../queue/machine/machine.ts";
 import { hashAll } from "../../queue/machine/state_hash.ts";
@@ -62,6 +63,7 @@ async function rulesOf({ root }: Release): Promise<ReleasedRules> {
 /** Whether a command can be logged only after all nodes run a later version. */
 function isLater(command: Command, { level }: ReleasedRules): boolean {
   const { level: needed = 0 }: CommandDeclaration = COMMANDS[command.kind];
+  if ("policy" in command && hasQuotas(command.policy)) return FEATURES.policyQuotas > level;
   return needed > level || "owner" in command && FEATURES.queueLifetimes > level;
 }
 

@@ -46,6 +46,7 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/cluster/disk_shares_test.ts",
   "tests/cluster/memory_limit_test.ts",
   "tests/cluster/port_buffers_test.ts",
+  "tests/cluster/quota_rule_test.ts",
   "tests/cluster/tenant_shares_test.ts",
   // These repair, back up or redrive busy clusters.
   "broker/recovery/skip_entry_test.ts",

@@ -30,9 +30,9 @@ export class CalmTenant {
     this.#client = client;
   }
 
-  static async start({ servers, token }: Tenant): Promise<CalmTenant> {
+  static async start({ servers, token }: Tenant, pauseMs = 20): Promise<CalmTenant> {
     const calm = new CalmTenant(await connect(servers, { token }));
-    await calm.#start();
+    await calm.#start(pauseMs);
     return calm;
   }
 
@@ -47,13 +47,18 @@ export class CalmTenant {
     return { p99Ms: p99Ms as CalmReport["p99Ms"], errors };
   }
 
+  /** Returns the failures since the last call, for periods that are too short for a report. */
+  takeErrors(): string[] {
+    return this.#errors.splice(0);
+  }
+
   async stop(): Promise<void> {
     this.#stop.abort();
     await Promise.all(this.#running);
     await this.#client.close();
   }
 
-  async #start(): Promise<void> {
+  async #start(pauseMs: number): Promise<void> {
     const client = this.#client;
     const [jobs, failing, events] = [
       client.queue("calm.jobs"),
@@ -73,9 +78,9 @@ export class CalmTenant {
         failed.add(job.text());
         throw new Error("The first attempt fails");
       }, options),
-      this.#repeat("publish", 20, (id) => jobs.publish(id)),
-      this.#repeat("topic", 20, (id) => events.publish(id)),
-      this.#repeat("redrive", 200, async (id) => {
+      this.#repeat("publish", pauseMs, (id) => jobs.publish(id)),
+      this.#repeat("topic", pauseMs, (id) => events.publish(id)),
+      this.#repeat("redrive", 10 * pauseMs, async (id) => {
         await failing.publish(id);
         while ((await failing.deadLetters()).length === 0 && !this.#stop.signal.aborted) {
           await sleep(10);

@@ -1,10 +1,11 @@
 /**
- * Three node processes with a memory limit, all ports, and two tenants.
+ * Node processes with a memory limit, all ports, and two tenants.
  *
  * @module
  */
 
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
+import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { type Client, connect } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
@@ -15,6 +16,7 @@ const AMQP_PORT = 5672;
 
 /** What a tenant's programs need. Its queues and topics start with its name. */
 export interface Tenant {
+  readonly name: string;
   readonly servers: readonly string[];
   readonly httpUrls: readonly string[];
   readonly amqpUrls: readonly string[];
@@ -22,36 +24,54 @@ export interface Tenant {
   readonly sqsKey: { readonly accessKeyId: string; readonly secretAccessKey: string };
 }
 
+export interface SharedClusterOptions {
+  /** Defaults to 3. */
+  readonly nodes?: number;
+  /** Each has one shard. Defaults to 1. */
+  readonly threads?: number;
+  readonly program?: SelfCommand;
+}
+
 export class SharedCluster implements AsyncDisposable {
   readonly local: LocalCluster;
   readonly admin: Client;
+  readonly adminToken: string;
   readonly #hosts: readonly string[];
   readonly #secrets: string;
 
   private constructor(
     local: LocalCluster,
     admin: Client,
+    adminToken: string,
     hosts: readonly string[],
     secrets: string,
   ) {
     this.local = local;
     this.admin = admin;
+    this.adminToken = adminToken;
     this.#hosts = hosts;
     this.#secrets = secrets;
   }
 
   /** Needs Linux, for its loopback addresses and `/proc`. */
-  static async start(memoryLimit: string): Promise<SharedCluster> {
+  static async start(
+    memoryLimit: string,
+    options: SharedClusterOptions = {},
+  ): Promise<SharedCluster> {
+    const { nodes = 3, threads = 1 } = options;
     const secrets = await Deno.makeTempDir({ prefix: "flowmq-tenants-" });
     const token = `fmq_${crypto.randomUUID()}`;
     await Deno.writeTextFile(`${secrets}/admin`, token, { mode: 0o600 });
     await Deno.writeTextFile(`${secrets}/peer`, crypto.randomUUID(), { mode: 0o600 });
-    const addresses = allocateAddresses(3);
+    const addresses = allocateAddresses(nodes);
     const local = await LocalCluster.start({
       ...addresses,
-      program,
+      nodes,
+      program: options.program ?? program,
       serveArguments: [
         `--memory-limit=${memoryLimit}`,
+        `--threads=${threads}`,
+        `--shards=${threads}`,
         `--admin-token-file=${secrets}/admin`,
         `--peer-secret-file=${secrets}/peer`,
       ],
@@ -62,7 +82,7 @@ export class SharedCluster implements AsyncDisposable {
       },
     });
     const admin = await connect(local.servers, { token, requestTimeoutMs: 120_000 });
-    return new SharedCluster(local, admin, addresses.hosts, secrets);
+    return new SharedCluster(local, admin, token, addresses.hosts, secrets);
   }
 
   async addTenant(name: string): Promise<Tenant> {
@@ -73,6 +93,7 @@ export class SharedCluster implements AsyncDisposable {
     // The other nodes learn of the user.
     await sleep(500);
     return {
+      name,
       servers: this.local.servers,
       httpUrls: this.#hosts.map((host) => `http://${host}:${HTTP_PORT}`),
       amqpUrls: this.#hosts.map((host) => `amqp://${name}:${token}@${host}:${AMQP_PORT}`),

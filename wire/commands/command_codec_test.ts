@@ -172,6 +172,7 @@ const commands: EncodableCommand[] = [
   { kind: "removeMessage", partitionId: 6, offset: 7 },
   { kind: "promoteMessage", partitionId: 6, offset: 7 },
   { kind: "shortenWindows", partitionId: 6, keys: ["a"], forMs: 7 },
+  { kind: "throttlePartition", partitionId: 6, isThrottled: true, deliveries: 7 },
   {
     kind: "reportProgress",
     partitionId: 6,
@@ -270,6 +271,7 @@ const commands: EncodableCommand[] = [
     },
   },
   { kind: "deletePolicy", name: "shop" },
+  { kind: "removeProducers", user: "shop" },
   { kind: "deleteTopic", topic: "t", ifUnused: true, force: false },
   {
     kind: "subscribe",

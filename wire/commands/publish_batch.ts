@@ -357,6 +357,8 @@ export class PublishBatch {
 
 /** Chunks stop growing once they hold this many batches. */
 const batchesPerChunk = 12;
+const firstChunkBytes = 4 * 1024;
+const noChunk = new Uint8Array(0);
 
 /**
  * Memory that consecutive batches share. Chunks grow with the batch size, so a queue with a trickle
@@ -379,8 +381,16 @@ export class PublishArena {
    */
   constructor(chunkBytesMax = 1024 * 1024) {
     this.#chunkBytesMax = chunkBytesMax;
-    this.#chunkBytes = Math.min(4 * 1024, chunkBytesMax);
-    this.chunk = new Uint8Array(0);
+    this.#chunkBytes = Math.min(firstChunkBytes, chunkBytesMax);
+    this.chunk = noChunk;
+  }
+
+  /** Frees a large chunk while no batch is open. The next one is sized for a batch of `bytes`. */
+  shrink(bytes: number): void {
+    if (this.chunk.length <= firstChunkBytes) return;
+    this.#chunkBytes = Math.min(Math.max(firstChunkBytes, 2 * bytes), this.#chunkBytesMax);
+    this.chunk = noChunk;
+    this.used = 0;
   }
 
   /** Starts a new chunk with space for at least `bytes`. */

@@ -66,7 +66,8 @@ const anyMessage = record({
   ),
   options: option(
     record({
-      atMs: integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
+      // 1 encodes an explicit delay of 0, which is just as due.
+      atMs: integer({ min: 2, max: Number.MAX_SAFE_INTEGER }),
       ttlMs: integer({ min: 1, max: messageTimeMsMax }),
       priority: integer({ min: 1, max: 9 }),
       unique: string({ unit: "grapheme", minLength: 1, maxLength: 20 }),
@@ -395,4 +396,20 @@ Deno.test("an arena grows for large batches, but not for many small ones", () =>
   };
   assertEquals(chunkBytesAfter(1_000, 1), 4 * 1024);
   assertEquals(chunkBytesAfter(40, 500), 1024 * 1024);
+});
+
+Deno.test("PublishArena.shrink() frees a large chunk, and keeps its batches", () => {
+  const arena = new PublishArena();
+  const bodies = [1, 2].map((byte) => new Uint8Array(10_000).fill(byte));
+  const batches = bodies.map((body) => {
+    const batch = new PublishBatch(arena);
+    batch.add(body);
+    arena.shrink(batch.bytes);
+    assertEquals(arena.chunk.length, 0);
+    return batch;
+  });
+  assertEquals(
+    batches.map((one) => decodeAll(one.encodeCommand({ ...target, shard: 0 }))[0]!.body),
+    bodies,
+  );
 });

@@ -39,9 +39,12 @@ const chunkBytesDefault = 256 * 1024;
 export const wideChunkBytes = 512 * 1024;
 
 /** The first chunk is smaller: most connections never need more. */
-const firstChunkBytes = 16 * 1024;
+const firstChunkBytes = 1024;
 
-/** With less free space than this, the next read goes into a new chunk. */
+/** A chunk that lasts longer is too large for its connection. Idle clients ping less often. */
+const chunkMsMax = 1_000;
+
+/** With less free space than this, or than an eighth of a small chunk, a read gets a new chunk. */
 const spaceBytesMin = 4 * 1024;
 
 /** A received frame. */
@@ -91,8 +94,10 @@ export interface FrameParserOptions {
    * returns `false`.
    */
   readonly isUnidentified?: () => boolean;
-  /** The size of each allocation after the first. @default {262144} */
+  /** Chunks double up to this size. @default {262144} */
   readonly chunkBytes?: number;
+  /** With a clock, a connection that has become idle returns its chunk after its next read. */
+  readonly clock?: { monotonic(): number };
 }
 
 /**
@@ -115,7 +120,11 @@ export class FrameParser {
   readonly #isUnidentified: (() => boolean) | undefined;
   /** The length limit for the next frame. */
   #nextBytesMax: number;
-  #chunk: Uint8Array;
+  readonly #clock: FrameParserOptions["clock"];
+  #chunk: Uint8Array = new Uint8Array();
+  /** The size of the current chunk, unless a frame needed more. */
+  #plannedBytes = 0;
+  #allocatedAtMs = -Infinity;
   /** The offset of the first byte that is not part of an emitted frame. */
   #start = 0;
   #end = 0;
@@ -131,7 +140,7 @@ export class FrameParser {
     this.#nextBytesMax = options.firstFrameBytesMax ?? this.#frameBytesMax;
     this.#chunkBytes = options.chunkBytes ?? chunkBytesDefault;
     this.#isUnidentified = options.isUnidentified;
-    this.#chunk = new Uint8Array(Math.min(this.#chunkBytes, firstChunkBytes));
+    this.#clock = options.clock;
   }
 
   /**
@@ -158,14 +167,20 @@ export class FrameParser {
   space(): Uint8Array {
     const pending = this.#end - this.#start;
     const wanted = pending < 4
-      ? pending + spaceBytesMin
+      ? pending + Math.min(spaceBytesMin, this.#plannedBytes >> 3)
       : Math.max(4 + readU32(this.#chunk, this.#start), pending + 1);
     const tooShort = this.#start > 0 && this.#start + wanted > this.#chunk.length;
-    if (tooShort || this.#end === this.#chunk.length) {
+    const nowMs = this.#clock?.monotonic() ?? 0;
+    const isSlow = nowMs - this.#allocatedAtMs > chunkMsMax;
+    const isTooLarge = isSlow && pending === 0 && this.#chunk.length > firstChunkBytes;
+    if (tooShort || isTooLarge || this.#end === this.#chunk.length) {
+      const planned = Math.min(this.#chunkBytes, isSlow ? firstChunkBytes : 2 * this.#plannedBytes);
+      this.#plannedBytes = planned;
+      this.#allocatedAtMs = nowMs;
       // Do not trust the declared length, or a peer could exhaust memory with headers alone. Grow
       // in proportion to the bytes received.
       const trusted = Math.max(this.#chunkBytes, pending * 4);
-      const next = new Uint8Array(Math.max(this.#chunkBytes, Math.min(wanted, trusted)));
+      const next = new Uint8Array(Math.max(planned, pending < 4 ? 0 : Math.min(wanted, trusted)));
       next.set(this.#chunk.subarray(this.#start, this.#end));
       this.#chunk = next;
       this.#start = 0;

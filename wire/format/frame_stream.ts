@@ -36,6 +36,11 @@ export interface ReadFramesOptions extends FrameParserOptions {
    * its pings are queued behind that frame.
    */
   readonly onPart?: () => void;
+  /**
+   * Calls `parse` when the frames of a read may be handed out. After a full read, the next one may
+   * return without a turn of the event loop.
+   */
+  readonly schedule?: (parse: () => void, isFull: boolean) => Promise<void> | void;
 }
 
 /**
@@ -54,9 +59,13 @@ export async function readFrames(
 ): Promise<void> {
   const parser = new FrameParser(onFrame, options);
   for (;;) {
-    const count = await source.read(parser.space());
+    const space = parser.space();
+    const count = await source.read(space);
     if (count === null) return;
-    parser.filled(count);
+    const turn = options.schedule === undefined
+      ? parser.filled(count)
+      : options.schedule(() => parser.filled(count), count === space.length);
+    if (turn !== undefined) await turn;
     if (parser.pendingBytes > 0) options.onPart?.();
     const pause = options.onChunkEnd?.(parser.longFrameBytes);
     if (pause !== undefined) await pause;
@@ -147,6 +156,11 @@ export class FrameWriter {
     if (!this.#running) return Promise.resolve();
     const takenBytes = this.#takenBytes + this.#waitingBytes;
     return new Promise((resolve) => this.#flushWaiters.push({ takenBytes, resolve }));
+  }
+
+  /** Frees the coalescing buffer, so that an idle connection has none. Call periodically. */
+  trim(): void {
+    this.#scratch = undefined;
   }
 
   readonly #run = async (): Promise<void> => {

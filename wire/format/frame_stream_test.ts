@@ -131,3 +131,26 @@ Deno.test("FrameWriter and FrameParser agree on a long random stream", async () 
   for (const write of sink.writes) parser.push(write);
   assertEquals(found, sizes);
 });
+
+Deno.test("readFrames() hands out frames only when they are scheduled", async () => {
+  for (const [readBytes, expected] of [[Infinity, true], [12, false]] as const) {
+    let bytes = concatBytes(Array(100).fill(encodeFrame(2, 0, 1)));
+    const read = (buffer: Uint8Array) => {
+      const count = Math.min(readBytes, buffer.length, bytes.length);
+      buffer.set(bytes.subarray(0, count));
+      bytes = bytes.subarray(count);
+      return Promise.resolve(count || null);
+    };
+    let [frames, scheduled, wasFull] = [0, 0, false];
+    await readFrames({ read }, () => frames++, {
+      async schedule(parse, isFull) {
+        await Promise.resolve();
+        const before = frames;
+        parse();
+        scheduled += frames - before;
+        wasFull ||= isFull;
+      },
+    });
+    assertEquals([frames, scheduled, wasFull], [100, 100, expected]);
+  }
+});

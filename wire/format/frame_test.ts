@@ -130,3 +130,16 @@ Deno.test("FrameParser recognizes an AMQP protocol header", () => {
   const header = new TextEncoder().encode("AMQP\0\0\x09\x01");
   assertThrows(() => new FrameParser(() => {}).push(header), MalformedFrameError, "--amqp");
 });
+
+Deno.test("a connection has a large chunk only while it is busy", () => {
+  let nowMs = 0;
+  const parser = new FrameParser(() => {}, { clock: { monotonic: () => nowMs } });
+  const chunkBytes = (): number => parser.space().buffer.byteLength;
+  parser.push(encodeFrame(2, 0, 1, new Uint8Array(250_000)));
+  assertEquals(chunkBytes(), 4_096);
+  for (let i = 0; i < 1_000; i++) parser.push(encodeFrame(2, 0, 1, new Uint8Array(1_000)));
+  assertEquals(chunkBytes(), 256 * 1_024);
+  nowMs += 2_000;
+  parser.push(encodeFrame(2, 0, 1));
+  assertEquals(chunkBytes(), 1_024);
+});

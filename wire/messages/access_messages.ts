@@ -16,7 +16,18 @@ const tokenFields = { ...newToken, "accessKeyId?": text, "passwordHash?": text }
 
 const token: Reader<TokenRecord> = record(tokenFields);
 
-const user: Reader<UserRecord> = record({ name: text, allow: [text], tokens: [token] });
+export const userLimits = {
+  "maxConnections?": uint,
+  "maxChannels?": uint,
+  "maxConsumers?": uint,
+} as const;
+
+const user: Reader<UserRecord> = record({
+  name: text,
+  allow: [text],
+  tokens: [token],
+  ...userLimits,
+});
 
 /** A token as the Raft log and backups store it, including the secret of an SQS access key. */
 export const storedToken: Reader<StoredToken> = record({ ...tokenFields, "secret?": text });
@@ -26,6 +37,7 @@ export const storedUser: Reader<StoredUser> = record({
   name: text,
   allow: [text],
   tokens: [storedToken],
+  ...userLimits,
 });
 
 /** The fields that `setUser` and its variants share. */
@@ -61,6 +73,13 @@ export const accessRequests = {
     { ...change, addToken: { hash: text, createdAtMs: uint, passwordHash: text } },
     "userReply",
     { needs: "passwords" },
+  ],
+  /** Like `setUser` or `setUserWithKey`, and changes the limits. 0 removes one. */
+  setUserWithLimits: [
+    109,
+    { ...change, ...userLimits, "addToken?": { ...newToken, "secret?": text } },
+    "userReply",
+    { needs: "userLimits" },
   ],
   removeUser: [71, { name: text }, "done"],
   listUsers: [72, {}, "userList", "reads"],

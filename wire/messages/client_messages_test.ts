@@ -335,6 +335,7 @@ const requests: ClientRequest[] = [
     create: false,
     addToken: { hash: "5d".repeat(32), createdAtMs: 0, passwordHash: "md5:c2FsdA==" },
   },
+  { kind: "setUserWithLimits", name: "ann", create: false, maxConnections: 5, maxChannels: 0 },
   { kind: "removeUser", name: "ann" },
   {
     kind: "setPolicy",
@@ -347,7 +348,12 @@ const requests: ClientRequest[] = [
     },
   },
   { kind: "listConnections", nodeId: 2, limit: 10, after: "2-0-a-1", user: "ann", search: "x" },
+  { kind: "removeProducers", user: "ann" },
   { kind: "closeConnection", id: "2-0-a-1" },
+  {
+    kind: "setPolicyWithQuotas",
+    policy: { name: "a", pattern: "a*", defaults: {}, limits: {}, maxQueues: 0, maxDiskBytes: 9 },
+  },
   { kind: "deletePolicy", name: "shop" },
   { kind: "listPolicies", name: "shop", queue: "shop.orders" },
   { kind: "listUsers" },
@@ -735,6 +741,14 @@ const replies: ServerReply[] = [
     message: "not here",
     maybeApplied: false,
     leader: 3,
+  },
+  {
+    kind: "error",
+    code: 99,
+    name: "",
+    message: "",
+    maybeApplied: false,
+    resource: "future" as "disk",
   },
   { kind: "error", code: 99, name: "internal", message: "oh", maybeApplied: true },
 ];

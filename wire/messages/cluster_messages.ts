@@ -5,7 +5,7 @@
  */
 
 import { type TransitStatus, transitStatus } from "./incoming_messages.ts";
-import type { JobMemory, JobMemoryPool } from "../../queue/format/job_memory.ts";
+import type { JobMemory, JobMemoryPool, QuotaUse, Verdict } from "../../queue/format/resources.ts";
 import {
   amount,
   boolean,
@@ -19,6 +19,7 @@ import {
   uint,
 } from "../format/readers.ts";
 import type { QueueMemory } from "../../queue/format/queue_info.ts";
+import { quotaUse, resource, verdict } from "./verdicts.ts";
 
 /** The client protocol version that this build implements. */
 export const clientProtocolVersion = 1;
@@ -164,6 +165,8 @@ export interface ShardStatus {
   };
   /** Set if these two lists omit queues that the user cannot see. Since 0.5.0. */
   readonly hidesQueues?: boolean;
+  /** The owners that this leader refuses, and that the user can see, if any. Since 0.6.0. */
+  readonly blocked?: readonly Verdict[];
   /** The names of corrupt segments that await repair; absent if there are none. Since 0.5.0. */
   readonly damagedFiles?: readonly string[];
   /** Present once a repair has failed: the affected queues that the user can see. Since 0.5.0. */
@@ -235,6 +238,8 @@ export interface NodeStatus {
   readonly diskFreeBytes: number | null;
   /** Whether the disk is nearly full. */
   readonly isDiskLow: boolean;
+  /** Present while snapshots do not fit on the disk: their size. Since 0.6.0. */
+  readonly blockedSnapshotBytes?: number;
   /**
    * How far the node's clock is ahead of the cluster clock, in milliseconds; negative if it is
    * behind. Not reported by version 0.1.0.
@@ -279,6 +284,10 @@ export interface NodeStatus {
     /** Whether the other side was recovered too, so that neither is the original. */
     readonly areBothRecovered?: boolean;
   };
+  /** The users at a limit of this node's ports, if any. Since 0.6.0. */
+  readonly blocked?: readonly Verdict[];
+  /** What each tenant that the user can see has on this node, if there are any. Since 0.6.0. */
+  readonly quotas?: readonly QuotaUse[];
   /** The other nodes. Not reported by versions 0.1.0 and 0.2.0. */
   readonly peers?: readonly PeerStatus[];
   /** The node's shard replicas. */
@@ -322,6 +331,12 @@ const queueMemory: Reader<QueueMemory> = record({
   "resultCount?": amount,
   "historyBytes?": amount,
   "copyBytes?": amount,
+  "producerBytes?": amount,
+  "scheduleBytes?": amount,
+  "leaseBytes?": amount,
+  "consumerBytes?": amount,
+  "batchBytes?": amount,
+  "otherBytes?": amount,
   "tenant?": record({ policy: text, pattern: text, bytes: amount, data: text }),
 });
 
@@ -375,6 +390,7 @@ const shardStatus: Reader<ShardStatus> = record({
     "unchargedBytes?": uint,
   }),
   "hidesQueues?": boolean,
+  "blocked?": [verdict],
   "damagedFiles?": [text],
   "corruptData?": [corruptData],
   "hasSetAside?": boolean,
@@ -405,6 +421,7 @@ export const nodeStatus: Reader<NodeStatus> = record({
   "stateBytesMax?": amount,
   diskFreeBytes: orNull(amount),
   isDiskLow: boolean,
+  "blockedSnapshotBytes?": amount,
   "clockAheadMs?": integer,
   "certificateEndsAtMs?": uint,
   "isExposed?": boolean,
@@ -416,6 +433,8 @@ export const nodeStatus: Reader<NodeStatus> = record({
   "holdsUpgrade?": boolean,
   "clusterUid?": text,
   "split?": record({ nodes: [uint], isRecovered: boolean, "areBothRecovered?": boolean }),
+  "blocked?": [verdict],
+  "quotas?": [quotaUse],
   "peers?": [peer],
   shards: [shardStatus],
 });
@@ -456,6 +475,8 @@ const error = {
   "bytesMax?": uint,
   /** With `unknownRequest`: a node defers the upgrade that the request needs. Since 0.5.0. */
   "isDeferred?": boolean,
+  /** The resource whose limit refused the request. Since 0.6.0. */
+  "resource?": resource,
 } as const;
 
 /** A node's response to an accepted hello. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobMemory } from "../../queue/format/job_memory.ts";
+import type { JobMemory, Verdict } from "../../queue/format/resources.ts";
 import type { KeyCounts } from "../../queue/keys/key_counts.ts";
 import type { HistoryReport } from "../../queue/features/history.ts";
 import type {
@@ -16,6 +16,7 @@ import type {
 import { type CorruptData, corruptData, jobMemory } from "./cluster_messages.ts";
 import { type Departure, departure } from "./incoming_messages.ts";
 import type { MessageOf } from "./message_table.ts";
+import { verdict } from "./verdicts.ts";
 import {
   amount,
   boolean,
@@ -198,6 +199,8 @@ export interface PartitionInspection {
   };
   /** The same for disk space. Since 0.5.0. */
   readonly diskShortage?: NonNullable<PartitionInspection["memoryShortage"]>;
+  /** Present while publishes to the partition are refused, for any resource. Since 0.6.0. */
+  readonly refusal?: Verdict;
   /** Its data that no reachable node can read, if any. Since 0.5.0. */
   readonly corruptData?: readonly CorruptData[];
   /** Present while dead letters wait in the partition. They count as delayed. */
@@ -326,6 +329,7 @@ export const partitionInspection: Reader<PartitionInspection> = record({
   "jobMemory?": jobMemory,
   "memoryShortage?": record({ message: text }),
   "diskShortage?": record({ message: text }),
+  "refusal?": verdict,
   "corruptData?": [corruptData],
   "parked?": record<NonNullable<PartitionInspection["parked"]>>({
     count: uint,

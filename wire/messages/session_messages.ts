@@ -25,6 +25,8 @@ export const sessionRequests = {
   }, "sessionOpened"],
   attachSession: [11, { sessionId: uint, "ifAlive?": boolean, "confirmed?": confirmed }, "done"],
   closeSession: [12, { sessionId: uint }, "done"],
+  /** Removes up to 1,000 named producers whose sessions have ended: those of `user`, or else all. */
+  removeProducers: [108, { "user?": text }, "purged", { needs: "producerRemoval" }],
   attachConsumer: [22, {
     sessionId: uint,
     consumerId: u32,

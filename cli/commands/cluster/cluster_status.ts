@@ -14,7 +14,8 @@ import {
   type NodeHealth,
   type NodeState,
 } from "../../../health/cluster_health.ts";
-import { findingsOf } from "../../../health/findings.ts";
+import { capitalize, type Finding, findingsOf } from "../../../health/findings.ts";
+import { blockedOwners } from "../../../health/quotas.ts";
 import { marginOf } from "../../../health/quorum.ts";
 import {
   type ClusterVersions,
@@ -91,6 +92,8 @@ function jsonOf(
       stateBytesMax: status.stateBytesMax,
       diskFreeBytes: status.diskFreeBytes,
       isDiskLow: status.isDiskLow,
+      blocked: blockedOwners([status]),
+      quotas: status.quotas,
       clockAheadMs: status.clockAheadMs,
       isExposed: status.isExposed,
       failedLogins: status.failedLogins,
@@ -263,9 +266,14 @@ function idsOf(nodes: readonly NodeHealth[], state: NodeState): number[] {
   return nodes.filter((node) => node.state === state).map(({ id }) => id);
 }
 
-function capitalize(text: string): string {
-  return text[0]!.toUpperCase() + text.slice(1);
-}
+/** The findings that the first line mentions. */
+const HEADLINES: readonly [Finding["kind"], string][] = [
+  ["diskFull", "disk shares full"],
+  ["corruptSegment", "corrupt log"],
+  ["memoryFull", "memory full"],
+  ["jobRecordsFull", "job record memory full"],
+  ["blocked", "some clients blocked"],
+];
 
 function summary(clusterId: string, health: ClusterHealth, paint: Paint): string {
   const { nodes, leaderless, missing, electorate, faultTolerance, isHealthy } = health;
@@ -364,12 +372,8 @@ export const clusterStatus = clusterCommand({
       json: jsonOf(clusterId, health, members, versions),
       text: [
         summary(clusterId, health, paint) +
-        (findings.some(({ kind }) => kind === "diskFull") ? paint.red(", disk shares full") : "") +
-        (findings.some(({ kind }) => kind === "corruptSegment") ? paint.red(", corrupt log") : "") +
-        (findings.some(({ kind }) => kind === "memoryFull") ? paint.red(", memory full") : "") +
-        (findings.some(({ kind }) => kind === "jobRecordsFull")
-          ? paint.red(", job record memory full")
-          : ""),
+        HEADLINES.filter(([kind]) => findings.some((one) => one.kind === kind))
+          .map(([, text]) => paint.red(`, ${text}`)).join(""),
         ...(versions.nodesOf.size > 0 ? [describeVersions(versions)] : []),
         ...(uid === undefined ? [] : [`uid ${uid}`]),
         "",

@@ -17,7 +17,11 @@ import {
   versionsOf,
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
-import { isUnavailableDuringRestart, upgradeProblems } from "../../messages/upgrade_check.ts";
+import {
+  isUnavailableDuringRestart,
+  memoryWarnings,
+  upgradeProblems,
+} from "../../messages/upgrade_check.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
@@ -58,7 +62,11 @@ const clusterUpgradeCheck = clusterCommand({
     );
     const obstacles = upgradeProblems(version, health, versions);
     const old = [...versions.nodesOf.keys()].filter((one) => one !== version);
-    const notes = describeUpgradeBlockers(versions);
+    const warnings = old.length > 0 || versions.next !== undefined ? memoryWarnings(health) : [];
+    const notes = [
+      ...warnings.map((text) => `Warning: ${text}`),
+      ...describeUpgradeBlockers(versions),
+    ];
     const [before, newest] = LEVEL_VERSIONS.slice(-2);
     if (old.some((one) => compareVersions(one, newest!) < 0)) {
       notes.push(
@@ -78,6 +86,7 @@ const clusterUpgradeCheck = clusterCommand({
         version,
         isClear,
         obstacles,
+        ...(warnings.length > 0 && { warnings }),
         versions: Object.fromEntries(versions.nodesOf),
         featureLevel: versions.level,
         delays: versions.delays,
@@ -103,7 +112,8 @@ const clusterUpgradeFinish = clusterCommand({
     "upgrade finalize",
   ],
   description: [
-    "Needed only if a node was started with --hold-upgrade. Otherwise the upgrade is " +
+    "Needed only if a node was started with --hold-upgrade, or queues exceed their memory " +
+    "budget. Otherwise the upgrade is " +
     "finalized automatically once all nodes run the new version. Finalization is permanent: " +
     "--hold-upgrade has no effect again until the next version adds features. The command is " +
     "idempotent.",

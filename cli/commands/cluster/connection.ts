@@ -1,14 +1,15 @@
 /**
- * `flowmq connection ls` and `close`.
+ * `flowmq connection ls` and `close`, and `flowmq producer rm`.
  *
  * @module
  */
 
 import type { ConnectionInfo } from "../../../mod.ts";
 import { CONNECTION_PROTOCOLS } from "../../../wire/messages/connection_messages.ts";
-import { choiceFlag, integerFlag, textFlag } from "../../flags/flags.ts";
+import { choiceFlag, integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
+import { UsageError } from "../../terminal/failures.ts";
+import { formatMany, formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
 
 const TITLES = [
   "id",
@@ -101,4 +102,31 @@ function describe({ id, protocol, user, address }: ConnectionInfo): string {
   return `${protocol} connection ${id}${owner} from ${address}`;
 }
 
-export const connectionCommands = [connectionLs, connectionClose];
+const producerRm = clusterCommand({
+  name: "producer rm",
+  summary: "Remove named producers that are not connected",
+  synonyms: ["producer remove", "producer delete"],
+  description: [
+    "Frees the memory of named producers that have closed, or whose session has timed out. This " +
+    "ends their deduplication: a removed name starts again at sequence 0. Requires the admin " +
+    "permission.",
+  ],
+  positionals: [],
+  safeguards: ["user"],
+  flags: {
+    user: textFlag({
+      valueName: "USER",
+      help: "Remove the producers of this user, even a removed one.",
+    }),
+    all: switchFlag({ help: "Remove the producers of all users, and those without a user." }),
+  },
+  examples: { "flowmq producer rm --user shop": "Remove the producers of user shop." },
+
+  async answer({ flags: { user, all } }, withCluster) {
+    if (all === (user !== undefined)) throw new UsageError("pass either --user NAME or --all");
+    const removed = await withCluster((client) => client.cluster.removeProducers({ user, all }));
+    return { json: { removed }, text: `removed ${formatMany(removed, "named producer")}` };
+  },
+});
+
+export const connectionCommands = [connectionLs, connectionClose, producerRm];

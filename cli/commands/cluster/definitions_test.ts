@@ -455,6 +455,19 @@ Deno.test("a token becomes an SQS key again, and an empty hash removes a passwor
     assertEquals((await apply(call, changed, ` --token ${ADMIN}`)).stdout, "no changes\n");
   }));
 
+Deno.test("a user's limits are applied, edited, listed and exported", () =>
+  withNode(async (call) => {
+    const admin = ` --token ${ADMIN}`;
+    const file =
+      "users:\n- { name: ops, allow: [admin], maxChannels: 5, tokens: [secret: { env: ADMIN }] }";
+    await apply(call, file);
+    await call(`user edit ops --max-consumers 6${admin}`);
+    await call(`user add app --allow publish --max-connections 7${admin}`);
+    assertMatch((await call(`user ls${admin}`)).stdout, /connections=7\n.*channels=5,consumers=6/);
+    assertEquals((await apply(call, file, admin)).stdout, "no changes\n");
+    assertMatch((await call(`definitions export${admin}`)).stdout, /maxConsumers"?: 6/);
+  }));
+
 Deno.test("a tenant applies its own queues under a policy that it cannot list", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);

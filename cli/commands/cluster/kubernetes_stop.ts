@@ -11,9 +11,9 @@
  * @module
  */
 
-import { type Client, ErrorCode } from "../../../mod.ts";
+import type { Client } from "../../../mod.ts";
 import { peerToken } from "../../../broker/common/peer_login.ts";
-import { hasCode } from "../../../client/internal.ts";
+import { isForbidden } from "../../../client/internal.ts";
 import { type ClientFlagValues, withClient } from "../../messages/cluster_client.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
@@ -74,17 +74,12 @@ export const kubernetesStop = clusterCommand({
           text: `node ${node} has left, because ${set} was scaled to ${wanted} replicas`,
         };
       } catch (error) {
-        if (terminal.interrupted.aborted || isDenial(error)) throw error;
+        if (terminal.interrupted.aborted || isForbidden(error)) throw error;
         terminal.stderr.line(`cannot leave yet, retrying: ${messageOf(error)}`);
       }
     }
   },
 });
-
-function isDenial(error: unknown): boolean {
-  const { loginRequired, loginFailed, permissionDenied } = ErrorCode;
-  return hasCode(error, loginRequired, loginFailed, permissionDenied);
-}
 
 /**
  * Runs `work` with a client that authenticates with the peer secret, which stays valid when the
@@ -107,7 +102,7 @@ async function withPeerLogin<T>(
         work,
       );
     } catch (error) {
-      if (!isDenial(error)) throw error;
+      if (!isForbidden(error)) throw error;
     }
   }
   return await withClient(flags, terminal, name, work);

@@ -4,9 +4,13 @@
  * @module
  */
 
+import { describeBlocked, formatQuotaUse, scaledQuotaProblems } from "../../../health/quotas.ts";
 import type { PolicyInfo, QueueSettings } from "../../../mod.ts";
+import { QUOTA_FIELDS, statedQuotas } from "../../../queue/format/queue_info.ts";
 import { POLICY_DEFAULT_NAMES, POLICY_LIMIT_NAMES } from "../../../queue/policies/policy_rules.ts";
-import { integerFlag, switchFlag, textFlag } from "../../flags/flags.ts";
+import { formatBytes, writeSize } from "../../../text/sizes.ts";
+import { flagName } from "../../flags/arguments.ts";
+import { integerFlag, sizeFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { assignmentsFlag, formatAssignments } from "../../messages/queue_settings.ts";
 import { UsageError } from "../../terminal/failures.ts";
@@ -14,9 +18,11 @@ import { formatCount, formatMany, formatTable, oneLine, right } from "../../term
 
 const policyArgument = { name: "POLICY", help: "The name of the policy." };
 
+const anySize = { minimum: 0, maximum: 2 ** 50 };
+
 const policySet = clusterCommand({
   name: "policy set",
-  summary: "Create or replace a policy: defaults and limits for queues by name pattern",
+  summary: "Create or replace a policy: defaults, limits and quotas by name pattern",
   synonyms: ["policy add", "policy create", "policy edit"],
   description: [
     "The flags define the whole policy, so an omitted one is removed. Existing queues keep their " +
@@ -45,21 +51,55 @@ const policySet = clusterCommand({
       minimum: 0,
       maximum: 1_000_000_000,
     }),
+    memoryQuota: sizeFlag({
+      help:
+        "The memory to reserve for its queues on each node. By default, tenants divide half of the budget equally.",
+      ...anySize,
+    }),
+    maxMemory: sizeFlag({
+      help: "The most memory that its queues may use on each node.",
+      ...anySize,
+    }),
+    diskQuota: sizeFlag({
+      help: "The disk space to reserve for its queues on each node.",
+      ...anySize,
+    }),
+    maxDisk: sizeFlag({
+      help: "The most disk space that its queues may use on each node.",
+      ...anySize,
+    }),
   },
   examples: {
     "flowmq policy set shop --pattern 'shop.*' --limit max-bytes=1GiB --max-queues 100":
       "Limit a tenant to 100 queues of 1 GiB each.",
+    "flowmq policy set shop --pattern 'shop.*' --memory-quota 64MiB --max-disk 20GiB":
+      "Reserve memory for a tenant, and cap its disk space.",
     "flowmq policy set all --pattern '*' --default max-messages=1000000":
       "Give every new queue a size limit, which its creator may override.",
   },
 
   async answer({ flags, positionals: [name] }, withCluster) {
     const { pattern, local, maxQueues } = flags;
-    if (pattern === undefined) throw new UsageError("pass a pattern, such as --pattern 'shop.*'");
+    if (pattern === undefined) {
+      throw new UsageError(
+        "pass a pattern, such as --pattern 'shop.*'. The flags replace the whole policy, " +
+          `so repeat those that flowmq policy info ${name} shows`,
+      );
+    }
     const defaults = Object.fromEntries(flags.default);
     const limits = Object.fromEntries(flags.limit);
     const policy = await withCluster((client) =>
-      client.policies.set(name!, { pattern, local, defaults, limits, maxQueues })
+      client.policies.set(name!, {
+        pattern,
+        local,
+        defaults,
+        limits,
+        maxQueues,
+        memoryQuotaBytes: flags.memoryQuota,
+        maxMemoryBytes: flags.maxMemory,
+        diskQuotaBytes: flags.diskQuota,
+        maxDiskBytes: flags.maxDisk,
+      })
     );
     const outcome = policy.changed ? `set policy ${name}` : `policy ${name} is unchanged`;
     return { json: policy, text: `${outcome}: ${coverage(policy)}`, notes: warnings(policy) };
@@ -70,7 +110,10 @@ const policyLs = clusterCommand({
   name: "policy ls",
   summary: "List policies and their queue counts",
   synonyms: ["policy list", "policies"],
-  description: ["Exceeding queues predate one of a policy's limits, and are above it."],
+  description: [
+    "Exceeding queues predate one of a policy's limits, and are above it. Memory and disk are a " +
+    "tenant's use of its quota.",
+  ],
   positionals: [],
   flags: {
     queue: textFlag({
@@ -82,15 +125,25 @@ const policyLs = clusterCommand({
 
   async answer({ flags: { queue } }, withCluster, { stdout }) {
     const policies = await withCluster((client) => client.policies.list({ queue }));
-    const rows = policies.map(({ name, pattern, local, queues, maxQueues, exceeding, limits }) => [
+    const rows = policies.map((
+      { name, pattern, local, queues, maxQueues, exceeding, limits, usage },
+    ) => [
       name,
       oneLine(pattern, 48) + (local ? " (local)" : ""),
       formatCount(queues),
       maxQueues === 0 ? "-" : formatCount(maxQueues),
       formatCount(exceeding),
+      ...Object.keys(QUOTA_FIELDS).map((resource) =>
+        usage?.filter((one) => one.resource === resource).map(formatQuotaUse)[0] ?? "-"
+      ),
       formatSettings(limits),
     ]);
-    const titles = ["policy", "pattern", ...right("queues", "max queues", "exceeding"), "limits"];
+    const titles = [
+      "policy",
+      "pattern",
+      ...right("queues", "max queues", "exceeding", "memory", "disk"),
+      "limits",
+    ];
     const none = "no policies: create one with flowmq policy set";
     return {
       json: policies,
@@ -116,6 +169,13 @@ const policyInfo = clusterCommand({
         `policy ${paint.bold(policy.name)}: ${coverage(policy)}`,
         `defaults: ${formatSettings(policy.defaults)}`,
         `limits: ${formatSettings(policy.limits)}`,
+        ...Object.entries(statedQuotas(policy)).map(([field, bytes]) =>
+          `${flagName(field.replace("Bytes", "")).slice(2)}: ${writeSize(bytes)}`
+        ),
+        ...(policy.usage ?? []).map(({ resource, used, quota, limit }) =>
+          `${resource}: ${formatBytes(used)} used, ${formatBytes(quota)} reserved, ` +
+          `limit now ${formatBytes(limit)}`
+        ),
         ...(policy.exceedingQueues ?? []).map((queue) => `above a limit: ${oneLine(queue, 255)}`),
       ],
       notes: warnings(policy),
@@ -153,8 +213,13 @@ function formatSettings(settings: Partial<QueueSettings>): string {
   return formatAssignments(settings) || "none";
 }
 
-function warnings({ name, queues, maxQueues, exceeding }: PolicyInfo): (string | undefined)[] {
+function warnings(
+  { name, queues, maxQueues, exceeding, usage = [], blocked = [] }: PolicyInfo,
+): (string | undefined)[] {
   return [
+    ...[...blocked.map(describeBlocked), ...scaledQuotaProblems(usage)].map((text) =>
+      `warning: ${text}`
+    ),
     exceeding === 0
       ? undefined
       : `warning: ${formatMany(exceeding, "existing queue")} above the limits. List them with ` +

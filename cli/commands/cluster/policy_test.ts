@@ -5,7 +5,9 @@ import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
 const SET = "policy set shop --pattern shop.* --default lease=1m --default fairKeys=true " +
-  "--limit max-bytes=1KiB --max-queues 2";
+  "--limit max-bytes=1KiB --max-queues 2 --memory-quota 1MiB --disk-quota 0 --max-disk 1GiB";
+
+const QUOTAS = { memoryQuotaBytes: 1 << 20, diskQuotaBytes: 0, maxDiskBytes: 1 << 30 };
 
 Deno.test("flowmq policy sets, shows and deletes policies", () =>
   withNode(async (call) => {
@@ -17,10 +19,14 @@ Deno.test("flowmq policy sets, shows and deletes policies", () =>
       defaults: { leaseMs: 60_000, fairKeys: true },
       limits: { maxBytes: 1_024 },
       exceedingQueues: ["shop.old"],
+      ...QUOTAS,
       changed: false,
     });
-    assertMatch((await call("policy ls")).stdout, /shop +shop\.\* +1 +2 +1 +max-bytes=1024/);
-    assertMatch((await call("policy info shop")).stdout, /above a limit: shop\.old/);
+    assertMatch((await call("policy ls")).stdout, /shop +shop\.\* +1 +2 +1 .* max-bytes=1024/);
+    assertMatch(
+      (await call("policy info shop")).stdout,
+      /disk-quota: 0B\nmax-disk: 1GiB\n[^]*above a limit: shop\.old/,
+    );
     assertMatch((await call("queue info shop.old")).stdout, /policies: shop \(this queue is above/);
     const refused = await call("queue add shop.big --max-bytes 2KiB");
     assertEquals(refused.code, ExitCode.refused);
@@ -31,6 +37,18 @@ Deno.test("flowmq policy sets, shows and deletes policies", () =>
     assertMatch((await call("policy rm shop")).stdout, /^removed policy shop/);
     assertEquals((await call("policy info shop")).code, ExitCode.notFound);
   }));
+
+Deno.test("definitions keep quotas, including one of 0", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      const path = `${directory}/flowmq.yaml`;
+      await call(SET);
+      await Deno.writeTextFile(path, (await call("definitions export")).stdout);
+      await call("policy rm shop");
+      assertEquals((await call(["definitions", "apply", path])).code, ExitCode.ok);
+      assertObjectMatch(JSON.parse((await call("policy info shop --json")).stdout), QUOTAS);
+    })
+  ));
 
 Deno.test("a backup has the policies, and the dead letters that wait because of one", () =>
   withDirectory(async (directory) => {
@@ -57,6 +75,7 @@ Deno.test("a backup has the policies, and the dead letters that wait because of 
       assertObjectMatch(restored, { messages: 1, policies: ["shop"] });
       await using client = await connect(server);
       assertObjectMatch(await client.policies.info("shop"), {
+        ...QUOTAS,
         maxQueues: 2,
         queues: 3,
         exceeding: 2,

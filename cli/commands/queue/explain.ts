@@ -26,11 +26,12 @@ export const explain = clusterCommand({
     "message of each partition. If a shard is unavailable, the sentence names the " +
     "unreachable nodes. If a move of the queue to other shards is blocked, or messages in " +
     "transit to it are, another line on stderr reports that. For a topic, it names the queues " +
-    "whose copies are blocked.",
+    "whose copies are blocked. If publishes wait, a sentence names the limit and the fix.",
     "With --json, each line is an object with reason, sentence, and the message id or shard " +
     "number. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
     "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, heldBack, noCredit, underWay, " +
-    "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, jobRecordsFull, jobRecordsNearlyFull, corrupt, noQuorum and noLeader. For a topic, it is empty, underWay, noSubscription or copiesBlocked.",
+    "queueConcurrency, queueGrowing, targetBlocked, memoryFull, diskFull, queueFull, limitReached, " +
+    "jobRecordsFull, jobRecordsNearlyFull, corrupt, noQuorum and noLeader. A topic can also have noSubscription or copiesBlocked.",
   ],
   positionals: [{
     name: "TARGET",

@@ -9,7 +9,8 @@ import { AmqpError, type FieldTable, type FieldValue } from "../../../amqp/codec
 import { TABLE_DEPTH_MAX } from "../../../amqp/codec/field_table.ts";
 import { declarationOf } from "../../../amqp/topology/queue_declaration.ts";
 import type { Tags } from "../../../queue/format/tags.ts";
-import { isObject, type JsonObject } from "./fields.ts";
+import type { JsonObject } from "./fields.ts";
+import { isJsonObject } from "../../../runtime/realms.ts";
 
 /** Returns the reason if the port rejects what `attempt` does. */
 export function rejectionOf(attempt: () => void): string | undefined {
@@ -27,7 +28,7 @@ export function tableOf(object: JsonObject, depth = 0): FieldTable {
   const valueOf = (value: unknown, depth: number): FieldValue => {
     if (depth > TABLE_DEPTH_MAX) throw new AmqpError("SYNTAX_ERROR", "arguments nest too deeply");
     if (Array.isArray(value)) return value.map((item) => valueOf(item, depth + 1));
-    return isObject(value) ? tableOf(value, depth + 1) : value as FieldValue;
+    return isJsonObject(value) ? tableOf(value, depth + 1) : value as FieldValue;
   };
   return new Map(Object.entries(object).map(([name, value]) => [name, valueOf(value, depth)]));
 }

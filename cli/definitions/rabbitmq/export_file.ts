@@ -6,8 +6,9 @@
  */
 
 import type { Path } from "../model.ts";
-import { Fields, type Findings, isObject, type JsonObject, quoted } from "./fields.ts";
+import { Fields, type Findings, type JsonObject, quoted } from "./fields.ts";
 import { Regex } from "./regex.ts";
+import { isJsonObject } from "../../../runtime/realms.ts";
 
 export interface Entry {
   readonly path: Path;
@@ -89,8 +90,8 @@ const OWN_KEYS = ["rabbit_version", "rabbitmq_version", "vhosts", "exchanges", "
 
 /** Whether parsed JSON is in RabbitMQ's format. */
 export function isRabbitMqDefinitions(value: unknown): boolean {
-  if (!isObject(value)) return false;
-  const hasVhost = (item: unknown): boolean => isObject(item) && "vhost" in item;
+  if (!isJsonObject(value)) return false;
+  const hasVhost = (item: unknown): boolean => isJsonObject(item) && "vhost" in item;
   return OWN_KEYS.some((key) => key in value) ||
     Object.values(value).some((section) => Array.isArray(section) && section.some(hasVhost));
 }
@@ -327,5 +328,5 @@ function permissionRegex(fields: Fields, key: string): Regex {
 }
 
 function isEmpty(value: unknown): boolean {
-  return value === undefined || isObject(value) && Object.keys(value).length === 0;
+  return value === undefined || isJsonObject(value) && Object.keys(value).length === 0;
 }

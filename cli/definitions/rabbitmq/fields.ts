@@ -5,12 +5,9 @@
  */
 
 import type { Finding, Path } from "../model.ts";
+import { isJsonObject } from "../../../runtime/realms.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
-
-export function isObject(value: unknown): value is JsonObject {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
 
 /** Quotes text from the file for a message. */
 export function quoted(text: string): string {
@@ -41,9 +38,9 @@ export class Fields {
   readonly #unread: Set<string>;
 
   constructor(value: unknown, path: Path, findings: Findings) {
-    if (!isObject(value)) findings.problem(path, "Expected an object");
+    if (!isJsonObject(value)) findings.problem(path, "Expected an object");
     this.path = path;
-    this.#value = isObject(value) ? value : {};
+    this.#value = isJsonObject(value) ? value : {};
     this.#findings = findings;
     this.#unread = new Set(Object.keys(this.#value));
   }
@@ -69,7 +66,7 @@ export class Fields {
   }
 
   object(key: string): JsonObject {
-    return this.#typed(key, "an object", isObject, {}) ?? {};
+    return this.#typed(key, "an object", isJsonObject, {}) ?? {};
   }
 
   /** Reads a nested object. */

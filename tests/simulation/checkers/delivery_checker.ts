@@ -197,6 +197,9 @@ export class DeliveryChecker {
       );
     }
     this.#checkTurn(entry, partition, message, what, together);
+    if (partition.allowance-- <= 0) {
+      this.#host.violated("a throttle limits deliveries", entry, what);
+    }
     const excess = partition.excessOfRate();
     if (partition.settings.ratePerSecond > 0) this.#host.count("queue: rate-limited deliveries");
     if (excess !== undefined) {

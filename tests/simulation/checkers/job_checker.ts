@@ -211,12 +211,14 @@ export class JobChecker {
       const job = jobs.statusOf(message);
       if (job === undefined) continue;
       const { ackedDelivery = 0, progress, ...status } = job;
-      add({
+      const expected = {
         ...status,
         messageId: formatMessageId({ queue, partition: number, offset: message.offset }),
         progress: progress && JSON.parse(progress),
         result: this.#answers.get(message)?.get(ackedDelivery),
-      });
+      };
+      add(expected);
+      if (jobs.mayLackReason(message)) add({ ...expected, reason: undefined });
     }
   }
 

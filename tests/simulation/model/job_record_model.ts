@@ -36,12 +36,23 @@ const STATES = {
   repeated: "replaced",
 } as const satisfies Record<MessageState, JobState>;
 
+function sizeOf({ error = "", progress = "" }: JobDetails): number {
+  return error.length + progress.length;
+}
+
 export class JobRecordModel {
   /** Whether the partition has always kept records, so that no link of a redrive is missing. */
   isComplete: boolean;
+  isThrottled = false;
   #ttlMs: number;
+  /** The jobs that were parked or dead-lettered, and whether their reason was certainly noted. */
+  readonly #failed = new Map<ModelMessage, boolean>();
   readonly #details = new Map<ModelMessage, JobDetails>();
   readonly #recorded = new Set<ModelMessage>();
+  /** The jobs that ended under a throttle. Only failed ones keep their error and progress. */
+  readonly #bare = new Set<ModelMessage>();
+  /** The jobs that a client has acked, unlike those that fan-out or a redrive has completed. */
+  readonly acked = new Set<ModelMessage>();
   /** When each job ended whose record is within its TTL, oldest first. */
   readonly #guaranteed = new Map<ModelMessage, number>();
 
@@ -60,10 +71,19 @@ export class JobRecordModel {
     if (this.isEnabled) return this.passTime(nowMs);
     this.isComplete = false;
     for (const table of [this.#details, this.#recorded, this.#guaranteed]) table.clear();
+    for (const message of this.#failed.keys()) this.#failed.set(message, false);
   }
 
   annotate(message: ModelMessage, change: JobDetails): void {
-    if (this.isEnabled) this.#details.set(message, { ...this.#details.get(message), ...change });
+    const before = this.#details.get(message) ?? {};
+    const after = { ...before, ...change };
+    const { reason } = change;
+    if (reason !== undefined && !this.#failed.has(message)) {
+      const isOptional = (reason === "expired" || reason === "overflow") && sizeOf(before) === 0;
+      this.#failed.set(message, this.isEnabled && !(this.isThrottled && isOptional));
+    }
+    if (this.isThrottled && sizeOf(after) > sizeOf(before)) return;
+    if (this.isEnabled) this.#details.set(message, after);
   }
 
   /** Records the reason of a failed attempt. Without one, the previous error stays. */
@@ -74,7 +94,13 @@ export class JobRecordModel {
   ended(message: ModelMessage, nowMs: number): void {
     if (!this.isEnabled) return;
     this.#recorded.add(message);
-    this.#guaranteed.set(message, nowMs);
+    const details = this.#details.get(message) ?? {};
+    const hasNote = sizeOf(details) > 0 || this.#failed.get(message);
+    const isSkipped = this.isThrottled
+      ? !this.acked.has(message)
+      : message.state === "purged" && this.#failed.has(message);
+    if (hasNote || !isSkipped) this.#guaranteed.set(message, nowMs);
+    if (this.isThrottled) this.#bare.add(message);
   }
 
   passTime(nowMs: number): void {
@@ -96,16 +122,23 @@ export class JobRecordModel {
     return !isAlive(message) && !this.#guaranteed.has(message);
   }
 
+  /** Whether a parked job may be reported without its reason. */
+  mayLackReason(message: ModelMessage): boolean {
+    return isAlive(message) && this.#failed.get(message) === false;
+  }
+
   /** Returns `undefined` if the job has finished without a record. */
   statusOf(message: ModelMessage): ModelJob | undefined {
     if (!isAlive(message) && !this.#recorded.has(message)) return undefined;
     const { reason, ...details } = this.#details.get(message) ?? {};
     const job = { ...details, attempts: message.deliveryCount };
-    if (message.canceled !== undefined) return { ...job, state: "canceled" };
+    const { error: _, progress: __, ...bare } = job;
+    const kept = this.#bare.has(message) ? bare : job;
+    if (message.canceled !== undefined) return { ...kept, state: "canceled" };
     // A parked dead letter has failed, even if a purge removes it later.
     const hasFailed = message.parked !== undefined || reason !== undefined && !isAlive(message) &&
         message.state !== "repeated" && message.state !== "acked";
-    if (!hasFailed) return { ...job, state: STATES[message.state] };
+    if (!hasFailed) return { ...kept, state: STATES[message.state] };
     return { ...job, state: "failed", ...(reason && { reason }) };
   }
 }

@@ -61,6 +61,8 @@ export class OutboxModel {
   /** By transfer id: how many others had arrived before it. */
   readonly #arrived = new Map<number, number>();
   #newestId = 0;
+  /** The number of ids that the current entry has both assigned and purged. */
+  #purgedIds = 0;
 
   constructor(host: Pick<ShardHost, "violated">) {
     this.#host = host;
@@ -153,6 +155,7 @@ export class OutboxModel {
   ): void {
     const lastOffsets = new Map<string, number>();
     for (const { id, target, entryIndex, position, death, replayOf, as, topic } of transfers) {
+      this.#skipPurgedIds(id);
       if (as === "copy") {
         const name = copied(target, entryIndex);
         const isFromTopic = topic !== undefined;
@@ -202,6 +205,7 @@ export class OutboxModel {
       this.#leaving.delete(origin);
       this.#waiting.set(id, { ...inTransit!, origin, isMember: as === "member" });
     }
+    this.#skipPurgedIds(Infinity);
     for (const { name } of this.#redriven) {
       this.#host.violated("a redriven message is in transit", entry, name);
     }
@@ -313,7 +317,15 @@ export class OutboxModel {
       this.#waiting.delete(id);
       this.#dropped.set(id, inTransit);
     }
-    return lost.map(([, { name }]) => name);
+    // Time passes before a command, so the purge's own entry can have added dead letters.
+    const fresh = [...this.#leaving].filter(([, one]) => one.isDead && one.target.queue === queue);
+    for (const [origin] of fresh) this.#leaving.delete(origin);
+    this.#purgedIds += fresh.length;
+    return [...lost, ...fresh].map(([, { name }]) => name);
+  }
+
+  #skipPurgedIds(nextId: number): void {
+    for (; this.#purgedIds > 0 && this.#newestId + 1 < nextId; this.#purgedIds--) this.#newestId++;
   }
 
   /** Removes completed transfers from the outbox. */

@@ -106,6 +106,8 @@ export class ModelPartition {
     purged: 0,
     repeated: 0,
   };
+  /** How many more deliveries the leader allows. */
+  allowance = Infinity;
   /** Acked messages that can be replayed. */
   readonly history = new ReplayModel();
   /** Copies for its queue's fan-out targets. */
@@ -436,6 +438,7 @@ export class ModelPartition {
     this.texts.arrive(laterMs);
     this.jobs.arrive(laterMs);
     this.history.arrive(index, laterMs);
+    this.throttle(false);
     this.keys.arrive(laterMs);
     this.#rate.arrive(laterMs);
     const consumers = [...this.consumers.values()];
@@ -535,7 +538,8 @@ export class ModelPartition {
     }
   }
 
-  ack(message: ModelMessage): void {
+  ack(message: ModelMessage, isRedriven = false): void {
+    if (!isRedriven) this.jobs.acked.add(message);
     this.#become(message, "acked");
     this.#host.count("queue: messages acked");
     if (this.settings.historyMs === 0) return;
@@ -553,6 +557,13 @@ export class ModelPartition {
   giveBack(message: ModelMessage, delayMs = 0): void {
     message.unfailed++;
     this.#comeBack(message, delayMs);
+  }
+
+  throttle(isThrottled: boolean, deliveries = Infinity): void {
+    if (isThrottled) this.history.evictableUntilMs = Infinity;
+    else if (this.jobs.isThrottled) this.history.evictableUntilMs = this.#host.nowMs;
+    this.jobs.isThrottled = isThrottled;
+    this.allowance = deliveries;
   }
 
   /**

@@ -153,6 +153,10 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly #moves: MovingModel;
   /** The transfers that the current entry has added to the machine's outbox. */
   #transfers: readonly Transfer[] = [];
+  /** The queue whose transfers the current entry is about to purge. They are missing from `#transfers`. */
+  #purgedQueue: string | undefined;
+  /** What that purge counts beyond the earlier messages in transit. New dead letters must explain it. */
+  #purgedSurplus = 0;
 
   constructor(shard: number, world: World, cluster: ClusterModel) {
     this.shard = shard;
@@ -191,6 +195,13 @@ export class ShardModel implements PartitionHost, ShardHost {
     );
     this.index = entry.index;
     this.#transfers = transfers;
+    if (command.kind === "purgeIncoming" && reply.kind === "purged") {
+      this.#purgedQueue = command.queue;
+      const copies = [...this.partitions.values()].flatMap(({ copies }) => [...copies.list()]);
+      this.#purgedSurplus = reply.count -
+        [...this.outbox.list(), ...copies].filter(({ target }) => target.queue === command.queue)
+          .length;
+    }
     this.#topics.catalog = catalog;
     this.nowMs = Math.max(this.nowMs, commandTimestampMs(entry.data));
     if (command.kind === "beginTerm") {
@@ -248,6 +259,11 @@ export class ShardModel implements PartitionHost, ShardHost {
   /** Executes a command, unless the machine has rejected it. */
   #follow(entry: Entry, command: Command, reply: Reply, transfers: readonly Transfer[]): void {
     if (reply.kind === "refused") {
+      if (reply.reason === "jobRecordsFull" && command.kind === "reportProgress") {
+        // A throttled partition still stores the values that need no more memory.
+        const { jobs } = this.partition(entry, command.partitionId);
+        if (jobs.isThrottled) this.#settles.reportProgress(entry, command);
+      }
       if (reply.reason === "queueFull") this.#refusedFull(entry, command);
       if (reply.reason === "exclusiveConsumer") this.#deliveries.refusedConsumer(entry, command);
       this.count(`queue: rejected ${command.kind}: ${reply.reason}`);
@@ -323,11 +339,14 @@ export class ShardModel implements PartitionHost, ShardHost {
 
   /** Follows the machine's choice. `QueueChecker` checks that the outbox had no capacity. */
   parks(...[{ queue, number, settings }, { offset }]: Parameters<PartitionHost["parks"]>): boolean {
-    return this.level >= 3 &&
-      !this.#transfers.some(({ target, death }) =>
-        death?.queue === queue && death.partition === number && death.offset === offset &&
-        target.queue === deadLetterTargetOf(queue, settings)
-      );
+    const own = deadLetterTargetOf(queue, settings);
+    const isSent = this.#transfers.some(({ target, death }) =>
+      death?.queue === queue && death.partition === number && death.offset === offset &&
+      target.queue === own
+    );
+    // One that is in the outbox after the purge was parked until then.
+    if (own === this.#purgedQueue) return isSent || this.#purgedSurplus-- <= 0;
+    return this.level >= 3 && !isSent;
   }
 
   died(
@@ -405,6 +424,10 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#sessions.attached(entry, command);
       case "detachSession":
         return this.#sessions.detached(command);
+      case "removeProducers":
+        throw new Error(
+          "No workload removes producers, because the checkers rely on deduplication",
+        );
       case "closeSession":
         return this.#sessions.closed(command.sessionId);
       case "attachConsumer":
@@ -482,6 +505,14 @@ export class ShardModel implements PartitionHost, ShardHost {
         for (const key of command.keys) texts.shorten(key, this.nowMs + command.forMs);
         return;
       }
+      case "throttlePartition":
+        this.count(
+          `queue: throttles ${command.deliveries === undefined ? "of records" : "of deliveries"}`,
+        );
+        return this.partition(entry, command.partitionId).throttle(
+          command.isThrottled,
+          command.deliveries,
+        );
       case "purgePartition": {
         const partition = this.partition(entry, command.partitionId);
         const purged = partition.purge(command.leased);
@@ -607,8 +638,13 @@ export class ShardModel implements PartitionHost, ShardHost {
         );
       case "replay": {
         const { partitionId, sinceMs, untilIndex } = command;
-        const count = this.partition(entry, partitionId).history.replay(sinceMs, untilIndex);
-        if (reply.kind === "replayed" && reply.count === count) return;
+        const reported = reply.kind === "replayed" ? reply.count : undefined;
+        const count = this.partition(entry, partitionId).history.replay(
+          sinceMs,
+          untilIndex,
+          reported,
+        );
+        if (reported === count) return;
         const what = `${JSON.stringify(reply)} for ${count} messages`;
         return this.violated(
           "a replay selects the messages acked since its start time",
@@ -834,7 +870,7 @@ export class ShardModel implements PartitionHost, ShardHost {
         if (!waits || this.outbox.isFullFor(target, this.level) || before.moved + count === limit) {
           continue;
         }
-        partition.ack(message);
+        partition.ack(message, true);
         const alive = nameOfAlive(message.id);
         this.posted.set(alive, entry.index);
         this.outbox.redrive(message.index, alive, target);
@@ -871,6 +907,7 @@ export class ShardModel implements PartitionHost, ShardHost {
   }
 
   #purgeIncoming(entry: Entry, queue: string, reply: Reply): void {
+    this.#purgedQueue = undefined;
     const names = this.outbox.purge(queue);
     for (const { id, copies } of this.partitions.values()) {
       // The machine purges no partition that is frozen for a move.

@@ -16,6 +16,8 @@ interface Ack {
 /** The acked messages of one partition. */
 export class ReplayModel {
   #acks: Ack[] = [];
+  /** A throttle may have evicted the acks up to this log time. */
+  evictableUntilMs = -Infinity;
   /** Selected for replay but not yet in the outbox. */
   #wanted: number[] = [];
 
@@ -36,6 +38,7 @@ export class ReplayModel {
 
   /** Adjusts for a move to another shard, where all acks are attributed to the entry at `index`. */
   arrive(index: number, laterMs: number): void {
+    this.evictableUntilMs += laterMs;
     this.#acks = this.#acks.map(({ offset, atMs }) => ({ offset, atMs: atMs + laterMs, index }));
   }
 
@@ -44,10 +47,13 @@ export class ReplayModel {
     this.#acks = [];
   }
 
-  /** Selects the messages acked since a given time for replay. Returns their count. */
-  replay(sinceMs: number, untilIndex: number): number {
+  /** Selects the messages acked since a given time for replay. Returns their count, which is `reported` if evictions explain that. */
+  replay(sinceMs: number, untilIndex: number, reported = Infinity): number {
     const isMeant = ({ atMs, index }: Ack) => atMs >= sinceMs && index <= untilIndex;
-    const meant = this.#acks.filter(isMeant);
+    const meant = this.#acks.filter(isMeant)
+      .filter(({ atMs }, at, { length }) =>
+        atMs > this.evictableUntilMs || at >= length - reported
+      );
     this.#acks = this.#acks.filter((ack) => !isMeant(ack));
     this.#wanted.push(...meant.map(({ offset }) => offset));
     return meant.length;

@@ -74,9 +74,13 @@ Deno.test("an ack that races with a cancellation fails exactly if the job is can
   for (let i = 0; i < 30; i++) {
     const delivery: Delivery = (await stage.wait(consumer.next())).value!;
     const publish = i % 2 === 0 ? [] : [{ queue: "results", body: `result-${i}` }];
+    const ack = () => delivery.ack({ publish }).then(() => "acked", (error) => error.name);
+    // The lead of the ack shrinks, and then that of the cancellation grows.
+    const early = i < 10 ? ack() : undefined;
+    if (i < 10) await stage.pass((10 - i) / 2);
     const canceling = admin.client.cancelJob(delivery.id);
-    await stage.pass(i / 2);
-    const acking = delivery.ack({ publish }).then(() => "acked", (error) => error.name);
+    await stage.pass(Math.max(0, i - 10) / 2);
+    const acking = early ?? ack();
     const outcome = (await stage.wait(Promise.all([canceling, acking]))).join(" ");
     if (outcome === "finished acked") published += publish.length;
     outcomes.add(outcome);

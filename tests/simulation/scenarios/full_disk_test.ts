@@ -4,8 +4,9 @@
  * @module
  */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertGreater, assertMatch } from "@std/assert";
 import type { Client } from "../../../client/mod.ts";
+import { diskProblems } from "../../../health/disk.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { ScenarioHarness, type ScenarioOptions } from "./harness.ts";
 
@@ -173,7 +174,8 @@ Deno.test("a cluster frees space when a few acks release a lot and most of its s
   for (let i = 0; i < 8; i++) {
     await stage.wait(schedules.add({ everyMs: 1e9, body: new Uint8Array(50_000) }));
   }
-  for (const node of stage.cluster.nodes) fill(node, 1_500_000);
+  // The stored snapshot and the next one take 400 kB each.
+  for (const node of stage.cluster.nodes) fill(node, 2_300_000);
   const count = await publishUntilFull(stage, client, 20_000);
   await ackSome(stage, client, count);
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
@@ -307,5 +309,54 @@ Deno.test("a large result waits for disk space with its lease, and its job runs 
   for (const node of stage.cluster.nodes) empty(node);
   assertEquals([(await stage.wait(work)).acked, runs], [1, 1]);
   assertEquals(await stage.wait(client.waitForJob("queue/0/1")), "x".repeat(10_000));
+  await stage.end();
+});
+
+/** A cluster whose snapshots, of 1 MB, are far larger than its reserve. None has been taken yet. */
+async function startWithLargeState(seed: number, options?: ScenarioOptions) {
+  const started = await startStage(seed, {
+    storage: smallSegments,
+    diskReserveBytes: 100_000,
+    ...options,
+  });
+  const { schedules } = started.client.queue("queue");
+  for (let i = 0; i < 20; i++) {
+    await started.stage.wait(schedules.add({ everyMs: 1e9, body: new Uint8Array(50_000) }));
+  }
+  return started;
+}
+
+Deno.test("a purge frees space on every node although a snapshot is larger than the reserve", async () => {
+  const { stage, client } = await startWithLargeState(21);
+  for (const node of stage.cluster.nodes) fill(node, 4_000_000);
+  for (let round = 0; round < 2; round++) {
+    assert(await publishUntilFull(stage, client, 20_000, 3_000) > 50);
+    await stage.wait(client.queue("queue").purge());
+    await stage.pass(5_000);
+    for (const { disk } of stage.cluster.nodes) assertGreater(disk.freeBytes(""), 3_000_000);
+  }
+  await stage.end();
+});
+
+Deno.test("a snapshot that does not fit is reported, and not written until it fits", async () => {
+  let errors = 0;
+  const trace = (line: string): void => void (line.includes("A snapshot does not fit") && errors++);
+  const { stage, client } = await startWithLargeState(22, { trace });
+  const { nodes } = stage.cluster;
+  const problems = async (): Promise<string> =>
+    diskProblems([await stage.wait(client.cluster.nodeStatus())]).map(({ message }) => message)
+      .join();
+  for (const node of nodes) fill(node, 600_000);
+  await ackSome(stage, client, 5);
+  for (let ms = 0; ms < 5_000; ms++) {
+    await stage.pass(1);
+    for (const { disk } of nodes) assert(disk.freeBytes("") > 500_000);
+  }
+  assertEquals(errors, nodes.length);
+  assertMatch(await problems(), /cannot compact its log: a snapshot needs 9\d\d/);
+  for (const node of nodes) fill(node, 1_500_000);
+  assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
+  assertEquals(await problems(), "");
+  await ackSome(stage, client, 1);
   await stage.end();
 });

@@ -329,7 +329,7 @@ Deno.test("at level 3, a sessionless ack without a result learns that the memory
 });
 
 Deno.test("progress that does not fit is sent again, and is not confirmed until then", async () => {
-  const { stage, client, queue, publish, codeOf } = await start({}, 1, 2_000);
+  const { stage, client, queue, publish, codeOf } = await start({}, 1, 2_000, 4);
   const [, id] = [await publish("a"), await publish("b")];
   const { leaseId } = (await stage.wait(queue.receive()))[0]!;
   await stage.wait(queue.progress(leaseId, "a".repeat(300)));

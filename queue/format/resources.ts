@@ -1,8 +1,68 @@
 /**
- * A shard's memory for job records, as nodes report it.
+ * The use of resources and the verdicts of admission as plain data, which errors, `explain`, the
+ * cluster's status, metrics and the dashboard all show.
  *
  * @module
  */
+
+/** A limited resource. The first four are in bytes, the others are counts. */
+export type Resource =
+  | "memory"
+  | "disk"
+  | "backlog"
+  | "copies"
+  | "queue"
+  | "transit"
+  | "queues"
+  | "partitions"
+  | "sessions"
+  | "schedules"
+  | "subscriptions"
+  | "jobBatches"
+  | "waits"
+  | "connections"
+  | "channels"
+  | "consumers";
+
+/** The owner that is charged. A tenant has the name of its policy, and a node its id. */
+export interface ResourceOwner {
+  /** The kind of owner. */
+  readonly kind: "tenant" | "queue" | "user" | "node";
+  /** Its name. */
+  readonly name: string;
+}
+
+/** Why a request is refused. */
+export interface Verdict {
+  /** The resource that is short. */
+  readonly resource: Resource;
+  /** The owner that has reached its limit. */
+  readonly owner: ResourceOwner;
+  /** How much the owner has. */
+  readonly used: number;
+  /** How much it may have now. */
+  readonly limit: number;
+  /** A sentence with the owner, the use and the limit, without a final period. */
+  readonly problem: string;
+  /** How to recover, in the same form. */
+  readonly fix: string;
+}
+
+/** A tenant's use of one resource on one node, in bytes. */
+export interface QuotaUse {
+  /** The tenant's policy. */
+  readonly policy: string;
+  /** The resource. */
+  readonly resource: "memory" | "disk";
+  /** How much the tenant has. */
+  readonly used: number;
+  /** How much is reserved for it. */
+  readonly quota: number;
+  /** The quota in its policy, if that was scaled down because all quotas do not fit. */
+  readonly statedQuota?: number;
+  /** The quota and what it can borrow now, up to its maximum. */
+  readonly limit: number;
+}
 
 /** One part of a shard's memory for job records. */
 export interface JobMemoryPool {

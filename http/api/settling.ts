@@ -1,10 +1,12 @@
 /**
- * The JSON body of a settle request.
+ * Turns the JSON body of a settle request into a bounded number of commands.
  *
  * @module
  */
 
 import type { LeaseSettle } from "../../client/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { withTimeout } from "../../runtime/waiting.ts";
 import { mayRound, parseLossless } from "../../text/lossless_json.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { anyJson } from "../common/job_json.ts";
@@ -82,4 +84,75 @@ function decodeAnswer(leaseId: string, base64: string): Uint8Array {
   } catch {
     throw new RequestError(`The answerBase64 of lease ${leaseId} is not valid Base64`);
   }
+}
+
+/** A queue whose acks wait for a full target leaves most commands to the token's other queues. */
+const QUEUE_COMMANDS_MAX = 512;
+const TOKEN_COMMANDS_MAX = 4_096;
+
+/**
+ * Limits the commands that a token's settle requests have in flight. A settle with its own reason,
+ * delay or messages is a command of its own, which takes kilobytes until it is applied.
+ */
+export class SettleTurns {
+  readonly #clock: Clock;
+  readonly #byQueue = new Map<string, number>();
+  #total = 0;
+  /** Each starts its request if that fits. */
+  readonly #waiting = new Set<() => void>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Calls `send` with the remaining time. A request that times out before has changed nothing. */
+  async run<T>(
+    queue: string,
+    commands: number,
+    timeoutMs: number,
+    send: (timeoutMs: number) => Promise<T>,
+  ): Promise<T> {
+    const endMs = this.#clock.monotonic() + timeoutMs;
+    const started = Promise.withResolvers<void>();
+    const tryStart = (): void => {
+      const isFull = (this.#byQueue.get(queue) ?? 0) >= QUEUE_COMMANDS_MAX;
+      if (isFull || this.#total >= TOKEN_COMMANDS_MAX) return;
+      this.#waiting.delete(tryStart);
+      this.#add(queue, commands);
+      started.resolve();
+    };
+    this.#waiting.add(tryStart);
+    tryStart();
+    if (this.#waiting.has(tryStart)) {
+      // Starting just before the timeout would leave its outcome unknown.
+      await withTimeout(started.promise, this.#clock, 0.75 * timeoutMs, undefined);
+      timeoutMs = Math.max(1, Math.ceil(endMs - this.#clock.monotonic()));
+    }
+    if (this.#waiting.delete(tryStart)) {
+      const message = `This token has ${this.#total} settles in flight. Retry with fewer ` +
+        "concurrent requests, and check that the queues that they publish to are not full";
+      throw new RequestError(message, "overloaded", 503);
+    }
+    try {
+      return await send(timeoutMs);
+    } finally {
+      this.#add(queue, -commands);
+      for (const next of this.#waiting) next();
+    }
+  }
+
+  #add(queue: string, commands: number): void {
+    const sum = (this.#byQueue.get(queue) ?? 0) + commands;
+    if (sum === 0) this.#byQueue.delete(queue);
+    else this.#byQueue.set(queue, sum);
+    this.#total += commands;
+  }
+}
+
+/** The commands that a request cannot share with others, at most. */
+export function countOwnCommands(settles: readonly LeaseSettle[]): number {
+  const options = settles.map(({ publish, delayMs, leaseMs, reason }, at) =>
+    publish?.length ? at : `${delayMs} ${leaseMs} ${reason}`
+  );
+  return new Set(options).size;
 }

@@ -1,0 +1,195 @@
+/**
+ * The one decision whether a shard's leader admits work that does not free resources
+ * (`docs/design/quotas.md`). It is not replicated, so nodes may have different limits.
+ *
+ * @module
+ */
+
+import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import type { QuotaUse, Verdict } from "../../queue/format/resources.ts";
+import { type JobMemory, type QueueMemory, ROW_BYTES } from "../../queue/mod.ts";
+import { Counts } from "../../queue/structures/counts.ts";
+import { largestOwners, RANKING_CACHE_MS, withVisibleOwners } from "../cluster/largest_owners.ts";
+import type { Demand, Refusal } from "../common/demand.ts";
+import { DISK_SHARES } from "../common/disk_shares.ts";
+import { limitOf, type Usage } from "../common/shares.ts";
+import { type Context, queueOf } from "./context.ts";
+import { pendingBytesOf } from "./memory.ts";
+import { CHECKS, RULES } from "./rules.ts";
+
+/** A partition may always have this many leases, and a consumer this prefetch, so that it drains. */
+const LEASES_MIN = 1_024;
+const PREFETCH_MIN = 16;
+
+/** Reports name owners that use this much, or a thousandth of the budget. */
+const LARGE_BYTES = 1 << 20;
+
+/** How many refused owners are reported, and for how long after their last attempt. */
+const BLOCKED_MAX = 64;
+const BLOCKED_MS = 600_000;
+
+export class Admission implements Context {
+  readonly pendingByUser: Counts<string> = new Counts();
+  readonly waitsByTenant: Counts<number> = new Counts();
+  stateBytesWhenLow: number | undefined;
+  /** By resource and owner, oldest first: the last refused demand. */
+  readonly #refused = new Map<string, { readonly demand: Demand; readonly atMs: number }>();
+  #largest: { readonly queues: readonly QueueMemory[]; readonly atMs: number } | undefined;
+
+  constructor(readonly shard: Context["shard"], readonly host: Context["host"]) {}
+
+  /** Why a demand must wait; `undefined` if it is admitted. */
+  admit(demand: Demand): Refusal | undefined {
+    const refusal = this.preview(demand);
+    // A move or a restore reports its own refusal.
+    if (refusal === undefined || !isBlock(refusal) || demand.source === "arrival") return refusal;
+    const key = keyOf(refusal);
+    this.#refused.delete(key);
+    // The command would keep its connection's buffer alive.
+    const targets = demand.targets?.();
+    const kept = { ...demand, command: undefined, targets: targets && (() => targets) };
+    this.#refused.set(key, { demand: kept, atMs: this.host.clock.monotonic() });
+    if (this.#refused.size > BLOCKED_MAX) this.#refused.delete(this.#refused.keys().next().value!);
+    return refusal;
+  }
+
+  /** The same decision, without reporting its owner as blocked. */
+  preview(demand: Demand): Refusal | undefined {
+    const rule = RULES[demand.source];
+    for (let column = 0; column < CHECKS.length; column++) {
+      const shares = rule[1][column]!;
+      const shortage = typeof shares === "number" && CHECKS[column]!(this, demand, shares);
+      if (shortage) return { code: rule[0], ...shortage };
+    }
+    return undefined;
+  }
+
+  /** Charges an admitted demand to its owner until the returned function is called. */
+  hold(demand: Demand): () => void {
+    const { source, user, partitionId = 0, count = 0, bytes = 0 } = demand;
+    const { pending, tenants } = this.host.memory;
+    const { copyLimits, diskShares } = this.shard.reconcilers;
+    // Long keys exceed the typical size, but not that of the request.
+    const keyBytes = demand.hasOptions ? Math.min(bytes, count * COMMAND_BOUNDS.uniqueBytesMax) : 0;
+    const memoryBytes = pendingBytesOf(this, demand) + keyBytes;
+    const tenant = tenants.owners.length === 0 ? undefined : tenants.of(queueOf(this, demand));
+    const isCopied = source === "publish" && copyLimits.appliesTo(partitionId);
+    const charge = (sign: 1 | -1): void => {
+      pending.bytes += sign * memoryBytes;
+      if (user !== undefined) this.pendingByUser.add(user, sign * memoryBytes);
+      else if (tenant !== undefined) pending.byTenant.add(tenant, sign * memoryBytes);
+      if (source === "wait" && tenant !== undefined) this.waitsByTenant.add(tenant, sign);
+      if (isCopied) copyLimits.reserve(partitionId, sign * bytes);
+    };
+    charge(1);
+    const releaseDisk = diskShares.hold(partitionId, bytes);
+    return () => {
+      charge(-1);
+      releaseDisk?.();
+    };
+  }
+
+  /** A refusal for a user. Its fix also names the largest owners that the user may see. */
+  explain({ code: _, ...verdict }: Refusal, canSee: (queue: string) => boolean): Verdict {
+    const { memory, capacity } = this.host;
+    if (verdict.resource === "disk") {
+      return {
+        ...verdict,
+        fix: this.shard.reconcilers.diskShares.withCulprits(verdict.fix, canSee),
+      };
+    }
+    if (verdict.resource !== "memory" || verdict.owner.kind === "user") return verdict;
+    const isFilling = memory.stateBytes >= capacity.smallestMemory.stateBytesMax / 2;
+    if (!isFilling && verdict.owner.kind !== "tenant") return verdict;
+    // With half of the budget free, a tenant waits for its own queues.
+    const isCause = ({ tenant }: QueueMemory): boolean =>
+      isFilling || tenant?.policy === verdict.owner.name;
+    const fix = withVisibleOwners(verdict.fix, {
+      largest: this.largestQueues.filter(isCause),
+      totalBytes: isFilling ? memory.stateBytes : verdict.used,
+      tenants: memory.tenants,
+      tenantBytes: (tenant) => memory.measureTenant(tenant),
+    }, canSee);
+    return { ...verdict, fix };
+  }
+
+  /** The owners whose last refused demand would be refused again. The verdicts name no other owner. */
+  blocked(): Verdict[] {
+    const verdicts = new Map<string, Verdict>();
+    for (const [key, { demand, atMs }] of this.#refused) {
+      const isRecent = this.shard.leading && this.host.clock.monotonic() - atMs < BLOCKED_MS;
+      if (!isRecent) this.#refused.delete(key);
+      const refusal = isRecent && this.preview(demand);
+      if (!refusal || !isBlock(refusal)) continue;
+      const { code: _, ...verdict } = refusal;
+      verdicts.set(keyOf(verdict), verdict);
+    }
+    return [...verdicts.values()];
+  }
+
+  /** What each tenant has on this node. Disk space is listed only while it is measured. */
+  quotas(): QuotaUse[] {
+    const { memory, capacity } = this.host;
+    return memory.tenants.owners.flatMap((tenant) => {
+      const { name, memoryQuotaBytes, diskQuotaBytes } = memory.tenants.policies[tenant]!;
+      const ofMemory = memory.usage(capacity.smallestMemory.stateBytesMax, tenant, 0);
+      const ofDisk = this.shard.reconcilers.diskShares.usageOf(tenant, 0);
+      return [
+        ...quotaUse(name, "memory", ofMemory, memoryQuotaBytes),
+        ...quotaUse(name, "disk", ofDisk, diskQuotaBytes),
+      ];
+    });
+  }
+
+  /** The queues and tenants that use the most memory. */
+  get largestQueues(): readonly QueueMemory[] {
+    const atMs = this.host.clock.monotonic();
+    if (this.#largest === undefined || atMs - this.#largest.atMs >= RANKING_CACHE_MS) {
+      const { stateBytesMax } = this.host.capacity.smallestMemory;
+      const bytesMin = Math.min(LARGE_BYTES, stateBytesMax / 1_000);
+      const uses = this.shard.machine.memory.partitionUses();
+      this.#largest = { queues: largestOwners(uses, this.host.memory.tenants, bytesMin), atMs };
+    }
+    return this.#largest.queues;
+  }
+
+  /** The memory for job records, with the limit that applies to it. */
+  jobMemory(): JobMemory | undefined {
+    return this.shard.machine.jobMemory(this.host.capacity.smallestMemory.stateBytesMax);
+  }
+
+  /** How many of `count` more messages may be leased. A lease takes more memory than a waiting message. */
+  leasesAllowed(partitionId: number, count: number): number {
+    const { ready = 0, leased = 0 } = this.shard.machine.stats(partitionId) ?? {};
+    const added = Math.min(count, ready);
+    const isAllowed = leased + added <= LEASES_MIN ||
+      !this.preview({ source: "lease", partitionId, memoryBytes: added * ROW_BYTES.lease });
+    return isAllowed ? count : Math.max(0, LEASES_MIN - leased);
+  }
+
+  prefetchAllowed(partitionId: number, prefetch: number): number {
+    if (prefetch <= PREFETCH_MIN) return prefetch;
+    return Math.max(PREFETCH_MIN, this.leasesAllowed(partitionId, prefetch));
+  }
+}
+
+function quotaUse(
+  policy: string,
+  resource: QuotaUse["resource"],
+  usage: Usage | undefined,
+  statedQuota = 0,
+): QuotaUse[] {
+  if (usage?.owner === undefined || usage.capacity === Infinity) return [];
+  const [used, quota] = [Math.round(usage.owner.used), Math.floor(usage.owner.quota)];
+  const limit = Math.floor(limitOf(usage, resource === "disk" ? DISK_SHARES : 1));
+  return [{ policy, resource, used, quota, limit, ...quota < statedQuota && { statedQuota } }];
+}
+
+/** A queue at its own limit and a burst of writes are ordinary backpressure. */
+function isBlock({ resource }: Verdict): boolean {
+  return resource !== "queue" && resource !== "backlog";
+}
+
+function keyOf({ resource, owner }: Verdict): string {
+  return `${resource} ${owner.kind} ${owner.name}`;
+}

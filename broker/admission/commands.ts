@@ -1,0 +1,130 @@
+/**
+ * Declares for every command whether it frees resources, or else what it
+ * demands. A request changes the state only through these, and a missing row does not compile.
+ *
+ * @module
+ */
+
+import { type QueueSettings, textSettingsBytes } from "../../queue/format/settings.ts";
+import { normalSubscription, subscriptionKey, topicTarget } from "../../queue/format/topic.ts";
+import { CONSUMER_BYTES } from "../../queue/messages/consumer.ts";
+import { type Command, type CommandOf, ROW_BYTES, type ShardMachine } from "../../queue/mod.ts";
+import { scheduleBytes } from "../../queue/tables/schedule_table.ts";
+import type { Demand } from "../common/demand.ts";
+
+const FREES = "It frees resources";
+const IN_PLACE = "It changes what is already charged";
+const CONTINUES = "It continues work that was admitted";
+const ADMIN = "Only an admin or the cluster causes it, and its table is bounded";
+const PACKED = "Its proposer admits it, without decoding it";
+
+type Exemption = typeof FREES | typeof IN_PLACE | typeof CONTINUES | typeof ADMIN | typeof PACKED;
+
+/** Returns `undefined` for a command that adds nothing, such as a repeated declaration. */
+type Demands<Of> = (command: Of, machine: ShardMachine) => Demand | undefined;
+
+const COMMANDS: { readonly [Kind in Command["kind"]]: Exemption | Demands<CommandOf<Kind>> } = {
+  ...all(FREES, "settle", "removeMessage", "cancelJob", "purgePartition", "purgeIncoming"),
+  ...all(FREES, "transferDone", "cancelRedrive", "cancelBatch", "closeSession", "detachConsumer"),
+  ...all(FREES, "deletePartition", "retirePartition", "deleteQueue", "deleteTopic", "unsubscribe"),
+  ...all(FREES, "removeSchedule", "abortRestoration", "cancelMove", "startRedrive"),
+  ...all(FREES, "settleGroup", "moveDeadLetters", "failRedrive", "detachSession"),
+  ...all(FREES, "removeProducers"),
+  ...all(IN_PLACE, "promoteMessage", "sealBatch", "attachSession", "tick"),
+  ...all(IN_PLACE, "pauseSchedule", "resumeSchedule", "planSchedule", "throttlePartition"),
+  // The memory of deliveries is limited by the sources `lease`, `record` and `delivery`.
+  ...all(CONTINUES, "receive", "reportProgress"),
+  ...all(CONTINUES, "rerouteTransfers", "answerRequest", "divertDeadLetters", "reportBatch"),
+  ...all(CONTINUES, "finishMembers", "batchAnnounced", "createPartition", "updatePartition"),
+  ...all(CONTINUES, "partitionDone", "closePartition", "leavePartition", "partitionMoved"),
+  // The source `arrival` limits moves and restores.
+  ...all(CONTINUES, "moveQueue", "arriveMessages", "arriveResults", "arriveRecords", "arriveState"),
+  ...all(ADMIN, "endRestoration", "commitRestoration", "recordBackup", "setPolicy", "deletePolicy"),
+  ...all(ADMIN, "setUser", "removeUser", "copyUsers", "restoreUsers", "raiseLevel", "addShards"),
+  ...all(ADMIN, "foundShards", "shardsAdded", "addNode", "removeNode", "moveNode", "drainNode"),
+  ...all(ADMIN, "followMembers", "beginMembers", "beginTerm", "setCalendar"),
+  ...all(PACKED, "publish", "settleAndPublish", "createBatch", "fireSchedule"),
+  // With the last id 0, it only reads the partition's mark.
+  transfer: ({ lastId, partitionId, count, bytes, details }) =>
+    lastId === 0
+      ? undefined
+      : { source: "transfer", partitionId, count, bytes, hasOptions: !!details?.hasOptions },
+  inheritTexts: ({ partitionId, texts: { texts: { length: count } } }) =>
+    count === 0 ? undefined : { source: "inheritance", partitionId, count, hasOptions: true },
+  shortenWindows: ({ partitionId }) => ({ source: "cleanup", partitionId }),
+  replay: ({ partitionId }) => ({ source: "cleanup", partitionId }),
+  openSession({ user = "", producer }, { memory }) {
+    if (producer !== undefined && memory.sessions.named(producer)) return undefined;
+    const source = producer === undefined ? "session" : "producer";
+    const table = user === "" ? undefined : () => memory.rows.sessions(user);
+    return { source, user, memoryBytes: ROW_BYTES.session, table };
+  },
+  attachConsumer: newConsumer,
+  controlConsumer: newConsumer,
+  createQueue: ({ name, settings }, machine) =>
+    machine.catalog?.find(name) ? undefined : newRows(name, sizeOf(settings), machine),
+  restoreQueue: restoredQueue,
+  stageQueue: restoredQueue,
+  // Lowering a setting is how an owner frees what a queue retains.
+  editQueue({ name, settings }, machine) {
+    const old = machine.catalog?.find(name)?.settings;
+    const added = old ? sizeOf({ ...old, ...settings } as QueueSettings) - sizeOf(old) : 0;
+    if (old && (settings.partitions ?? 0) > old.partitions) return newRows(name, added, machine);
+    return added > 0 ? { source: "command", queue: name, memoryBytes: added } : undefined;
+  },
+  createTopic({ topic }, machine) {
+    const queue = topicTarget(topic);
+    return machine.catalog?.find(queue) ? undefined : newRows(queue, ROW_BYTES.queue, machine);
+  },
+  subscribe({ subscription }, { catalog, memory }) {
+    const key = subscriptionKey(normalSubscription(subscription));
+    if (catalog === undefined || catalog.topics.subscriptions.all.has(key)) return undefined;
+    const { topic, target: queue } = subscription;
+    const memoryBytes = ROW_BYTES.subscription + 2 * key.length;
+    return { source: "command", queue, memoryBytes, table: () => memory.rows.subscriptions(topic) };
+  },
+  addSchedule({ partitionId, id, message }, { schedules, memory }) {
+    const old = schedules.find(partitionId, id);
+    const memoryBytes = scheduleBytes(message) - (old ? scheduleBytes(old.message) : 0);
+    const table = old ? undefined : () => memory.rows.schedules(partitionId);
+    return memoryBytes > 0 ? { source: "command", partitionId, memoryBytes, table } : undefined;
+  },
+};
+
+/** A command's demand; `undefined` if it is always admitted. */
+export function demandOf(command: Command, machine: ShardMachine): Demand | undefined {
+  const row = COMMANDS[command.kind] as Exemption | Demands<Command>;
+  return typeof row === "string" ? undefined : row(command, machine);
+}
+
+function all<Kind extends Command["kind"]>(
+  reason: Exemption,
+  ...kinds: Kind[]
+): Record<NoInfer<Kind>, Exemption> {
+  return Object.fromEntries(kinds.map((kind) => [kind, reason])) as Record<Kind, Exemption>;
+}
+
+function newConsumer(
+  { sessionId, consumerId, partitionId }: CommandOf<"attachConsumer" | "controlConsumer">,
+  { memory }: ShardMachine,
+): Demand | undefined {
+  const session = memory.sessions.get(sessionId);
+  if (session === undefined || session.consumer(consumerId, partitionId)) return undefined;
+  return { source: "session", user: session.user ?? "", memoryBytes: CONSUMER_BYTES };
+}
+
+function newRows(queue: string, memoryBytes: number, { catalog, memory }: ShardMachine): Demand {
+  const table = catalog && (() => memory.rows.queues(queue));
+  return { source: "command", queue, memoryBytes, table };
+}
+
+function restoredQueue(
+  { name, settings }: { readonly name: string; readonly settings: QueueSettings },
+): Demand {
+  return { source: "command", queue: name, memoryBytes: sizeOf(settings) };
+}
+
+function sizeOf(settings: QueueSettings): number {
+  return ROW_BYTES.queue + settings.partitions * ROW_BYTES.idlePartition +
+    textSettingsBytes(settings);
+}

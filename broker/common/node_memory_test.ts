@@ -1,0 +1,28 @@
+import { assertEquals } from "@std/assert";
+import { silentLogger } from "./logger.ts";
+import { NodeMemory, type NodeMemoryHost } from "./node_memory.ts";
+import { threadCounters } from "./thread_counters.ts";
+
+Deno.test("a node collects sooner before new garbage makes its memory low", () => {
+  let [nowMs, residentMiB, collections] = [0, 0, 0];
+  const memory = new NodeMemory({
+    runtime: {
+      clock: { monotonic: () => nowMs },
+      memoryBytes: () => residentMiB << 20,
+      collectGarbage: () => [nowMs, residentMiB, collections] = [nowMs + 100, 700, collections + 1],
+    },
+    limitBytes: 1_000 << 20,
+    thread: 0,
+    counters: threadCounters(1),
+    stateBytes: () => 0,
+    log: silentLogger,
+    changed() {},
+  } as unknown as NodeMemoryHost);
+  const checkAfter = (ms: number, mib: number) => {
+    [nowMs, residentMiB] = [nowMs + ms, mib];
+    memory.check();
+    return collections;
+  };
+  assertEquals([checkAfter(0, 800), checkAfter(300, 800), checkAfter(0, 950)], [1, 1, 2]);
+  assertEquals([checkAfter(100, 860), memory.isLow], [2, false]);
+});

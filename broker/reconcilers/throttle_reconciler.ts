@@ -1,0 +1,212 @@
+/**
+ * Limits the memory that no request can be refused for, by throttling partitions
+ * (`docs/design/jobs.md#throttles`).
+ *
+ * A partition that admission refuses records nothing optional. Further beyond its share, its
+ * deliveries are granted in portions, which double while its memory does not grow.
+ *
+ * @module
+ */
+
+import { type CommandOf, hasFeature } from "../../queue/mod.ts";
+import type { ShardHost } from "../cluster/shard_host.ts";
+import type { Demand, Refusal } from "../common/demand.ts";
+import type { RunningShard } from "../common/running_shard.ts";
+import { Reconciler } from "./reconciler.ts";
+
+type Change = CommandOf<"throttlePartition">;
+type Decisions = Record<"admit" | "preview", (demand: Demand) => Refusal | undefined>;
+
+/** The state of a partition whose deliveries admission refuses. */
+interface Pace {
+  /** Memory above this counts as growth. */
+  peakBytes: number;
+  /** The delivery counter at the first portion since the memory last grew. */
+  levelFrom?: number | undefined;
+  pauseMs: number;
+  grantedAtMs: number;
+}
+
+/** A throttle ends only at these checks, so that it does not flap. */
+const RECHECK_MS = 1_000;
+
+const PORTION_MIN = 8;
+
+/** The pause after a portion doubles up to this while each one adds memory. */
+const PAUSE_MS_MAX = 16_000;
+
+/** A partition may first grow by a sixteenth, up to this, for the leases of consumers that drain it. */
+const SLACK_BYTES_MAX = 256 << 10;
+
+export class ThrottleReconciler extends Reconciler<Change> {
+  protected override readonly failureMessage = "Failed to throttle a partition; retrying";
+  protected override readonly tasksMax = 256;
+  readonly #admission: Decisions;
+  readonly #paces = new Map<number, Pace>();
+  /** The partitions that consist mostly of history. Their share can fall while they are idle. */
+  readonly #histories = new Set<number>();
+  /** The partitions whose next check may end their throttle. */
+  #rechecked = new Set<number>();
+  #recheckAtMs = 0;
+  /** The memory of the records of pending purges. */
+  #purgeBytes = 0;
+
+  constructor(shard: RunningShard, host: ShardHost, admission: Decisions) {
+    super(shard, host);
+    this.#admission = admission;
+  }
+
+  override setLeading(leading: boolean): void {
+    this.#paces.clear();
+    super.setLeading(leading);
+  }
+
+  /**
+   * Throttles a partition ahead of a purge whose records would not fit, because one command adds
+   * them all. Returns a function to call when the purge has ended.
+   */
+  beforePurge(partitionId: number): (() => void) | undefined {
+    const { machine } = this.shard;
+    const jobs = machine.activityOf(partitionId)?.jobs;
+    if (jobs === undefined || !hasFeature(machine.level, "throttles")) return undefined;
+    const { ready, delayed } = machine.stats(partitionId)!;
+    const bytes = jobs.purgeBytes(ready + delayed);
+    // The queue's other partitions are purged at the same time, possibly in other shards.
+    const { partitions } = machine.identity(partitionId)!.settings;
+    const memoryBytes = Math.max(bytes * partitions, bytes + this.#purgeBytes);
+    if (!this.#admission.preview({ source: "record", partitionId, memoryBytes })) {
+      this.#purgeBytes += bytes;
+      return () => void (this.#purgeBytes -= bytes);
+    }
+    this.shard.proposeOwn(changeOf(partitionId, true, this.#allowanceOf(partitionId)));
+    return undefined;
+  }
+
+  /** The demand whose refusal throttles a partition; `undefined` if it records nothing optional. */
+  recordDemand(partitionId: number): Demand | undefined {
+    const optionalBytes = this.shard.machine.activityOf(partitionId)?.optionalBytes;
+    if (optionalBytes === undefined) return undefined;
+    // Optional data stops early, so that it alone never makes publishers wait.
+    return { source: "record", partitionId, memoryBytes: optionalBytes / 4 };
+  }
+
+  protected override *tasks(): Generator<Change> {
+    const { level, throttles, changedPartitions: changed } = this.shard.machine;
+    if (!hasFeature(level, "throttles")) return;
+    if (throttles.size + this.#paces.size + this.#histories.size > 0) {
+      const nowMs = this.host.clock.monotonic();
+      if (nowMs >= this.#recheckAtMs) {
+        this.#recheckAtMs = nowMs + RECHECK_MS;
+        this.#rechecked = new Set([...throttles.keys(), ...this.#paces.keys()]);
+        for (const id of this.#histories) if (!this.#mayRecord(id)) this.#rechecked.add(id);
+        for (const id of this.#rechecked) changed.add(id);
+      }
+      this.checkIn(this.#recheckAtMs - nowMs);
+    }
+    // Timers and the replay of the log add memory faster than the periodic check measures it.
+    if (changed.size > 0) this.host.memory.measureState();
+    for (const id of changed) {
+      if (this.isBusy(id)) continue;
+      changed.delete(id);
+      const mayEnd = this.#rechecked.delete(id);
+      const allowance = this.#allowanceOf(id);
+      const next = this.#pace(id, allowance);
+      const wasThrottled = throttles.has(id);
+      const isThrottled = next < Infinity || wasThrottled && !mayEnd || !this.#mayRecord(id);
+      const historyBytes = this.#shortenedHistory(id);
+      if (mayEnd && historyBytes !== undefined) yield { ...changeOf(id, true, next), historyBytes };
+      else if (isThrottled !== wasThrottled || next !== allowance) {
+        yield changeOf(id, isThrottled, next);
+      }
+    }
+  }
+
+  protected override keyOf({ partitionId }: Change): number {
+    return partitionId;
+  }
+
+  protected override execute(change: Change): Promise<void> {
+    return new Promise((resolve, reject) =>
+      this.shard.proposeOwn(
+        change,
+        ({ kind }) => kind === "applied" ? resolve() : reject(new Error(kind)),
+      )
+    );
+  }
+
+  #allowanceOf(partitionId: number): number {
+    const { machine } = this.shard;
+    const deliveredMax = machine.throttles.get(partitionId)?.deliveredMax;
+    if (deliveredMax === undefined) return Infinity;
+    return Math.max(0, deliveredMax - (machine.activityOf(partitionId)?.delivered ?? 0));
+  }
+
+  #mayRecord(partitionId: number): boolean {
+    const demand = this.recordDemand(partitionId);
+    if (demand === undefined) this.#histories.delete(partitionId);
+    return demand === undefined || !this.#admission.preview(demand);
+  }
+
+  /** The size to cut a history to, if it is about to make publishers wait. */
+  #shortenedHistory(partitionId: number): number | undefined {
+    const { memory } = this.shard.machine;
+    const { historyBytes = 0 } = memory.retainedBy(partitionId);
+    if (historyBytes === 0 || historyBytes < memory.bytesOf(partitionId) / 2) {
+      this.#histories.delete(partitionId);
+      return undefined;
+    }
+    this.#histories.add(partitionId);
+    this.checkIn(RECHECK_MS);
+    const refusal = this.#admission.preview({
+      source: "record",
+      partitionId,
+      memoryBytes: historyBytes / 8,
+    });
+    // A node that is low on memory also refuses owners within their quotas.
+    const isAboveShare = refusal?.resource === "memory" && refusal.owner.kind !== "node";
+    return isAboveShare ? Math.floor(historyBytes * 7 / 8) : undefined;
+  }
+
+  /** How many deliveries a partition may make from now on, if it has `allowance` left. */
+  #pace(partitionId: number, allowance: number): number {
+    const { machine } = this.shard;
+    const activity = machine.activityOf(partitionId);
+    if (activity === undefined || !this.#admission.admit({ source: "delivery", partitionId })) {
+      this.#paces.delete(partitionId);
+      return Infinity;
+    }
+    const bytes = machine.memory.bytesOf(partitionId);
+    let pace = this.#paces.get(partitionId);
+    if (pace === undefined) {
+      const slackBytes = allowance === Infinity ? Math.min(SLACK_BYTES_MAX, bytes / 16) : 0;
+      pace = { peakBytes: bytes + slackBytes, pauseMs: RECHECK_MS / 2, grantedAtMs: -Infinity };
+      this.#paces.set(partitionId, pace);
+    }
+    if (bytes > pace.peakBytes) {
+      pace.peakBytes = bytes;
+      pace.levelFrom = undefined;
+      if (allowance > PORTION_MIN) return 0;
+    }
+    if (allowance > 0) return allowance;
+    const { delivered, leased } = activity;
+    const { levelFrom: from } = pace;
+    // Only settled deliveries show what they cost. Each that has added nothing earns two more.
+    const earned = from === undefined ? 0 : delivered - from - 2 * leased;
+    const nowMs = this.host.clock.monotonic();
+    if (earned >= PORTION_MIN) {
+      pace.pauseMs = RECHECK_MS;
+      pace.grantedAtMs = nowMs;
+      return earned;
+    }
+    if (nowMs < pace.grantedAtMs + pace.pauseMs) return 0;
+    pace.pauseMs = from === undefined ? Math.min(PAUSE_MS_MAX, 2 * pace.pauseMs) : RECHECK_MS;
+    pace.grantedAtMs = nowMs;
+    pace.levelFrom ??= delivered;
+    return PORTION_MIN;
+  }
+}
+
+function changeOf(partitionId: number, isThrottled: boolean, deliveries: number): Change {
+  const pace = deliveries < Infinity && { deliveries };
+  return { kind: "throttlePartition", partitionId, isThrottled, ...pace };
+}

@@ -1,0 +1,118 @@
+/**
+ * Follows the advice of an error, as its reader would.
+ *
+ * @module
+ */
+
+import { flowmq } from "../../../cli/_testing.ts";
+import { MemoryTerminal } from "../../../cli/terminal/memory_terminal.ts";
+import { ifQueueExists } from "../../../client/internal.ts";
+import { blockedOwners } from "../../../health/quotas.ts";
+import type { Client } from "../../../mod.ts";
+import type { SharedCluster } from "../shared_cluster.ts";
+import { type Application, backlogOf, inParallel } from "./application.ts";
+
+type Remedy = (cluster: SharedCluster, app: Application, ...groups: string[]) => Promise<unknown>;
+
+const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
+  [/(?:run|with): (flowmq (?:queue|producer) .+?)(?:\. |$)/, runCommands],
+  [/Consume or purge "([^"]+)"/, ({ admin }, _, name) => admin.queue(name).purge()],
+  [/Free memory in the largest .*the largest is "([^"]+)"(?!.*Schedules use)/, purge],
+  [/Schedules use [^"]+"([^"]+)". Remove some/, removeSchedules],
+  [/Queue "([^"]+)".*Consume or purge its backlog/, purge],
+  [/[Qq]ueue "([^"]+)".*Consume or purge that queue/, purge],
+  [/Consume or purge the queues that flowmq explain (\S+) names/, purgeSubscribers],
+  [/settle received messages/i, async (all, app) => purge(all, app, (await app.queue()).name)],
+  [/An admin can see which with/, followStatus],
+  [/[Cc]lose unused|Retry with fewer (?:long polls|wait)/, (_, app) => app.disconnect()],
+  [/Delete unused|Retry with fewer/, deleteDefinitions],
+];
+
+async function runCommands(cluster: SharedCluster, app: Application, line: string): Promise<void> {
+  const variables = {
+    FLOWMQ_SERVER: cluster.local.servers.join(),
+    FLOWMQ_TOKEN: cluster.adminToken,
+  };
+  for (const command of line.split(" && ")) {
+    const words = command.split(" ").slice(1);
+    const { code, stderr } = await flowmq(words, new MemoryTerminal({ variables }));
+    if (code !== 0) throw new Error(`${command} exited with ${code}: ${stderr.join(" ")}`);
+    if (command.startsWith("flowmq queue rm ")) app.forget("data");
+  }
+}
+
+async function followStatus(cluster: SharedCluster, app: Application): Promise<void> {
+  const { admin, local } = cluster;
+  const nodes = local.nodes.map(({ id }) => admin.cluster.nodeStatus(undefined, { nodeId: id }));
+  for (const { fix } of blockedOwners(await Promise.all(nodes))) {
+    await followAdvice(fix, cluster, app);
+  }
+}
+
+/** Consuming would end the leased messages too. */
+function purge({ admin }: SharedCluster, _: Application, name: string): Promise<unknown> {
+  return admin.queue(name).purge({ leased: true });
+}
+
+async function removeSchedules(
+  { admin }: SharedCluster,
+  _: Application,
+  name: string,
+): Promise<void> {
+  const { schedules } = admin.queue(name);
+  await inParallel((await schedules.list()).map(({ id }) => id), (id) => schedules.remove(id));
+}
+
+async function purgeSubscribers(
+  cluster: SharedCluster,
+  app: Application,
+  topic: string,
+): Promise<void> {
+  const { blocked = [] } = await cluster.admin.topic(topic.replace("topic:", "")).info();
+  for (const { queue } of blocked) await purge(cluster, app, queue);
+}
+
+/** Keeps the backlog, which the advice does not mention. */
+async function deleteDefinitions({ admin }: SharedCluster, app: Application): Promise<void> {
+  const { tenant } = app;
+  await deleteAll(admin, (name) => name.includes(tenant.name) && name !== backlogOf(tenant));
+  app.forget("data");
+}
+
+/** Applies the first advice in the text, and returns it, or `undefined` if there is none. */
+export async function followAdvice(
+  text: string,
+  cluster: SharedCluster,
+  app: Application,
+): Promise<string | undefined> {
+  const inOrder = REMEDIES.toSorted(([a], [b]) => text.search(a) - text.search(b));
+  for (const [pattern, remedy] of inOrder) {
+    const [advice, ...groups] = pattern.exec(text) ?? [];
+    if (advice === undefined) continue;
+    await remedy(cluster, app, ...groups);
+    return advice;
+  }
+  return undefined;
+}
+
+export async function consumePart(admin: Client, name: string): Promise<void> {
+  const queue = admin.queue(name);
+  for (let i = 0; i < 10; i++) {
+    const messages = await queue.receive({ max: 1_000 });
+    if (messages.length === 0) return;
+    await queue.settle(messages.map(({ leaseId }) => ({ leaseId, operation: "ack" })));
+  }
+}
+
+/** Deletes the selected topics and queues. */
+export async function deleteAll(admin: Client, selects: (name: string) => boolean): Promise<void> {
+  const namesOf = (all: readonly { name: string }[]) => all.map(({ name }) => name).filter(selects);
+  await inParallel(
+    namesOf(await admin.topics.list()),
+    (name) => admin.topics.delete(name, { force: true }),
+  );
+  await inParallel(
+    namesOf(await admin.queues()),
+    (name) => ifQueueExists(admin.deleteQueue(name), undefined),
+  );
+}

@@ -1,0 +1,84 @@
+/**
+ * Measures what each node uses, and what it charges.
+ *
+ * @module
+ */
+
+import type { SelfCommand } from "../../../cli/local_cluster/self_command.ts";
+import type { SharedCluster } from "../shared_cluster.ts";
+
+export const MIB: number = 1 << 20;
+
+/** Log caches and compiled code belong to no owner, and vary by about this much. */
+export const NOISE_BYTES: number = 4 * MIB;
+
+/** The bytes of one node, or their growth. */
+export interface Memory {
+  readonly live: number;
+  readonly charged: number;
+  /** The part of the charge that is for replicated state. */
+  readonly state: number;
+}
+
+export function growthOf(before: readonly Memory[], after: readonly Memory[]): Memory[] {
+  return after.map(({ live, charged, state }, i) => ({
+    live: live - before[i]!.live,
+    charged: charged - before[i]!.charged,
+    state: state - before[i]!.state,
+  }));
+}
+
+/** Whether the two are within a factor of two, given that `live` may be off by the noise. */
+export function isChargeAccurate({ live, charged }: Memory): boolean {
+  return live - NOISE_BYTES <= 2 * Math.max(0, charged) &&
+    charged <= 2 * (Math.max(0, live) + NOISE_BYTES);
+}
+
+export class MemoryMeter implements Disposable {
+  readonly #folder = Deno.makeTempDirSync({ prefix: "flowmq-heap-" });
+
+  /** Adds `heap_probe.ts` to a node's command. */
+  instrument({ path, args: [run, ...args] }: SelfCommand): SelfCommand {
+    if (run !== "run") throw new Error(`Cannot measure ${path}. Set FLOWMQ_PROGRAM=bundle`);
+    Deno.env.set("HEAP_PROBE_FOLDER", this.#folder);
+    return { path, args: [run, `--preload=${import.meta.resolve("./heap_probe.ts")}`, ...args] };
+  }
+
+  /** @param recent Supplies the live memory, which saves a garbage collection. */
+  measure(
+    { local, adminToken }: SharedCluster,
+    httpUrls: readonly string[],
+    recent?: readonly Memory[],
+  ): Promise<Memory[]> {
+    return Promise.all(local.nodes.map(async ({ pid }, i) => ({
+      live: recent?.[i]?.live ?? await this.#liveBytes(pid!),
+      ...await charges(httpUrls[i]!, adminToken),
+    })));
+  }
+
+  async #liveBytes(pid: number): Promise<number> {
+    let bytes = 0;
+    for (const { name } of Deno.readDirSync(this.#folder)) {
+      if (!name.startsWith(`${pid}-`)) continue;
+      const socket = await Deno.connect({ transport: "unix", path: `${this.#folder}/${name}` });
+      bytes += Number(await new Response(socket.readable).text());
+    }
+    if (bytes > 0) return bytes;
+    throw new Error(`Process ${pid} has no heap probe`);
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#folder, { recursive: true });
+  }
+}
+
+async function charges(url: string, token: string): Promise<Omit<Memory, "live">> {
+  const headers = { authorization: `Bearer ${token}`, connection: "close" };
+  const response = await fetch(`${url}/metrics`, { headers });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`/metrics returned ${response.status}: ${text}`);
+  const gauge = (name: string): number =>
+    Number(new RegExp(`^flowmq_${name}(?:\\{.*\\})? (.+)$`, "m").exec(text)?.[1] ?? 0);
+  const state = gauge("state_bytes");
+  return { state, charged: state + gauge("buffered_bytes") + gauge("connection_bytes") };
+}
