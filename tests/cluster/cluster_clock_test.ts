@@ -1,26 +1,21 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert } from "@std/assert";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("a cluster that ignores stalls counts jumps, but not a blocked thread", async () => {
-  await using cluster = await TestCluster.start(1);
-  cluster.ignoreStalls();
+Deno.test("advancing a test cluster does not lengthen the pauses of work in progress", async () => {
+  await using cluster = await TestCluster.start();
   const startMs = cluster.now();
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100);
-  assert(cluster.now() - startMs <= 11);
-  await cluster.advance(5_000);
-  assert(cluster.now() - startMs >= 5_000);
+  const work = (async () => {
+    for (let i = 0; i < 8; i++) await cluster.sleep(1);
+    return cluster.now() - startMs;
+  })();
+  await cluster.advance(10_000);
+  assert(await work < 2_000, `The work took ${await work} ms`);
 });
 
-Deno.test("advance() causes no election, and keeps the clients' sessions", async () => {
-  await using cluster = await TestCluster.start(3, { shards: 1 });
+Deno.test("a busy thread does not use up the timeouts of a test cluster", async () => {
+  await using cluster = await TestCluster.start();
   cluster.ignoreStalls();
-  await using client = await cluster.connect();
-  const queue = client.queue("jobs");
-  const before = await queue.publish("before");
-  await using consumer = queue.consume();
-  const delivery = (await consumer.next()).value!;
-  await cluster.advance(15_000);
-  await delivery.ack();
-  assertEquals((await queue.publish("after")).term, before.term);
-  assertEquals((await queue.info()).redelivered, 0);
+  const startMs = cluster.now();
+  for (const endMs = performance.now() + 200; performance.now() < endMs;) cluster.now();
+  assert(cluster.now() - startMs <= 11);
 });

@@ -212,8 +212,8 @@ export class TestCluster implements AsyncDisposable {
     this.ignoreStalls();
     // Small steps let heartbeats through, so that the jump is not mistaken for an outage.
     const stepMs = this.#configs.size === 1 ? SINGLE_NODE_STEP_MS : STEP_MS;
-    for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
-      this.#clock.jump(Math.min(leftMs, stepMs));
+    for (let leftMs = ms; leftMs > 0;) {
+      leftMs -= this.#clock.step(Math.min(leftMs, stepMs));
       await this.#clock.whenQuiet();
       // Deno polls sockets when it waits for a timer, but rarely between calls of setImmediate().
       await realSleep(0);
