@@ -149,7 +149,9 @@ Deno.test("a tenant's queues and subscriptions leave memory for those of others"
   const headers = (i: number) => ({ a: `${i}`.padEnd(3_000, "a") });
   const subscribe = (i: number) =>
     client.topic("shop.events").subscribe("shop.in", { headers: headers(i) });
-  assertMatch(await fill(cluster, subscribe), /their definitions use .* queues of its policy/);
+  const message = await fill(cluster, subscribe);
+  assertMatch(message, /their definitions use .* queues of its policy.* Delete unused/);
+  assertNotMatch(message, /Other queues/);
   await fill(cluster, (i) => client.createQueue(`shop.${i}`));
   await assertUsable(cluster, client);
   await client.deleteQueue("shop.in");
