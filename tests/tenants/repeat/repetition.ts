@@ -88,6 +88,12 @@ export class Repetition {
     return this.#step(0);
   }
 
+  /** Repeats the sample with one caller until it is rejected, for at most a second. */
+  async untilRefused(): Promise<void> {
+    const endMs = performance.now() + 1_000;
+    while (await this.#step(0) === undefined && performance.now() < endMs);
+  }
+
   async #round(callers: number, countMin: number, countMax: number, ms: number): Promise<void> {
     const endMs = performance.now() + ms;
     let startedMin = this.#started + countMin;

@@ -191,10 +191,11 @@ export class Trial {
       verdicts = nodes.flatMap((node) => [node, ...node.shards])
         .flatMap(({ blocked = [] }) => blocked)
         .filter(({ owner }) => owner.name.includes(noisy.name));
-      // Requests in flight can cause a refusal that ends with them.
-      return verdicts.length > 0 || await repetition.retry() === undefined;
+      // Requests in flight can cause a refusal that ends with them, so the owner fills the gap.
+      if (verdicts.length === 0) await repetition.untilRefused();
+      return verdicts.length > 0;
     };
-    await this.#check("the status", () => until("it names the owner", namesOwner, 3));
+    await this.#check("the status", () => until("it names the owner", namesOwner, SETTLE_SECONDS));
     return verdicts;
   }
 
