@@ -101,7 +101,7 @@ export type { MachineCapture } from "./machine/machine_capture.ts";
 export type { SnapshotPart } from "./format/machine_snapshot.ts";
 export type { LiveCounts } from "./partition/live_counts.ts";
 export { replacementProblem, SHARED_DEAD_LETTER_SETTINGS } from "./catalog/queue_links.ts";
-export { columnsOf, type DedupWindow } from "./messages/dedup_windows.ts";
+export { columnsOf, type DedupWindow, EVERY_PLACE } from "./messages/dedup_windows.ts";
 export type * from "./partition/message_view.ts";
 export type * from "./keys/key_counts.ts";
 export { laneKey, type TransferLane } from "./tables/outbox.ts";

@@ -15,6 +15,7 @@
 import {
   columnsOf,
   type DedupWindow,
+  EVERY_PLACE,
   hasFeature,
   type PartitionIdentity,
   type PartitionInfo,
@@ -151,15 +152,20 @@ export class GrowthReconciler extends Reconciler<Task> {
         texts: columnsOf(shares.get(newPartition.number)!.splice(0)),
       });
     };
+    const targetsOf = ({ placeHash }: DedupWindow): Iterable<number> => {
+      if (placeHash === EVERY_PLACE) return shares.keys();
+      // This key moved in an earlier growth, so another partition hands it over.
+      if (partitionOfHash(placeHash, growingFrom) !== number) return [];
+      return [partitionOfHash(placeHash, partitions.length)];
+    };
     let seen = 0;
     const sendAll = async (windows: Iterable<DedupWindow>, isLast: boolean, isHashed: boolean) => {
       for (const one of windows) {
         if (++seen % KEYS_PER_SLICE === 0) await sleep(this.host.clock, 0, term);
-        // This key moved in an earlier growth, so another partition hands it over.
-        if (partitionOfHash(one.placeHash, growingFrom) !== number) continue;
-        const target = partitionOfHash(one.placeHash, partitions.length);
-        if (shares.get(target)?.push(one) === KEYS_PER_COMMAND) {
-          await send(newPartitions.find((other) => other.number === target)!, false, isHashed);
+        for (const target of targetsOf(one)) {
+          if (shares.get(target)?.push(one) === KEYS_PER_COMMAND) {
+            await send(newPartitions.find((other) => other.number === target)!, false, isHashed);
+          }
         }
       }
       const pending = newPartitions.filter((one) => isLast || shares.get(one.number)!.length > 0);

@@ -233,6 +233,8 @@ export const FEATURES = {
   partitionCaps: 5,
   /** The tables of a partition that are not paged have a size limit (`partitionRows` in `limits.ts`). */
   boundedRows: 5,
+  /** A window that merges those of several message keys goes to every added partition (`EVERY_PLACE`). */
+  mergedWindows: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -20,6 +20,7 @@ import {
   type DedupWindow,
   type DedupWindowCapture,
   DedupWindows,
+  EVERY_PLACE,
 } from "./dedup_windows.ts";
 import { type DedupKeyCapture, type DedupKeyOwner, DedupKeyTable } from "./dedup_key_table.ts";
 import { hasFeature } from "../format/feature_level.ts";
@@ -247,12 +248,22 @@ export class Deduplicator {
       const known = fingerprint === undefined
         ? this.findWindow(one.text, nowMs)
         : this.#hashed?.find(fingerprint, nowMs);
-      if (known !== undefined && !(keepsLongest && outlasts(one, known))) continue;
-      if (fingerprint === undefined) this.#addWindow(one);
-      else {
-        this.hashed.add({ ...one, fingerprint, unscoped: one.text.slice(FINGERPRINT_CHARACTERS) });
+      if (known === undefined || keepsLongest && outlasts(one, known)) {
+        const unscoped = one.text.slice(FINGERPRINT_CHARACTERS);
+        if (fingerprint === undefined) this.#addWindow(one);
+        else this.hashed.add({ ...one, fingerprint, unscoped });
+      }
+      if (known !== undefined && known.placeHash !== one.placeHash) {
+        this.#markMerged(fingerprint ?? fingerprintOf(one.text), nowMs);
       }
     }
+  }
+
+  /** Otherwise the next growth would hand the window to the partition of only one of its keys. */
+  #markMerged(fingerprint: Fingerprint, nowMs: number): void {
+    if (!hasFeature(this.#shard.level, "mergedWindows")) return;
+    const merged = this.#hashed?.find(fingerprint, nowMs);
+    if (merged !== undefined) this.hashed.add({ ...merged, placeHash: EVERY_PLACE });
   }
 
   /**

@@ -74,3 +74,26 @@ Deno.test("deduplication keys apply in new partitions while old messages still w
     await until("it has grown", async () => (await queue.info()).growingFrom === undefined);
   }
 });
+
+Deno.test("windows of one deduplication key under several message keys survive two growths", async () => {
+  await using cluster = await TestCluster.start();
+  await using client = await cluster.connect();
+  await client.createQueue("orders", { partitions: 4 });
+  const queue = client.queue("orders");
+  const messages = Array.from({ length: 4_000 }, (_, i) => ({
+    body: "a",
+    key: `key-${i}`,
+    unique: `order-${i % 1_000}`,
+    uniqueForMs: 3_600_000,
+  }));
+  const receipts = await queue.publishBatch(messages);
+  const stored = messages.filter((_, i) => !receipts[i]!.duplicate);
+  await queue.purge();
+  for (const partitions of [5, 16]) {
+    await client.editQueue("orders", { partitions });
+    await cluster.advanceUntil("it has grown", async () => !(await queue.info()).growingFrom);
+  }
+  await using later = await cluster.connect();
+  const repeated = await later.queue("orders").publishBatch(stored);
+  assertEquals(repeated.filter(({ duplicate }) => !duplicate).length, 0);
+});
