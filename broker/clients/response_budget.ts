@@ -14,6 +14,7 @@ import type { Clock } from "../../runtime/runtime.ts";
 import { soon } from "../../runtime/soon.ts";
 import type { Frame, ServerReply } from "../../wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import type { WhenFreed } from "../common/node_memory.ts";
 import { TimeShare } from "../common/slices.ts";
 import { encodeResponse, rejectRequest } from "./responses.ts";
 
@@ -38,9 +39,11 @@ type Build = (end: () => void) => void;
 export class ResponseBudget {
   readonly #clock: Clock;
   readonly #lines = new Map<string, Line>();
+  readonly #whenFreed: WhenFreed;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, whenFreed: WhenFreed = (_, release) => release()) {
     this.#clock = clock;
+    this.#whenFreed = whenFreed;
   }
 
   /**
@@ -59,22 +62,33 @@ export class ResponseBudget {
     rejectRequest(link, frame, "overloaded", message);
   }
 
+  /** Whether the line is below its limit. */
+  hasMemory(link: ClientLink, kind: ServerReply["kind"]): boolean {
+    return !this.#lines.get(keyOf(link, kind))?.isFull();
+  }
+
   send(link: ClientLink, frame: Frame, reply: ServerReply): void {
     const bytes = encodeResponse(link, frame, reply);
     link.send(bytes);
     if (bytes.length < CHARGED_BYTES_MIN) return;
-    const end = this.#lineOf(link, reply.kind).charge(link, bytes.length);
-    link.flushed().then(end, end);
+    const { length } = bytes;
+    const end = this.#lineOf(link, reply.kind).charge(link, length);
+    const sent = (): void => this.#whenFreed(length, end);
+    link.flushed().then(sent, sent);
   }
 
   #lineOf(link: ClientLink, kind: ServerReply["kind"]): Line {
-    const key = `${kind} ${link.isNode || link.tokenHash}`;
+    const key = keyOf(link, kind);
     let line = this.#lines.get(key);
     if (line === undefined) {
       this.#lines.set(key, line = new Line(this.#clock, () => this.#lines.delete(key)));
     }
     return line;
   }
+}
+
+function keyOf(link: ClientLink, kind: ServerReply["kind"]): string {
+  return `${kind} ${link.isNode || link.tokenHash}`;
 }
 
 class Line {
@@ -138,7 +152,7 @@ class Line {
     // A connection that is added again comes up again in this loop.
     for (const [link, turns] of this.#waiting) {
       if (this.#time.pause() !== undefined) return void this.#pause();
-      if (this.#isFull(this.#clock.monotonic())) break;
+      if (this.isFull()) break;
       if (!link.closed && this.#bytesByLink.of(link) > LINK_BYTES_MAX) continue;
       const [build, bytes] = turns.shift()!;
       this.#waitingCount--;
@@ -156,7 +170,8 @@ class Line {
     this.#advance();
   }
 
-  #isFull(nowMs: number): boolean {
+  isFull(): boolean {
+    const nowMs = this.#clock.monotonic();
     for (const charge of this.#counted) {
       if (nowMs - charge.atMs < COUNTED_MS) break;
       this.#counted.delete(charge);

@@ -40,6 +40,13 @@ const MARGIN_FRACTION = 1 / 16;
 /** For this long after the margin was lent, all growth counts as its use. */
 const LENDING_MS = 2_000;
 
+/** Smaller buffers are not worth measuring the resident size for. */
+const LARGE_BUFFER_BYTES = 64 << 10;
+const RELEASE_POLL_MS = 20;
+
+/** Calls `release` once the memory of a buffer that is no longer used can be used again. */
+export type WhenFreed = (bytes: number, release: () => void) => void;
+
 export interface NodeMemoryHost {
   readonly runtime: Pick<
     NodeRuntime,
@@ -81,6 +88,7 @@ export class NodeMemory {
   #collectPauseMs = 0;
   /** The lowest resident size since the last collection. */
   #collectedBytes = 0;
+  readonly #afterCollection: (() => void)[] = [];
 
   constructor(host: NodeMemoryHost) {
     this.#host = host;
@@ -182,6 +190,30 @@ export class NodeMemory {
     );
   }
 
+  /**
+   * Near the limit, a large buffer stays charged to its owner until it is collected. One owner could
+   * otherwise produce garbage faster than that.
+   */
+  readonly whenFreed: WhenFreed = (bytes, release) => {
+    const isLarge = bytes >= LARGE_BUFFER_BYTES && this.limitBytes !== Infinity;
+    if (!isLarge || !this.#hasGarbage(this.#host.runtime.memoryBytes())) return release();
+    if (this.#afterCollection.push(release) === 1) this.#releaseLater();
+  };
+
+  /** It has its own timer, because a node without writes rarely checks its memory. */
+  #releaseLater(): void {
+    const { runtime } = this.#host;
+    runtime.clock.setTimeout(() => {
+      if (this.#hasGarbage(this.#collect(runtime.memoryBytes()))) return this.#releaseLater();
+      for (const release of this.#afterCollection.splice(0)) release();
+    }, RELEASE_POLL_MS);
+  }
+
+  #hasGarbage(residentBytes: number): boolean {
+    return residentBytes >= COLLECT_FRACTION * this.limitBytes &&
+      residentBytes - this.#collectedBytes >= COLLECT_GROWTH_FRACTION * this.limitBytes;
+  }
+
   /** Called as often as the disk is checked. */
   check(): void {
     const { runtime, limitBytes, log, counters } = this.#host;
@@ -204,11 +236,10 @@ export class NodeMemory {
   #collect(residentBytes: number): number {
     const { runtime, limitBytes } = this.#host;
     this.#collectedBytes = Math.min(this.#collectedBytes, residentBytes);
-    const hasGrown = residentBytes - this.#collectedBytes >= COLLECT_GROWTH_FRACTION * limitBytes;
-    const isDue = this.#isLow || residentBytes >= LOW_FRACTION * limitBytes ||
-      hasGrown && residentBytes >= COLLECT_FRACTION * limitBytes;
+    const hasGarbage = this.#hasGarbage(residentBytes);
+    const isDue = this.#isLow || residentBytes >= LOW_FRACTION * limitBytes || hasGarbage;
     const startMs = runtime.clock.monotonic();
-    const isUrgent = hasGrown && residentBytes >= RECOVERY_FRACTION * limitBytes;
+    const isUrgent = hasGarbage && residentBytes >= RECOVERY_FRACTION * limitBytes;
     const pauseMs = this.#collectPauseMs * (isUrgent ? URGENT_PAUSE_FRACTION : 1);
     if (!isDue || startMs < this.#collectedAtMs + pauseMs) return residentBytes;
     runtime.collectGarbage?.();

@@ -3,11 +3,15 @@ import { silentLogger } from "./logger.ts";
 import { NodeMemory, type NodeMemoryHost } from "./node_memory.ts";
 import { threadCounters } from "./thread_counters.ts";
 
-Deno.test("a node collects sooner before new garbage makes its memory low", () => {
+Deno.test("a node collects sooner before new garbage makes its memory low, and charges it until then", () => {
   let [nowMs, residentMiB, collections] = [0, 0, 0];
+  const timers: (() => void)[] = [];
   const memory = new NodeMemory({
     runtime: {
-      clock: { monotonic: () => nowMs },
+      clock: {
+        monotonic: () => nowMs,
+        setTimeout: (callback: () => void) => timers.push(callback),
+      },
       memoryBytes: () => residentMiB << 20,
       collectGarbage: () => [nowMs, residentMiB, collections] = [nowMs + 100, 700, collections + 1],
     },
@@ -25,4 +29,16 @@ Deno.test("a node collects sooner before new garbage makes its memory low", () =
   };
   assertEquals([checkAfter(0, 800), checkAfter(300, 800), checkAfter(0, 950)], [1, 1, 2]);
   assertEquals([checkAfter(100, 860), memory.isLow], [2, false]);
+
+  // Until the next collection, only a large buffer stays charged.
+  const released: number[] = [];
+  const free = (bytes: number) => memory.whenFreed(bytes, () => released.push(bytes));
+  [100, 1 << 20].forEach(free);
+  timers.shift()!();
+  assertEquals([collections, released], [2, [100]]);
+  nowMs += 1_000;
+  timers.shift()!();
+  assertEquals([collections, released, timers], [3, [100, 1 << 20], []]);
+  free(2 << 20);
+  assertEquals(released.length, 3);
 });

@@ -12,6 +12,7 @@
  * @module
  */
 
+import type { WhenFreed } from "../common/node_memory.ts";
 import { type BufferAccount, BufferPool } from "../listeners/buffer_pool.ts";
 
 /** The largest budget. */
@@ -28,8 +29,14 @@ export class FrameBudget {
   readonly #held = new Map<object, { readonly bytes: number; readonly account: BufferAccount }>();
   /** In FIFO order. */
   readonly #waiting = new Map<object, Waiting>();
+  readonly #whenFreed: WhenFreed;
 
-  constructor(bytesMax = Infinity, buffers?: BufferPool) {
+  constructor(
+    bytesMax = Infinity,
+    buffers?: BufferPool,
+    whenFreed: WhenFreed = (_, release) => release(),
+  ) {
+    this.#whenFreed = whenFreed;
     this.#pool = new BufferPool(Math.min(bytesMax, LONG_FRAMES_BYTES_MAX), buffers);
   }
 
@@ -66,11 +73,14 @@ export class FrameBudget {
 
   /** Releases a connection's reservation, or cancels its wait. */
   release(connection: object): void {
-    this.#held.get(connection)?.account.close();
+    const held = this.#held.get(connection);
     this.#held.delete(connection);
     this.#waiting.get(connection)?.resolve();
     this.#waiting.delete(connection);
-    this.#admit();
+    this.#whenFreed(held?.bytes ?? 0, () => {
+      held?.account.close();
+      this.#admit();
+    });
   }
 
   #admit(): void {

@@ -10,6 +10,7 @@
 import {
   hasFeature,
   jobSettingsOf,
+  type PartitionIdentity,
   type Reply,
   ROW_BYTES,
   SettleOperation,
@@ -31,6 +32,9 @@ const SMALL_BYTES = 64 << 10;
 
 /** More than the fields of a response beside its messages. */
 const OTHER_FIELDS_BYTES = 64 << 10;
+
+/** By partition: the size of the largest message in its last response. An average hides a run of large ones. */
+const lastSizes = new WeakMap<PartitionIdentity, number>();
 
 type Received = Extract<Reply, { kind: "received" }>;
 
@@ -63,21 +67,26 @@ function receive(call: ShardCall, request: RequestOf<"receive">): void {
     if (waits.hasUnclaimed(partitionId)) return lease(call, request);
     if (machine.stats(partitionId) === undefined) return rejectGone(call);
     waits.claim(partitionId)();
-    sendReceived(call, partitionId, { kind: "received", messages: [], endsAtMs: shard.nowMs });
+    sendReceived(call, request, { kind: "received", messages: [], endsAtMs: shard.nowMs });
   });
 }
 
-function lease(call: ShardCall, request: RequestOf<"receive">): void {
-  const bytes = likelyBytes(call.shard, request);
+function lease(call: ShardCall, request: RequestOf<"receive">, bytesMin = 0): void {
+  const bytes = Math.max(bytesMin, likelyBytes(call.shard, request));
   if (bytes < SMALL_BYTES) return leaseNow(call, request);
   call.whenResponseFits(() => {
     const { longPolls } = call.shard.clients;
     if (!longPolls.hasUnclaimed(request.partitionId)) return receive(call, request);
-    return new Promise<void>((ended) => leaseNow(call, request, ended));
+    return new Promise<void>((ended) => leaseNow(call, request, bytes, ended));
   }, bytes);
 }
 
-function leaseNow(call: ShardCall, request: RequestOf<"receive">, ended?: () => void): void {
+function leaseNow(
+  call: ShardCall,
+  request: RequestOf<"receive">,
+  reservedBytes?: number,
+  ended?: () => void,
+): void {
   const { shard } = call;
   const { partitionId } = request;
   const { longPolls: waits } = shard.clients;
@@ -99,7 +108,7 @@ function leaseNow(call: ShardCall, request: RequestOf<"receive">, ended?: () => 
   call.propose({ ...request, countMax: countMax || wanted }, ({ reply }) => {
     if (reply.kind !== "received") return call.rejectWithReply(reply);
     waits.taken(partitionId, reply.messages.length);
-    sendReceived(call, partitionId, reply);
+    sendReceived(call, request, reply, reservedBytes);
   }, () => {
     endClaim();
     ended?.();
@@ -112,7 +121,11 @@ function likelyBytes(
   { partitionId, countMax }: RequestOf<"receive">,
 ): number {
   const { ready = 0, published = 0, bytesPublished = 0 } = machine.stats(partitionId) ?? {};
-  const each = bytesPublished / Math.max(1, published);
+  const identity = machine.identity(partitionId);
+  const each = Math.max(
+    bytesPublished / Math.max(1, published),
+    identity ? lastSizes.get(identity) ?? 0 : 0,
+  );
   return Math.min(Math.min(ready, countMax) * each, Math.max(each, RECEIVED_BYTES_SOFT));
 }
 
@@ -125,25 +138,33 @@ function likelyCount({ machine }: Shard, partitionId: number): number {
 /**
  * Sends the leased messages. Releases those that do not fit, those from a corrupt one on, or all if
  * the client has disconnected.
+ *
+ * @param reservedBytes An estimate. A response far exceeds it only while there is memory to spare.
  */
 function sendReceived(
   call: ShardCall,
-  partitionId: number,
+  request: RequestOf<"receive">,
   { messages, endsAtMs }: Received,
+  reservedBytes: number = SMALL_BYTES,
 ): void {
   const { shard, link } = call;
+  const { partitionId } = request;
   const target = { shard: shard.id, term: shard.term, consumerId: 0, partitionId };
   const builder = new DeliverBuilder(target, messages.length);
   const copier = new MessageCopier(shard);
   const bytesMax = frameBytesMaxOf(link) - OTHER_FIELDS_BYTES;
-  let sent = 0;
+  const allowedBytes = call.hasResponseMemory ? Infinity : 2 * reservedBytes;
+  let [sent, largestBytes] = [0, 0];
   let damage: unknown;
   let unreadable: string | undefined;
   try {
     while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
       const { offset, deliveryCount, entryIndex, position } = messages[sent]!;
+      const bytes = copier.sizeOf(entryIndex, position);
+      largestBytes = Math.max(largestBytes, bytes);
+      if (builder.byteLength + bytes > allowedBytes) break;
       if (!copier.add(builder, offset, deliveryCount, entryIndex, position, bytesMax)) {
-        unreadable = describeUnreadable(`Message ${offset}`, copier.sizeOf(entryIndex, position));
+        unreadable = describeUnreadable(`Message ${offset}`, bytes);
         break;
       }
       sent++;
@@ -152,6 +173,8 @@ function sendReceived(
     if (!shard.reportDamage(error)) throw error;
     damage = error;
   }
+  const identity = shard.machine.identity(partitionId);
+  if (identity !== undefined && largestBytes > 0) lastSizes.set(identity, largestBytes);
   const unsent = messages.slice(sent);
   if (unsent.length > 0) {
     shard.proposeCommand({
@@ -166,8 +189,9 @@ function sendReceived(
   }
   if (damage !== undefined && sent === 0) return call.rejectDamaged(damage);
   if (unreadable !== undefined && sent === 0) return call.reject("messageTooLarge", unreadable);
+  if (largestBytes > 0 && sent === 0) return lease(call, request, largestBytes);
   const deliveries = builder.finish().subarray(frameHeaderBytes);
-  const { receiveWaitMs: waitMs = 0 } = shard.machine.identity(partitionId)?.settings ?? {};
+  const { receiveWaitMs: waitMs = 0 } = identity?.settings ?? {};
   const wait = sent === 0 && waitMs > 0 ? { waitMs } : {};
   const lastAttempts = lastAttemptsOf(shard, partitionId, messages);
   const last = lastAttempts && { lastAttempts };

@@ -45,6 +45,7 @@ import type { KnownCluster } from "../cluster/cluster_identity.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
+import type { WhenFreed } from "../common/node_memory.ts";
 import type { Shard } from "../shard/shard.ts";
 
 /** The node services that request handlers need. */
@@ -62,6 +63,7 @@ export interface ServingHost {
   readonly autoCreate: boolean;
   /** Refuses if the user has reached its `maxConsumers`. */
   admitConsumer(user: string): Verdict | undefined;
+  readonly whenFreed?: WhenFreed;
 }
 
 /** The error message for a request that needs a higher feature level. */
@@ -261,6 +263,11 @@ export class ShardCall {
   whenResponseFits(serve: Serve, bytes?: number): void {
     const build = (end: () => void): void => this.#resume(serve, end);
     this.#responses.whenFits(this.link, this.frame, replyKindOf(this.#kind), build, bytes);
+  }
+
+  /** Whether a response of any size could be built now. */
+  get hasResponseMemory(): boolean {
+    return this.#responses.hasMemory(this.link, replyKindOf(this.#kind));
   }
 
   /** Packed requests have no call. */

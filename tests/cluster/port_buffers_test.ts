@@ -394,3 +394,25 @@ Deno.test("a scan is charged for its last page while it waits for the next", asy
   assertEquals([messages.length, held.indexOf(0, 1)], [100, held.length - 1]);
   assert(held.length > 3);
 });
+
+Deno.test("receives wait for memory although small messages lower their queue's average size", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  cluster.ignoreStalls();
+  const node = cluster.nodes.get(1)!;
+  await using client = await cluster.connect();
+  await publishLarge(client, "mixed", 160, new Uint8Array(400_000));
+  await publishLarge(client, "mixed", 30_000, new Uint8Array(1));
+  const slow = await Promise.all(
+    Array.from({ length: 40 }, () => connectAs(cluster, node, "shop")),
+  );
+  for (const one of slow) one.stall();
+  const receives = Promise.all(slow.map(({ client }) => client.queue("mixed").receive({ max: 4 })));
+  await until("responses wait", () => node.buffers.bytes > 8 << 20);
+  await cluster.advance(500);
+  const { bytes } = node.buffers;
+  for (const one of slow) one.resume();
+  const received = await cluster.advanceDuring(receives);
+  await Promise.all(slow.map(({ client }) => client.close()));
+  assert(bytes < 24 << 20, `${bytes}`);
+  assert(received.every(({ length }) => length > 0));
+});
