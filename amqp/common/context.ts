@@ -51,6 +51,7 @@ export interface ConsumerQuota {
   /** One for each partition that a consumer or `basic.get` reads. */
   consumers: number;
   unacked: number;
+  channelParts: number;
   /** @throws {AmqpError} If the user may not have that many more. */
   admit(resource: "consumers", count: number): void;
   /** Whether the user has memory for more unacked messages. */

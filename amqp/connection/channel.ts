@@ -67,6 +67,8 @@ export class Channel implements ChannelContext {
    * unsent messages. The new channel opens when this one is removed.
    */
   isReopened = false;
+  /** The parts that its user is charged for. */
+  partCount = 0;
   readonly #transport: Transport;
   readonly #parts = new Parts<ChannelContext>(this);
   readonly #dispatcher = new Dispatcher(this);
@@ -100,10 +102,6 @@ export class Channel implements ChannelContext {
     return this.#transport.isCongested;
   }
 
-  get partCount(): number {
-    return this.#parts.size;
-  }
-
   get isConnected(): boolean {
     return !this.#transport.isClosed;
   }
@@ -128,7 +126,10 @@ export class Channel implements ChannelContext {
   }
 
   part<T extends object>(type: PartClass<ChannelContext, T>): T {
-    return this.#parts.get(type);
+    const { size } = this.#parts;
+    const part = this.#parts.get(type);
+    if (this.#parts.size > size) this.#chargeParts();
+    return part;
   }
 
   fail(error: unknown, cause?: MethodKind): void {
@@ -281,6 +282,12 @@ export class Channel implements ChannelContext {
       pending = this.#start(command.method, command.properties, command.body, command.error);
     }
     this.#running = undefined;
+  }
+
+  /** A part may create others, so this adds the difference. */
+  #chargeParts(): void {
+    this.connection.quota.channelParts += this.#parts.size - this.partCount;
+    this.partCount = this.#parts.size;
   }
 
   #discardInput(): void {

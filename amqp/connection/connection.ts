@@ -153,8 +153,8 @@ export class Connection implements ChannelOwner {
     );
   }
 
-  remove({ number, isReopened }: Channel): void {
-    this.#channels.delete(number);
+  remove({ number, isReopened, partCount }: Channel): void {
+    if (this.#channels.delete(number)) this.quota.channelParts -= partCount;
     if (isReopened && this.#state === "open") this.#addChannel(number);
     this.quota.update();
   }
@@ -187,7 +187,7 @@ export class Connection implements ChannelOwner {
     // Also while ending: `close-ok` waits for publishes, which may never be stored.
     if (this.#client !== undefined) {
       const error = this.port.unavailable ?? this.#login.check() ??
-        this.quota.check(this.#channels.values());
+        this.quota.check();
       if (error !== undefined) this.fail(error);
     } else if (this.#state !== "ending" && nowMs - this.#acceptedAtMs > handshakeMs) {
       // Health checks of load balancers connect and send nothing.

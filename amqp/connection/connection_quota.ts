@@ -41,10 +41,10 @@ export interface QuotaSubject {
 export class ConnectionQuota implements ConsumerQuota {
   consumers = 0;
   unacked = 0;
+  channelParts = 0;
   readonly #charge: PortConnection["charge"];
   readonly #subject: QuotaSubject;
   #checkedBytes = 0;
-  #channelParts = 0;
 
   constructor(charge: PortConnection["charge"], subject: QuotaSubject) {
     this.#charge = charge;
@@ -69,15 +69,13 @@ export class ConnectionQuota implements ConsumerQuota {
 
   update(): void {
     const { channelCount, clientBytes, transport } = this.#subject;
-    const bytes = channelCount * CHANNEL_BYTES + this.#channelParts * CHANNEL_PART_BYTES +
+    const bytes = channelCount * CHANNEL_BYTES + this.channelParts * CHANNEL_PART_BYTES +
       clientBytes + this.unacked * UNACKED_BYTES + transport.readBufferBytes + CLIENT_BYTES;
     this.#charge.set(bytes, channelCount, this.consumers);
   }
 
   /** Returns an error if the connection keeps growing beyond its user's share. Call periodically. */
-  check(channels: Iterable<{ readonly partCount: number }>): AmqpError | undefined {
-    this.#channelParts = 0;
-    for (const { partCount } of channels) this.#channelParts += partCount;
+  check(): AmqpError | undefined {
     this.update();
     const hasGrown = this.#subject.clientBytes > this.#checkedBytes;
     this.#checkedBytes = this.#subject.clientBytes;

@@ -339,7 +339,10 @@ export class ChannelConsumers {
       this.#settle(message, "onAbandon");
     }, undefined);
     const closing = [...partitions].map((partition) => partition.close());
-    const closed = Promise.all([...closing, ...this.#stopping, this.#host.settles.whenDone()]);
+    const settled = this.#host.settles.whenDone();
+    // Thousands of idle channels can close at once, and a wait takes more memory than a channel.
+    if (closing.length + this.#stopping.size === 0 && settled === undefined) return;
+    const closed = Promise.all([...closing, ...this.#stopping, settled]);
     // Without a leader, closing continues in the background, or the session expires.
     await withTimeout(closed, this.#channel.port.clock, this.#timeoutMs, undefined);
   }
