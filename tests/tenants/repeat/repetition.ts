@@ -88,10 +88,9 @@ export class Repetition {
     return this.#step(0);
   }
 
-  /** Repeats the sample with one caller until it is rejected, for at most a second. */
-  async untilRefused(): Promise<void> {
-    const endMs = performance.now() + 1_000;
-    while (await this.#step(0) === undefined && performance.now() < endMs);
+  /** Repeats the sample until it is rejected, for at most a second. */
+  untilRefused(): Promise<void> {
+    return this.#round(ROUNDS.at(-1)!.callers, 0, Infinity, 1_000);
   }
 
   async #round(callers: number, countMin: number, countMax: number, ms: number): Promise<void> {
