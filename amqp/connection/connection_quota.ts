@@ -13,7 +13,7 @@ import type { ConsumerQuota } from "../common/context.ts";
 const CLIENT_BYTES = 20 * 1024;
 
 /** A new channel, and each of its parts for publishing or consuming. */
-const CHANNEL_BYTES = 1_536;
+const CHANNEL_BYTES = 1_024;
 const CHANNEL_PART_BYTES = 2_048;
 
 const UNACKED_BYTES = 160;
