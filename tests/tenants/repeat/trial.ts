@@ -5,6 +5,7 @@
  */
 
 import { sleep } from "../../../cli/terminal/waiting.ts";
+import { blockedOwners } from "../../../health/quotas.ts";
 import type { Verdict } from "../../../queue/format/resources.ts";
 import { until, within } from "../../waiting.ts";
 import type { CalmTenant } from "../calm_tenant.ts";
@@ -188,9 +189,7 @@ export class Trial {
       const nodes = await Promise.all(
         local.nodes.map(({ id }) => admin.cluster.nodeStatus(undefined, { nodeId: id })),
       );
-      verdicts = nodes.flatMap((node) => [node, ...node.shards])
-        .flatMap(({ blocked = [] }) => blocked)
-        .filter(({ owner }) => owner.name.includes(noisy.name));
+      verdicts = blockedOwners(nodes).filter(({ owner }) => owner.name.includes(noisy.name));
       // Requests in flight can cause a refusal that ends with them, so the owner fills the gap.
       if (verdicts.length === 0) await repetition.untilRefused();
       return verdicts.length > 0;
