@@ -30,14 +30,15 @@ Deno.test("leaked channels and consumers are refused at their user's share, and 
   await admin.createQueue("jobs");
   const shop = { password: (await admin.users.add("shop", ["consume"])).token };
   const bank = { password: (await admin.users.add("bank", ["consume"])).token };
-  for (const idle of [await amqp.connect(1, shop), await amqp.connect(1, shop)]) {
+  for (let i = 0; i < 3; i++) {
+    const idle = await amqp.connect(1, shop);
     await Promise.all(Array.from({ length: 1_850 }, () => idle.createChannel()));
   }
   assert(node.buffers.bytes < 100_000);
 
   const [first, second] = [await amqp.connect(1, shop), await amqp.connect(1, shop)];
   const [, reason] = await leak(first, () => first.createChannel());
-  assertMatch(reason, /530.*User shop uses .* channels: 3\d{3}.*--memory-limit/);
+  assertMatch(reason, /530.*User shop uses .* channels: 5\d{3}.*--memory-limit/);
   const channel = await second.createChannel();
   assertMatch(
     (await leak(second, () => channel.consume("jobs", () => {})))[1],
