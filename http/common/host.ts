@@ -112,6 +112,11 @@ export interface HttpRequest {
   errorResponse?: ((error: Error) => HttpResponse) | undefined;
   /** Set by the SQS handler, for the list of connections. */
   protocol?: "http" | "sqs";
+  /**
+   * Charges an upload whose signature cannot be verified yet. It shares memory neither with other
+   * users nor with this user's verified requests, because an access key's id is no secret.
+   */
+  claimUser?(user: string): void;
   /** Takes the whole body, if all of it has arrived and none has been read. */
   takeBody?(): Uint8Array | undefined;
   limitRead?(limits: ReadLimits): void;

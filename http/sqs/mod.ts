@@ -43,6 +43,7 @@ async function handleRequest(
     // With no signature to verify, authenticate before reading the body, so that the upload counts
     // against its own user's share of memory.
     if (signer.key === undefined) await host.clientFor(request);
+    else request.claimUser?.(signer.key.user);
     const body = await readBytes(request, host.messageBytesMax * ESCAPED_MAX);
     const form = isJson ? undefined : readForm(new URL(request.url).search.slice(1), body);
     const action = knownAction(jsonAction ?? form!.get("Action"), signer.signature?.service);

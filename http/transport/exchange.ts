@@ -12,7 +12,7 @@ import type { HttpRequest, ReadLimits, RequestHeaders, Sender, Upgrade } from ".
 import { LimitError } from "../common/limit_error.ts";
 import type { Timeouts } from "../common/limits.ts";
 import { problemResponse, requestProblem } from "../common/problem.ts";
-import type { Claim, MemoryAccount, MemoryLimit } from "./memory.ts";
+import { type Claim, type MemoryAccount, type MemoryLimit, UNVERIFIED } from "./memory.ts";
 import type { Scheduler } from "../../runtime/scheduler.ts";
 import { type HttpResponse, TextResponse } from "../common/response.ts";
 
@@ -211,6 +211,10 @@ export class Exchange implements HttpRequest, Sender {
     const { clock, timeouts } = this.#transport;
     this.#readEndMs = limits === "none" ? Infinity : clock.monotonic() + timeouts.bodyMs;
     this.#readStallMsMax = limits === "body" ? timeouts.stallMs : Infinity;
+  }
+
+  claimUser(user: string): void {
+    this.account.owner = UNVERIFIED + user;
   }
 
   /**

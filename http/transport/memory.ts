@@ -35,6 +35,9 @@ export type Claim = "request" | "begun response" | "upload" | "patient upload";
 /** The owner of all unauthenticated requests. */
 const ANONYMOUS = "";
 
+/** Followed by a user's name: the owner of requests that claim to be that user's. */
+export const UNVERIFIED = "unverified ";
+
 /** The memory of one port. */
 export class MemoryLimit {
   /** Also holds the unsent frames of WebSockets. */
@@ -113,11 +116,10 @@ export class MemoryLimit {
   }
 
   fullError(owner: string): LimitError {
+    const name = owner.startsWith(UNVERIFIED) ? "this access key's user" : owner;
     return new LimitError(
       "memory",
-      `The HTTP requests of ${owner || "anonymous clients"} hold ${
-        this.#accounts.totalOf(owner)
-      } ` +
+      `The HTTP requests of ${name || "anonymous clients"} hold ${this.#accounts.totalOf(owner)} ` +
         `bytes, and have used up their share of the node's ${this.bytesMax} bytes of buffers: ` +
         "retry, send fewer large requests at once, or raise --http-buffer-bytes",
     );

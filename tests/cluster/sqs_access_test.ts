@@ -232,6 +232,27 @@ Deno.test("each path is routed to one API, regardless of headers", async () => {
   }
 });
 
+Deno.test("an upload is charged to the user of its access key before its signature is verified", async () => {
+  await using node = await HttpNode.start();
+  await using client = await connect(node.cluster.server());
+  await client.users.add("ann", ["admin"]);
+  const key = keyOf(await client.users.add("shop", ["publish=orders"], { sqs: true }));
+  const body = new TextEncoder().encode(`Action=GetCallerIdentity&a=${"a".repeat(500_000)}`);
+  const signer = new AwsClient({ ...key, service: "sts", region: "eu-central-1" });
+  const { headers } = await signer.sign(node.url, { method: "POST", body });
+  const { readable, writable } = new TransformStream();
+  const response = fetch(node.url, { method: "POST", headers, body: readable });
+  const writer = writable.getWriter();
+  await writer.write(body.subarray(0, 200_000));
+  const { buffers } = node.cluster.nodes.get(1)!;
+  await until("the upload is charged", () => buffers.bytes > 100_000);
+  const charged = ["", "shop", "unverified shop"].map((owner) => buffers.bytesOf(owner) > 0);
+  await writer.write(body.subarray(200_000));
+  await writer.close();
+  assertStringIncludes(await (await response).text(), "<UserId>shop</UserId>");
+  assertEquals(charged, [false, false, true]);
+});
+
 /** Signs a form for an AWS service, and returns the XML of the response. */
 async function postSigned(
   url: string,
