@@ -20,10 +20,10 @@ import {
   type PartitionIdentity,
   type PartitionInfo,
 } from "../../queue/mod.ts";
-import { sleep } from "../../runtime/waiting.ts";
 import { partitionOfHash } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
-import { Reconciler } from "./reconciler.ts";
+import { Slices } from "../common/slices.ts";
+import { CostlyFailure, Reconciler } from "./reconciler.ts";
 
 /**
  * A drained partition with its queue's revision, or (without a revision) a partition that must hand
@@ -43,9 +43,12 @@ const POLL_MS = 100;
  */
 const POLL_COST_FACTOR = 20;
 
-/** The maximum number of deduplication keys per command, and per scan between two yields. */
+/** The maximum number of deduplication keys per command, and per step of a scan. */
 const KEYS_PER_COMMAND = 1_000;
-const KEYS_PER_SLICE = 10_000;
+const KEYS_PER_STEP = 250;
+
+/** Each retry of a handover scans its keys again, so all retries together scan at most this many per millisecond. */
+const RETRY_KEYS_PER_MS = 25;
 
 export class GrowthReconciler extends Reconciler<Task> {
   protected override readonly failureMessage = "Failed to add partitions to a queue; retrying";
@@ -53,6 +56,8 @@ export class GrowthReconciler extends Reconciler<Task> {
   readonly #reported = new Map<number, number>();
   /** By partition: the queue's former partition count at the time of the handover. */
   readonly #handedOver = new Map<number, number>();
+  /** When the last retry of a handover is due. */
+  #retriesUntilMs = 0;
 
   override setLeading(leading: boolean): void {
     this.#forget();
@@ -106,6 +111,7 @@ export class GrowthReconciler extends Reconciler<Task> {
   #forget(): void {
     this.#reported.clear();
     this.#handedOver.clear();
+    this.#retriesUntilMs = 0;
   }
 
   /**
@@ -158,10 +164,12 @@ export class GrowthReconciler extends Reconciler<Task> {
       if (partitionOfHash(placeHash, growingFrom) !== number) return [];
       return [partitionOfHash(placeHash, partitions.length)];
     };
+    const { clock } = this.host;
+    const slices = new Slices(clock);
     let seen = 0;
     const sendAll = async (windows: Iterable<DedupWindow>, isLast: boolean, isHashed: boolean) => {
       for (const one of windows) {
-        if (++seen % KEYS_PER_SLICE === 0) await sleep(this.host.clock, 0, term);
+        if (++seen % KEYS_PER_STEP === 0) await slices.step();
         for (const target of targetsOf(one)) {
           if (shares.get(target)?.push(one) === KEYS_PER_COMMAND) {
             await send(newPartitions.find((other) => other.number === target)!, false, isHashed);
@@ -171,8 +179,15 @@ export class GrowthReconciler extends Reconciler<Task> {
       const pending = newPartitions.filter((one) => isLast || shares.get(one.number)!.length > 0);
       await Promise.all(pending.map((newPartition) => send(newPartition, isLast, isHashed)));
     };
-    await sendAll(texts, hashed === undefined, false);
-    if (hashed !== undefined) await sendAll(hashed, true, true);
+    try {
+      await sendAll(texts, hashed === undefined, false);
+      if (hashed !== undefined) await sendAll(hashed, true, true);
+    } catch (error) {
+      if (seen < KEYS_PER_STEP) throw error;
+      const nowMs = clock.monotonic();
+      this.#retriesUntilMs = Math.max(nowMs, this.#retriesUntilMs) + seen / RETRY_KEYS_PER_MS;
+      throw new CostlyFailure(error, Math.ceil(this.#retriesUntilMs - nowMs));
+    }
     this.#handedOver.set(partitionId, growingFrom);
   }
 }

@@ -31,6 +31,8 @@ class Rig {
   readonly actions: string[] = [];
   readonly passedOn: CommandOf<"inheritTexts">[] = [];
   isAvailable = true;
+  /** Whether the new partitions lack the memory for their last keys. */
+  isFull = false;
   readonly reconciler: GrowthReconciler;
   #index = 0;
 
@@ -58,6 +60,7 @@ class Rig {
   #inherit(shard: number, command: CommandOf<"inheritTexts">): Promise<void> {
     if (shard !== command.partitionId) throw new Error(`There is no partition in shard ${shard}`);
     this.passedOn.push(command);
+    if (this.isFull && command.isLast) return Promise.reject(new Error("no memory"));
     return this.isAvailable ? Promise.resolve() : Promise.reject(new Error("no leader"));
   }
 
@@ -191,5 +194,18 @@ Deno.test("GrowthReconciler hands deduplication keys to their new partitions bef
   rig.reconciler.setLeading(true);
   await rig.pass(1_000);
   assertEquals(rig.actions.length, 2);
+  rig.reconciler.setLeading(false);
+});
+
+Deno.test("GrowthReconciler retries a refused handover of many keys rarely", async () => {
+  const rig = new Rig();
+  rig.apply({ kind: "raiseLevel", level: 2 });
+  rig.publishTexts(Array.from({ length: 25_000 }, (_, i) => `text-${i}`));
+  rig.isFull = true;
+  rig.reconciler.setLeading(true);
+  rig.update(1, 3, 1);
+  for (let i = 0; i < 25; i++) await rig.pass(100);
+  const attempts = rig.passedOn.filter(({ isLast, partitionId }) => isLast && partitionId === 8);
+  assertEquals(attempts.length, 3);
   rig.reconciler.setLeading(false);
 });
