@@ -14,7 +14,7 @@ import type { Clock } from "../../runtime/runtime.ts";
 import { soon } from "../../runtime/soon.ts";
 import type { Frame, ServerReply } from "../../wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import type { WhenFreed } from "../common/node_memory.ts";
+import type { WhenCollected } from "../common/node_memory.ts";
 import { TimeShare } from "../common/slices.ts";
 import { encodeResponse, rejectRequest } from "./responses.ts";
 
@@ -39,11 +39,11 @@ type Build = (end: () => void) => void;
 export class ResponseBudget {
   readonly #clock: Clock;
   readonly #lines = new Map<string, Line>();
-  readonly #whenFreed: WhenFreed;
+  readonly #whenCollected: WhenCollected | undefined;
 
-  constructor(clock: Clock, whenFreed: WhenFreed = (_, release) => release()) {
+  constructor(clock: Clock, whenCollected?: WhenCollected) {
     this.#clock = clock;
-    this.#whenFreed = whenFreed;
+    this.#whenCollected = whenCollected;
   }
 
   /**
@@ -73,7 +73,7 @@ export class ResponseBudget {
     if (bytes.length < CHARGED_BYTES_MIN) return;
     const { length } = bytes;
     const end = this.#lineOf(link, reply.kind).charge(link, length);
-    const sent = (): void => this.#whenFreed(length, end);
+    const sent = (): unknown => this.#whenCollected?.(length)?.then(end) ?? end();
     link.flushed().then(sent, sent);
   }
 

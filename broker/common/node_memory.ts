@@ -12,6 +12,7 @@ import { Tenants } from "../../queue/mod.ts";
 import type { Policy } from "../../queue/format/queue_info.ts";
 import { Counts } from "../../queue/structures/counts.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
+import { sleep } from "../../runtime/waiting.ts";
 import type { Logger } from "./logger.ts";
 import { type MemoryBudgets, memoryBudgets, RUNTIME_BYTES } from "./memory_budgets.ts";
 import { type OwnerUsage, Quotas, type Stated, type Usage } from "./shares.ts";
@@ -42,10 +43,10 @@ const LENDING_MS = 2_000;
 
 /** Smaller buffers are not worth measuring the resident size for. */
 const LARGE_BUFFER_BYTES = 64 << 10;
-const RELEASE_POLL_MS = 20;
+const COLLECT_POLL_MS = 20;
 
-/** Calls `release` once the memory of a buffer that is no longer used can be used again. */
-export type WhenFreed = (bytes: number, release: () => void) => void;
+/** Returns a promise if a buffer that is no longer used must stay charged until it resolves. */
+export type WhenCollected = (bytes: number) => Promise<void> | undefined;
 
 export interface NodeMemoryHost {
   readonly runtime: Pick<
@@ -88,7 +89,7 @@ export class NodeMemory {
   #collectPauseMs = 0;
   /** The lowest resident size since the last collection. */
   #collectedBytes = 0;
-  readonly #afterCollection: (() => void)[] = [];
+  #nextCollection: Promise<void> | undefined;
 
   constructor(host: NodeMemoryHost) {
     this.#host = host;
@@ -194,19 +195,19 @@ export class NodeMemory {
    * Near the limit, a large buffer stays charged to its owner until it is collected. One owner could
    * otherwise produce garbage faster than that.
    */
-  readonly whenFreed: WhenFreed = (bytes, release) => {
+  readonly whenCollected: WhenCollected = (bytes) => {
     const isLarge = bytes >= LARGE_BUFFER_BYTES && this.limitBytes !== Infinity;
-    if (!isLarge || !this.#hasGarbage(this.#host.runtime.memoryBytes())) return release();
-    if (this.#afterCollection.push(release) === 1) this.#releaseLater();
+    if (!isLarge || !this.#hasGarbage(this.#host.runtime.memoryBytes())) return undefined;
+    return this.#nextCollection ??= this.#collectSoon();
   };
 
   /** It has its own timer, because a node without writes rarely checks its memory. */
-  #releaseLater(): void {
+  async #collectSoon(): Promise<void> {
     const { runtime } = this.#host;
-    runtime.clock.setTimeout(() => {
-      if (this.#hasGarbage(this.#collect(runtime.memoryBytes()))) return this.#releaseLater();
-      for (const release of this.#afterCollection.splice(0)) release();
-    }, RELEASE_POLL_MS);
+    do await sleep(runtime.clock, COLLECT_POLL_MS); while (
+      this.#hasGarbage(this.#collect(runtime.memoryBytes()))
+    );
+    this.#nextCollection = undefined;
   }
 
   #hasGarbage(residentBytes: number): boolean {

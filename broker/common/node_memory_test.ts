@@ -3,7 +3,7 @@ import { silentLogger } from "./logger.ts";
 import { NodeMemory, type NodeMemoryHost } from "./node_memory.ts";
 import { threadCounters } from "./thread_counters.ts";
 
-Deno.test("a node collects sooner before new garbage makes its memory low, and charges it until then", () => {
+Deno.test("a node collects sooner before new garbage makes its memory low, and charges it until then", async () => {
   let [nowMs, residentMiB, collections] = [0, 0, 0];
   const timers: (() => void)[] = [];
   const memory = new NodeMemory({
@@ -31,14 +31,13 @@ Deno.test("a node collects sooner before new garbage makes its memory low, and c
   assertEquals([checkAfter(100, 860), memory.isLow], [2, false]);
 
   // Until the next collection, only a large buffer stays charged.
-  const released: number[] = [];
-  const free = (bytes: number) => memory.whenFreed(bytes, () => released.push(bytes));
-  [100, 1 << 20].forEach(free);
+  assertEquals(memory.whenCollected(100), undefined);
+  const collected = memory.whenCollected(1 << 20);
   timers.shift()!();
-  assertEquals([collections, released], [2, [100]]);
+  await Promise.resolve();
+  assertEquals(collections, 2);
   nowMs += 1_000;
   timers.shift()!();
-  assertEquals([collections, released, timers], [3, [100, 1 << 20], []]);
-  free(2 << 20);
-  assertEquals(released.length, 3);
+  await collected;
+  assertEquals([collections, timers, memory.whenCollected(1 << 20)], [3, [], undefined]);
 });

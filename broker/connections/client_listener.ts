@@ -10,7 +10,7 @@ import type { AcceptedStream, Clock, Listener } from "../../runtime/runtime.ts";
 import { ClientConnection, type ConnectionEvents } from "./client_connection.ts";
 import { FrameBudget } from "./frame_budget.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
-import type { WhenFreed } from "../common/node_memory.ts";
+import type { WhenCollected } from "../common/node_memory.ts";
 import type { Logger } from "../common/logger.ts";
 import { type BufferMeasures, BufferPool } from "../listeners/buffer_pool.ts";
 import { hostOf, type PortConnection } from "../listeners/port.ts";
@@ -24,7 +24,7 @@ export interface ClientListenerHost extends ConnectionEvents {
   readonly ports: Ports;
   /** The memory for the buffers of all ports. */
   readonly bufferBytes: number;
-  readonly whenFreed?: WhenFreed;
+  readonly whenCollected?: WhenCollected;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -44,8 +44,9 @@ export class ClientListener {
 
   constructor(host: ClientListenerHost) {
     const buffers = this.buffers = new BufferPool(host.bufferBytes * (1 - IN_PROCESS_FRACTION));
+    buffers.whenCollected = host.whenCollected;
     this.#host = host;
-    this.#frameBudget = new FrameBudget(buffers.bytesMax / 2, buffers, host.whenFreed);
+    this.#frameBudget = new FrameBudget(buffers.bytesMax / 2, buffers);
     this.#inProcess = new BufferPool(host.bufferBytes * IN_PROCESS_FRACTION);
     this.#throttle = new LogThrottle(host.clock);
   }

@@ -12,7 +12,6 @@
  * @module
  */
 
-import type { WhenFreed } from "../common/node_memory.ts";
 import { type BufferAccount, BufferPool } from "../listeners/buffer_pool.ts";
 
 /** The largest budget. */
@@ -29,14 +28,8 @@ export class FrameBudget {
   readonly #held = new Map<object, { readonly bytes: number; readonly account: BufferAccount }>();
   /** In FIFO order. */
   readonly #waiting = new Map<object, Waiting>();
-  readonly #whenFreed: WhenFreed;
 
-  constructor(
-    bytesMax = Infinity,
-    buffers?: BufferPool,
-    whenFreed: WhenFreed = (_, release) => release(),
-  ) {
-    this.#whenFreed = whenFreed;
+  constructor(bytesMax = Infinity, buffers?: BufferPool) {
     this.#pool = new BufferPool(Math.min(bytesMax, LONG_FRAMES_BYTES_MAX), buffers);
   }
 
@@ -73,14 +66,11 @@ export class FrameBudget {
 
   /** Releases a connection's reservation, or cancels its wait. */
   release(connection: object): void {
-    const held = this.#held.get(connection);
+    this.#held.get(connection)?.account.close()?.then(() => this.#admit());
     this.#held.delete(connection);
     this.#waiting.get(connection)?.resolve();
     this.#waiting.delete(connection);
-    this.#whenFreed(held?.bytes ?? 0, () => {
-      held?.account.close();
-      this.#admit();
-    });
+    this.#admit();
   }
 
   #admit(): void {

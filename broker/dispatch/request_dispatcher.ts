@@ -37,7 +37,7 @@ export class RequestDispatcher {
 
   constructor(host: ServingHost) {
     this.#host = host;
-    this.#responses = new ResponseBudget(host.clock, host.whenFreed);
+    this.#responses = new ResponseBudget(host.clock, host.whenCollected);
   }
 
   /**

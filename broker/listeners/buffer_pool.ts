@@ -10,6 +10,7 @@
 
 import { FairShare, type Holder, RESERVES } from "../../runtime/fair_share.ts";
 import { soon } from "../../runtime/soon.ts";
+import type { WhenCollected } from "../common/node_memory.ts";
 import { limitOf } from "../common/shares.ts";
 
 /**
@@ -45,6 +46,8 @@ interface Waiter {
 export class BufferPool implements BufferMeasures {
   /** The number of users, each of whom has a quota. Nested pools use that of their parent. */
   userCount = 0;
+  /** Keeps released buffers charged while they are garbage. Nested pools use that of their parent. */
+  whenCollected: WhenCollected | undefined;
   #bytesMax: number;
   readonly #parent: BufferPool | undefined;
   readonly #accounts = new FairShare<BufferAccount>();
@@ -118,6 +121,15 @@ export class BufferPool implements BufferMeasures {
     else if (this.bytes < before) this.wake();
   }
 
+  /** For {@linkcode BufferAccount}. Returns a promise if the bytes stay charged until it resolves. */
+  chargeGarbage(owner: string, bytes: number): Promise<void> | undefined {
+    const collected = (this.#parent ?? this).whenCollected?.(bytes);
+    if (collected === undefined) return undefined;
+    const garbage = Object.assign(this.open(), { owner });
+    this.record(garbage, bytes);
+    return collected.then(() => this.record(garbage, 0));
+  }
+
   /** For {@linkcode BufferAccount}. */
   waitFor(account: BufferAccount, isAdmitted: () => boolean): Promise<void> {
     if (account.isClosed || isAdmitted()) return Promise.resolve();
@@ -159,8 +171,14 @@ export class BufferAccount implements Holder {
 
   /** Records all that the connection holds, whether or not it was admitted. */
   set(bytes: number): void {
-    if (bytes === this.#bytes || this.#isClosed) return;
+    void this.#resize(bytes);
+  }
+
+  #resize(bytes: number): Promise<void> | undefined {
+    const freedBytes = this.#bytes - bytes;
+    if (freedBytes === 0 || this.#isClosed) return undefined;
     this.#pool.record(this, this.#bytes = bytes);
+    return freedBytes > 0 ? this.#pool.chargeGarbage(this.owner, freedBytes) : undefined;
   }
 
   /**
@@ -207,10 +225,11 @@ export class BufferAccount implements Holder {
     else starved.set(owner, count);
   }
 
-  /** Releases everything, and counts nothing from now on. */
-  close(): void {
-    this.set(0);
+  /** Releases everything, and counts nothing from now on. Returns a promise if that takes a collection. */
+  close(): Promise<void> | undefined {
+    const collected = this.#resize(0);
     this.#isClosed = true;
     this.#pool.wake();
+    return collected;
   }
 }

@@ -69,3 +69,17 @@ Deno.test("a user gets its quota, and operators their reserve, whatever others h
   assertEquals(open(http, "bank").capacityFor(3 * MIB, 0), 0);
   assertEquals(open(http, RESERVES.operators).capacityFor(4 * MIB, 0), 4 * MIB);
 });
+
+Deno.test("released buffers stay charged to their owner until they are collected", async () => {
+  const collection = Promise.withResolvers<void>();
+  const node = new BufferPool(1 << 20);
+  node.whenCollected = () => collection.promise;
+  const account = Object.assign(node.forPort(1 << 20).open(), { owner: "shop" });
+  account.set(500_000);
+  account.set(200_000);
+  const collected = account.close();
+  assertEquals([node.bytesOf("shop"), node.bytes], [500_000, 500_000]);
+  collection.resolve();
+  await collected;
+  assertEquals(node.bytes, 0);
+});

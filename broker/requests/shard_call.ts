@@ -45,7 +45,7 @@ import type { KnownCluster } from "../cluster/cluster_identity.ts";
 import type { Demand, Refusal } from "../common/demand.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
-import type { WhenFreed } from "../common/node_memory.ts";
+import type { WhenCollected } from "../common/node_memory.ts";
 import type { Shard } from "../shard/shard.ts";
 
 /** The node services that request handlers need. */
@@ -63,7 +63,7 @@ export interface ServingHost {
   readonly autoCreate: boolean;
   /** Refuses if the user has reached its `maxConsumers`. */
   admitConsumer(user: string): Verdict | undefined;
-  readonly whenFreed?: WhenFreed;
+  readonly whenCollected?: WhenCollected;
 }
 
 /** The error message for a request that needs a higher feature level. */

@@ -259,7 +259,7 @@ export class NodeThread {
       clock,
       log,
       throttle: new LogThrottle(clock),
-      whenFreed: memory.whenFreed,
+      whenCollected: memory.whenCollected,
       limits,
       autoCreate,
       admitConsumer: (user) =>
@@ -303,7 +303,7 @@ export class NodeThread {
     this.clients = new ClientListener({
       request: (link, frame) => audit.request(link, frame),
       closed: (link) => audit.closed(link),
-      whenFreed: memory.whenFreed,
+      whenCollected: memory.whenCollected,
       timeShareOf: (tokenHash) => {
         if (memory.tenants.owners.length === 0) return undefined;
         if (!this.#timeShares.has(tokenHash)) this.#timeShares.set(tokenHash, new TimeShare(clock));
