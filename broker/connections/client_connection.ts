@@ -298,7 +298,7 @@ export class ClientConnection implements ClientLink {
       return void this.#sendFinal(encodeError({ ...error, resource: "connections" }, 0, 0));
     }
     this.#isHandshakeDone = true;
-    this.#account.owner = this.#via?.owner ?? "";
+    this.#account.owner = this.#via?.owner ?? user ?? "";
     const welcome = { ...this.#welcome, ...(user === undefined ? {} : { user }) };
     this.send(encodeReply({ kind: "welcome", ...welcome }, 0, correlationId));
   }

@@ -22,8 +22,8 @@ function publishLarge(client: Client, queue: string, count: number, body = BODY)
   return client.queue(queue).publishBatch(new Array(count).fill({ body }));
 }
 
-/** Connects a user, whose node cannot write to it from `stall()` until `resume()`. */
-async function connectAs(cluster: TestCluster, node: RunningNode, owner: string) {
+/** Connects a user, whose node cannot write to it from `stall()` until `resume()`. With a token, it is a port's own client. */
+async function connectAs(cluster: TestCluster, node: RunningNode, owner: string, token?: string) {
   let gate: PromiseWithResolvers<void> | undefined;
   const via = { owner, logIn: () => undefined } as unknown as PortConnection;
   const serve = (stream: ByteStream): void => {
@@ -31,11 +31,15 @@ async function connectAs(cluster: TestCluster, node: RunningNode, owner: string)
       if (bytes.length >= BODY.length) await gate?.promise;
       return await stream.write(bytes);
     };
-    void node.serveClient({ ...stream, write }, via);
+    void node.serveClient({ ...stream, write }, token ? undefined : via);
   };
   const runtime = { ...cluster.portRuntime, dialer: localDialer(owner, serve) };
   return {
-    client: await connect("127.0.0.1:7400", { runtime, pingTimeoutMs: 60_000 }),
+    client: await connect("127.0.0.1:7400", {
+      runtime,
+      pingTimeoutMs: 60_000,
+      ...token && { token },
+    }),
     stall: () => void (gate = Promise.withResolvers()),
     resume: () => gate?.resolve(),
   };
@@ -415,4 +419,29 @@ Deno.test("receives wait for memory although small messages lower their queue's 
   await Promise.all(slow.map(({ client }) => client.close()));
   assert(bytes < 24 << 20, `${bytes}`);
   assert(received.every(({ length }) => length > 0));
+});
+
+Deno.test("the slow clients of one user within a port leave buffers for those of another", async () => {
+  await using cluster = await TestCluster.start(1, { ...SMALL_NODE, memoryLimitBytes: 64 << 20 });
+  cluster.ignoreStalls();
+  const node = cluster.nodes.get(1)!;
+  await using admin = await cluster.connect();
+  await admin.users.add("root", ["admin"]);
+  const connectNew = async (user: string, length: number) => {
+    const { token } = await admin.users.add(user, ["consume"]);
+    await publishLarge(admin, user, 2 * length);
+    return Promise.all(Array.from({ length }, () => connectAs(cluster, node, user, token)));
+  };
+  const [shop, [bank]] = [await connectNew("shop", 40), await connectNew("bank", 1)];
+  for (const one of shop) one.stall();
+  await Promise.all(shop.map(({ client }) => client.queue("shop").consume({ prefetch: 2 })));
+  await until("all are leased", async () => (await admin.queue("shop").info()).leased === 80);
+  let isDelivered = false;
+  const worker = bank!.client.queue("bank").work(() => void (isDelivered = true), { maxJobs: 1 });
+  await cluster.advance(3_000);
+  const wasDelivered = isDelivered;
+  for (const one of shop) one.resume();
+  await worker;
+  await Promise.all([...shop, bank!].map(({ client }) => client.close()));
+  assert(wasDelivered);
 });
