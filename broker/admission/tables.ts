@@ -130,9 +130,7 @@ export const rows: Check = (context, demand) => {
   if (headroom(usage) > 0) return undefined;
   const limit = Math.floor(limitOf(usage));
   const use = owner
-    ? `the queues of policy "${
-      ownerOf(context, name).name
-    }" have ${ofTenant} of the ${limit} that they share`
+    ? `the queues of a policy have ${ofTenant} of the ${limit} that they share`
     : `it has ${own}, and ${table.used} of ${capacity} are in use`;
   return {
     code: resource === "waits" ? "overloaded" : "limitReached",

@@ -181,10 +181,7 @@ Deno.test("a tenant's schedules in many queues leave rows for others", async () 
     client.queue(queue).schedules.ensure(`s${i}`, { cron: "@daily" });
   for (let n = 0; n < 15; n++) {
     await client.createQueue(`shop.${n}`);
-    assertMatch(
-      await fill(cluster, (i) => add(`shop.${n}`, i)),
-      /the queues of policy "shop" have/,
-    );
+    assertMatch(await fill(cluster, (i) => add(`shop.${n}`, i)), /the queues of a policy have/);
   }
   await client.createQueue("bank");
   for (let i = 0; i < 10; i++) await add("bank", i);
