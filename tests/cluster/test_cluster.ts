@@ -136,10 +136,14 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** Starts a node. `settings` overrides its previous settings. */
+  /**
+   * Starts a node. `settings` overrides its previous settings. It keeps its client address, or a
+   * client would find it again only through a node that was up in between.
+   */
   async startNode(id: number, settings: Partial<NodeConfig> = {}): Promise<RunningNode> {
     const config = { ...this.#configs.get(id)!, ...settings };
     const node = await startNode(config, this.#runtimeOf(id, config));
+    this.#configs.set(id, { ...this.#configs.get(id)!, listen: node.clientAddress });
     this.nodes.set(id, node);
     return node;
   }
@@ -170,12 +174,11 @@ export class TestCluster implements AsyncDisposable {
 
   /** Restarts a node at the same addresses with an empty disk. */
   async recreateNode(id: number): Promise<void> {
-    const listen = this.address(id);
     await this.stopNode(id);
     if (!this.#disks.delete(id)) {
       await Deno.remove(this.#configs.get(id)!.dataDirectory, { recursive: true });
     }
-    await this.startNode(id, { listen });
+    await this.startNode(id);
   }
 
   /** The runtime for a node's HTTP or AMQP port, with the nodes' clock. */
