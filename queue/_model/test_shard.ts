@@ -4,12 +4,24 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Command } from "../format/commands.ts";
 import { NO_SHARD, type PartitionShard } from "../features/history.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { ShardMachine } from "../machine/machine.ts";
 import type { Reply } from "../format/replies.ts";
+
+/** Some estimates drift by a few bytes until the partition's next command. */
+const UNCHARGED_BYTES_MAX = 256;
+
+/** Fails if a partition was woken or has grown, and the memory ledger was not notified. */
+export function checkCharges(machine: ShardMachine): void {
+  const { bytes } = machine.memory;
+  // This measures the partition again.
+  for (const { identity } of machine.partitions()) machine.memory.bytesOf(identity.id);
+  const uncharged = machine.memory.bytes - bytes;
+  assert(uncharged <= UNCHARGED_BYTES_MAX, `${uncharged} bytes of partitions are not charged`);
+}
 
 /** A machine whose invariants are checked after every command. */
 export class TestShard {
@@ -29,6 +41,7 @@ export class TestShard {
     const meta = { index: ++this.index, term: 1, timestampMs: this.nowMs };
     const reply = this.machine.apply(meta, command);
     this.machine.checkInvariants();
+    checkCharges(this.machine);
     return reply;
   }
 

@@ -17,6 +17,7 @@ import { FEATURE_LEVEL, hasFeature } from "../format/feature_level.ts";
 import { HistoryEventKind } from "../features/history_events.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
 import { searchSize } from "../../tests/search_size.ts";
+import { checkCharges } from "../_model/test_shard.ts";
 import { ShardMachine } from "./machine.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import type { MessagePage, MessageView } from "../partition/message_view.ts";
@@ -100,6 +101,7 @@ class Pair {
     assertSame(reply, expected, "reply");
     assertSame(plainEffects(this.machine.effects), this.model.effects, "effects");
     this.machine.checkInvariants();
+    checkCharges(this.machine);
     this.#compareAnswers();
     this.#clockMs = Math.max(this.#clockMs, this.model.nowMs - 50);
   }

@@ -99,7 +99,10 @@ export class ShardTables {
   readonly effects = new EffectBuffer();
   /** Counts message events. */
   tally = NULL_TALLY;
-  readonly partitions = new PartitionTable((part) => this.restorePartition(part));
+  readonly partitions: PartitionTable = new PartitionTable(
+    (part) => this.restorePartition(part),
+    (partition) => this.memory.changed(partition),
+  );
   /** The partitions that are leaving for other shards, and those that have left. */
   readonly departures: Departures;
   /** The partitions that are moving here, by id, in start order. */

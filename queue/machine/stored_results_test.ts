@@ -4,6 +4,7 @@ import { movePartition } from "../_model/partition_mover.ts";
 import { ARRIVED_RESULTS_AT } from "../format/commands.ts";
 import { queueSettings } from "../format/settings.ts";
 import { LiveEntries } from "../partition/live_entries.ts";
+import { FEATURE_BYTES } from "../partition/features.ts";
 
 const settings = queueSettings({ resultTtlMs: 5_000, leaseMs: 600_000 });
 
@@ -62,7 +63,7 @@ Deno.test("an ack is never rejected for memory, and needs none that its publishe
   assertEquals(shard.machine.jobMemory()!.completed.bytes, 50 * (64 + 52));
 });
 
-Deno.test("enabling job records charges nothing, and at feature level 4 at most maxResults", () => {
+Deno.test("enabling job records charges only their empty table, and at feature level 4 at most maxResults", () => {
   const { shard } = setUp(1_000);
   let revision = 0;
   const bytesWith = (change: Partial<typeof settings>): number => {
@@ -70,10 +71,10 @@ Deno.test("enabling job records charges nothing, and at feature level 4 at most 
     shard.apply({ kind: "updatePartition", partitionId: 1, ...state });
     return shard.machine.memory.bytesOf(1);
   };
-  const plain = bytesWith({ resultTtlMs: 0 });
-  assertEquals(bytesWith({ maxResults: 10 }), plain + 10 * 64);
+  const empty = bytesWith({ resultTtlMs: 0 }) + FEATURE_BYTES;
+  assertEquals(bytesWith({ maxResults: 10 }), empty + 10 * 64);
   shard.apply({ kind: "raiseLevel", level: 5 });
-  assertEquals(bytesWith({}), plain);
+  assertEquals(bytesWith({}), empty);
 });
 
 Deno.test("from feature level 5, progress is charged at once, and only a throttle limits it", () => {

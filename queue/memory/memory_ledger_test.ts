@@ -98,3 +98,8 @@ Deno.test("every part that a purge keeps has advice", () => {
   };
   for (const part in parts) assert(retentionAdvice({ name: "jobs", bytes: 1, [part]: 1 }), part);
 });
+
+Deno.test("an unused queue with a history is charged from its creation", () => {
+  const bytesWith = (settings: GivenSettings) => new BatchShard(settings).machine.memory.bytes;
+  assert(bytesWith({ historyMs: 1_000 }) > bytesWith({}) + 2_000);
+});

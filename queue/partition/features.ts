@@ -95,6 +95,9 @@ export interface FeaturesCapture {
   readonly after: readonly Iterable<SnapshotPart>[];
 }
 
+/** The memory of an active feature whose tables are empty. */
+export const FEATURE_BYTES = 900;
+
 const NONE: readonly ActiveFeature[] = [];
 const NO_CAPTURE: FeaturesCapture = { header: {}, before: [], after: [] };
 
@@ -162,7 +165,7 @@ export class Features implements FeatureStates {
   }
 
   get memoryBytes(): number {
-    let bytes = 0;
+    let bytes = this.active.length * FEATURE_BYTES;
     for (const { feature, state } of this.active) bytes += feature.memoryBytes(state, this.#host);
     return bytes;
   }

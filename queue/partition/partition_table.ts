@@ -25,9 +25,12 @@ export class PartitionTable {
   /** The partitions that are not idle. The order is not significant. */
   readonly #busy = new LargeSet<Partition>();
   readonly #restore: (part: PartitionPart) => Partition;
+  readonly #onBusy: ((partition: Partition) => void) | undefined;
 
-  constructor(restore: (part: PartitionPart) => Partition) {
+  /** `onBusy` is called whenever a partition starts to take more memory than its idle form. */
+  constructor(restore: (part: PartitionPart) => Partition, onBusy?: (one: Partition) => void) {
     this.#restore = restore;
+    this.#onBusy = onBusy;
   }
 
   get size(): number {
@@ -104,6 +107,7 @@ export class PartitionTable {
     this.#partitions.set(id, partition);
     this.#busy.add(partition);
     partition.isBusy = true;
+    this.#onBusy?.(partition);
   }
 
   create(identity: PartitionIdentity): void {

@@ -177,6 +177,8 @@ const LOADS: Record<string, (load: Load) => void> = {
       load.queue(`queue-${id}`);
       load.partition({}, id);
     }),
+  "unused queues with a history and results": (load) =>
+    times(10_000, (id) => load.partition({ historyMs: HOUR_MS, resultTtlMs: HOUR_MS }, id)),
   "queues with tags": (load) =>
     times(500, (id) => {
       const tags = Object.fromEntries(
