@@ -36,6 +36,7 @@ export interface ShardMeasures extends ShardCounts {
   readonly writes: WriteCounts;
   /** The rows and the capacity of each table of fixed size. */
   readonly tables: Readonly<Record<string, readonly [rows: number, capacity: number]>>;
+  readonly logCacheBytes: number;
   readonly scrub: ScrubMeasures;
   readonly alive?: Omit<LiveCounts, "longestWait"> & Age;
   readonly partitions: readonly PartitionMeasures[];
@@ -93,6 +94,7 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
       longPolls: shard.clients.longPolls.use,
       jobWaiters: shard.clients.jobWaiters.use,
     },
+    logCacheBytes: shard.store.memoryBytes,
     scrub: {
       bytes: shard.scrubber.bytes,
       endedAtMs: shard.scrubber.endedAtMs,

@@ -113,6 +113,7 @@ export function nodeMetrics(
       status.isDiskLow,
     ),
     gauge("log_bytes", "Size of the logs on disk", sum(status.shards, ({ logBytes }) => logBytes)),
+    gauge("log_cache_bytes", "Memory of the log caches", sum(shards, (one) => one.logCacheBytes)),
     gauge("memory_bytes", "Resident memory of the process", status.memoryBytes),
     ...capacityMetrics(status, isRestricted),
     ...quotaMetrics(status),

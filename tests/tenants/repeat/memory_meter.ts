@@ -9,11 +9,12 @@ import type { SharedCluster } from "../shared_cluster.ts";
 
 export const MIB: number = 1 << 20;
 
-/** Log caches and compiled code belong to no owner, and vary by about this much. */
+/** Compiled code and the indexes of the logs belong to no owner, and vary by about this much. */
 export const NOISE_BYTES: number = 4 * MIB;
 
 /** The bytes of one node, or their growth. */
 export interface Memory {
+  /** Without the log caches, which have a fixed limit and no owner. */
   readonly live: number;
   readonly charged: number;
   /** The part of the charge that is for replicated state. */
@@ -50,10 +51,12 @@ export class MemoryMeter implements Disposable {
     httpUrls: readonly string[],
     recent?: readonly Memory[],
   ): Promise<Memory[]> {
-    return Promise.all(local.nodes.map(async ({ pid }, i) => ({
-      live: recent?.[i]?.live ?? await this.#liveBytes(pid!),
-      ...await charges(httpUrls[i]!, adminToken),
-    })));
+    return Promise.all(local.nodes.map(async ({ pid }, i) => {
+      const known = recent?.[i]?.live;
+      const bytes = known ?? await this.#liveBytes(pid!);
+      const { cached, ...charged } = await charges(httpUrls[i]!, adminToken);
+      return { live: known ?? bytes - cached, ...charged };
+    }));
   }
 
   async #liveBytes(pid: number): Promise<number> {
@@ -72,7 +75,10 @@ export class MemoryMeter implements Disposable {
   }
 }
 
-async function charges(url: string, token: string): Promise<Omit<Memory, "live">> {
+async function charges(
+  url: string,
+  token: string,
+): Promise<Omit<Memory, "live"> & { cached: number }> {
   const headers = { authorization: `Bearer ${token}`, connection: "close" };
   const response = await fetch(`${url}/metrics`, { headers });
   const text = await response.text();
@@ -80,5 +86,6 @@ async function charges(url: string, token: string): Promise<Omit<Memory, "live">
   const gauge = (name: string): number =>
     Number(new RegExp(`^flowmq_${name}(?:\\{.*\\})? (.+)$`, "m").exec(text)?.[1] ?? 0);
   const state = gauge("state_bytes");
-  return { state, charged: state + gauge("buffered_bytes") + gauge("connection_bytes") };
+  const charged = state + gauge("buffered_bytes") + gauge("connection_bytes");
+  return { state, charged, cached: gauge("log_cache_bytes") };
 }

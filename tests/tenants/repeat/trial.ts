@@ -128,7 +128,6 @@ export class Trial {
         await this.#stage.cluster.admin.queue(backlog.name).purge();
         return false;
       }));
-    let publishedCount = 0;
     let caller = new Caller(app);
     await within(
       "the backlog is full",
@@ -138,7 +137,6 @@ export class Trial {
             () => {},
             asRejection,
           );
-          publishedCount += count;
           if (count > 100) this.#stage.recent = undefined;
           if (error === undefined) continue;
           if (error.kind !== "refused" && error.kind !== "interrupted") throw error;
@@ -148,15 +146,6 @@ export class Trial {
       })(),
       300,
     );
-    if (publishedCount > 20_000) await this.#fillLogCache(backlog.name);
-  }
-
-  /** The cache for old entries has a fixed size, so filling it later must not count as growth. */
-  async #fillLogCache(queue: string): Promise<void> {
-    let count = 0;
-    for await (const _ of this.#stage.cluster.admin.queue(queue).peek({ pageSize: 1_000 })) {
-      if (++count === 9_000) return;
-    }
   }
 
   async #repeat(repetition: Repetition): Promise<void> {
