@@ -117,9 +117,11 @@ export function excessVerdict(context: Context, excess: Excess): Verdict {
     formatBytes(usage.capacity)
   } that node ${excess.node} has for them`;
   const ofPolicy = isAtMax ? `raise --max-${resource}` : `${enlarge}, or raise --${resource}-quota`;
+  const isPart = words === undefined && excess.partitions > 1;
+  const own = formatBytes(usage.own) + (isPart ? ` in one of ${excess.partitions} partitions` : "");
   return {
     ...{ resource, owner, used, limit },
-    problem: `${problem} ${formatBytes(usage.own)}, ${usage.owner ? ofTenant : ""}${ofAll}`,
+    problem: `${problem} ${own}, ${usage.owner ? ofTenant : ""}${ofAll}`,
     fix: `${fix}. Otherwise ${
       usage.owner ? `${ofPolicy} of policy "${owner.name}"` : enlarge
     }. ${STILL_CONSUMED}`,

@@ -204,9 +204,9 @@ export class NodeMemory {
   /** It has its own timer, because a node without writes rarely checks its memory. */
   async #collectSoon(): Promise<void> {
     const { runtime } = this.#host;
-    do await sleep(runtime.clock, COLLECT_POLL_MS); while (
-      this.#hasGarbage(this.#collect(runtime.memoryBytes()))
-    );
+    do {
+      await sleep(runtime.clock, COLLECT_POLL_MS);
+    } while (this.#hasGarbage(this.#collect(runtime.memoryBytes())));
     this.#nextCollection = undefined;
   }
 
