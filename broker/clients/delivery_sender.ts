@@ -5,8 +5,9 @@
  * are grouped by consumer. At the end of the turn each consumer gets one frame, or a few large
  * ones, with the message bytes copied directly from their log entries.
  *
- * Deliveries for a client without credit, or behind a corrupt message, stay in the log. That need
- * not be the client's fault, so their leases are extended meanwhile.
+ * Deliveries stay in the log while their client has no credit, while its token has used up its time
+ * on the disk, and behind a corrupt message. That need not be the client's fault, so their leases
+ * are extended meanwhile.
  *
  * @module
  */
@@ -21,6 +22,9 @@ import { FramePool } from "./frame_pool.ts";
 import { MessageCopier } from "./message_copier.ts";
 import { OutdatedConsumers } from "./outdated_consumers.ts";
 import { describeUnreadable, frameBytesMaxOf } from "./responses.ts";
+import { READ_SLICE_MS } from "../common/message_reader.ts";
+import { TimeShares } from "../common/slices.ts";
+import type { Clock } from "../../runtime/runtime.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** A frame that has reached this size is sent and another one begun. */
@@ -62,13 +66,15 @@ export class DeliverySender {
   readonly outdated: OutdatedConsumers;
   readonly #shard: RunningShard;
   readonly #bindings: SessionBindings;
+  /** By token: the time spent reading messages from the disk. */
+  readonly #readTimes: TimeShares<string | undefined>;
   /** By session. */
   readonly #batches = new Map<number, SessionBatches>();
   /** Batches for reuse. */
   readonly #empty: DeliveryBatch[] = [];
   /** Clients under backpressure: they get no deliveries until their send buffer drains. */
   readonly #slow = new Set<ClientLink>();
-  /** Clients that wait for credit. */
+  /** Clients that wait for credit, or for their turn to read from the disk. */
   readonly #withheld = new Set<ClientLink>();
   /** Slow clients whose send buffer has drained since the last flush. */
   readonly #caughtUp = new Set<ClientLink>();
@@ -76,7 +82,8 @@ export class DeliverySender {
   /** The number of barriers so far. */
   #epoch = 0;
 
-  constructor(shard: RunningShard, bindings: SessionBindings) {
+  constructor(shard: RunningShard, bindings: SessionBindings, clock: Clock) {
+    this.#readTimes = new TimeShares(clock, READ_SLICE_MS);
     this.#shard = shard;
     this.#bindings = bindings;
     this.outdated = new OutdatedConsumers(shard);
@@ -154,6 +161,8 @@ export class DeliverySender {
       // attach, and been settled in this turn. The client would then mistake the resend for a new
       // delivery.
       const hasWaited = link !== undefined && this.#hasWaited(link);
+      // Checking is wasted on a client that would wait again at once.
+      if (hasWaited && this.#withhold(link, this.#readTimes.of(link.tokenHash).pause())) continue;
       for (const batch of batches.all) if (hasWaited || batch.repeats) this.#dropStale(batch);
       if (link === undefined || link.closed) this.#batches.delete(sessionId);
       else if (!this.#sendAll(link, sessionId, batches) && !this.#withheld.has(link)) {
@@ -173,6 +182,7 @@ export class DeliverySender {
    * extend what it has not received. Call periodically.
    */
   extendWithheld(): void {
+    this.#readTimes.sweep();
     if (this.#batches.size === 0 || !this.#shard.leading) return;
     for (const [id, batches] of this.#batches) {
       const link = this.#bindings.link(id);
@@ -210,6 +220,11 @@ export class DeliverySender {
         batches.drop(sent);
         // A busy consumer's batch may never end, so the others get the next credit.
         if (batch.next !== next) batches.moveToEnd(batch);
+        // Likewise, the other sessions get the next time on the disk.
+        if ((sent > 0 || batch.next !== next) && this.#withheld.has(link)) {
+          this.#batches.delete(sessionId);
+          this.#batches.set(sessionId, batches);
+        }
         return false;
       }
       if (batch.stalledUntilMs > 0) {
@@ -237,6 +252,12 @@ export class DeliverySender {
     const isKept = this.#empty.length < EMPTY_MAX && batch.count <= EMPTY_COUNT_MAX;
     batch.sibling = undefined;
     if (isKept) this.#empty.push(batch);
+  }
+
+  /** Withholds a client's deliveries during a pause. Returns whether there is one. */
+  #withhold(link: ClientLink, pause: Promise<void> | undefined): boolean {
+    if (pause !== undefined) this.#resumeAfter(this.#withheld, link, () => pause);
+    return pause !== undefined;
   }
 
   /** Keeps a client among the `waiting` until `wait` resolves. */
@@ -309,7 +330,8 @@ export class DeliverySender {
     }
     while (batch.next < batch.count) {
       if (link.waitingBytes > WAITING_BYTES_MAX.deliveries) return false;
-      const copier = new MessageCopier(this.#shard);
+      const copier = new MessageCopier(this.#shard, this.#readTimes.of(link.tokenHash));
+      if (this.#withhold(link, copier.pauseBefore(batch.entryIndex(batch.next)))) return false;
       const firstBytes = this.#sizeOfNext(batch, copier);
       if (firstBytes === undefined) return true;
       const readableBytes = frameBytesMaxOf(link) - FRAMING_BYTES;
@@ -368,6 +390,7 @@ export class DeliverySender {
     try {
       while (batch.next < first + count && builder.byteLength < FRAME_BYTES_SOFT) {
         const i = batch.next;
+        if (i > first && copier.pauseBefore(batch.entryIndex(i)) !== undefined) return;
         const isAdded = copier.add(
           builder,
           batch.offset(i),

@@ -22,7 +22,10 @@ class Rig {
     const data = encodePublishCommand({ ...consumer, baseSequence: 0 }, [
       { body: new Uint8Array(1) },
     ]);
-    const store = { borrowEntry: (index: number) => ({ index, term: 1, data }) };
+    const store = {
+      borrowEntry: (index: number) => ({ index, term: 1, data }),
+      isRecent: () => true,
+    };
     const dateOf = (ms: number) => ms;
     const wake = () => {};
     const shard = {

@@ -7,6 +7,7 @@
 import { commandTimestampMs, type DeliverBuilder, movedPublishTime } from "../../wire/mod.ts";
 import { MessageReader } from "../common/message_reader.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import type { TimeShare } from "../common/slices.ts";
 
 /** Nothing else may read the log while a copier is in use: see `MessageReader`. */
 export class MessageCopier {
@@ -20,9 +21,14 @@ export class MessageCopier {
   /** Whether the entry's messages moved here from another shard, each with its own publish time. */
   #hasMoved = false;
 
-  constructor(shard: RunningShard) {
+  constructor(shard: RunningShard, time?: TimeShare) {
     this.#shard = shard;
-    this.#reader = new MessageReader(shard.store);
+    this.#reader = new MessageReader(shard.store, time);
+  }
+
+  /** See {@linkcode MessageReader.pauseBefore}. */
+  pauseBefore(index: number): Promise<void> | undefined {
+    return this.#reader.pauseBefore(index);
   }
 
   /** The stored size of the message at a position of an entry. */

@@ -2,6 +2,9 @@
  * Reads single messages from the log. If they are out of log order, it reads only the parts of their
  * entries that it needs (`storage/segments/page_checksums.ts`).
  *
+ * A message of a few bytes can still cost a read of megabytes, so the size of the messages does not
+ * bound the work. The time spent on the disk is therefore measured, and callers pause by it.
+ *
  * @module
  */
 
@@ -15,6 +18,10 @@ import {
   publishTableOffset,
 } from "../../wire/mod.ts";
 import type { RunningShard } from "./running_shard.ts";
+import type { TimeShare } from "./slices.ts";
+
+/** The slice of a reader's time. It is long, so that pauses hardly slow the reading of a backlog. */
+export const READ_SLICE_MS = 16;
 
 /**
  * Consecutive messages usually share an entry, so the reader keeps the last one. That entry is
@@ -26,10 +33,18 @@ export class MessageReader {
   /** The term of the last message's entry. */
   term = 0;
   readonly #store: RunningShard["store"];
+  readonly #time: TimeShare | undefined;
   #entry: Entry | undefined;
 
-  constructor(store: RunningShard["store"]) {
+  /** @param time Absent if the caller reads one message, or has its own slices. */
+  constructor(store: RunningShard["store"], time?: TimeShare) {
     this.#store = store;
+    this.#time = time;
+  }
+
+  /** The pause to await before reading from an entry, if any. Use a new reader afterward. */
+  pauseBefore(index: number): Promise<void> | undefined {
+    return this.#timeFor(index)?.pause();
   }
 
   /**
@@ -39,6 +54,16 @@ export class MessageReader {
    * @throws {CorruptRecordError} when the entry is corrupt.
    */
   read(index: number, position: number): Uint8Array {
+    const time = this.#timeFor(index);
+    return time ? time.measure(() => this.#read(index, position)) : this.#read(index, position);
+  }
+
+  #timeFor(index: number): TimeShare | undefined {
+    const isFree = !this.#time || this.#entry?.index === index || this.#store.isRecent(index);
+    return isFree ? undefined : this.#time;
+  }
+
+  #read(index: number, position: number): Uint8Array {
     if (this.#entry?.index !== index) {
       const entry = this.#store.borrowEntry(index);
       this.term = entry.term;

@@ -74,13 +74,13 @@ export class TimeShare {
   #lastEndMs = 0;
   #pause: Promise<void> | undefined;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, readonly sliceMs: number = SLICE_MS_MAX) {
     this.#clock = clock;
   }
 
   /** The pause to await before the next step, if any. Ask again afterward. */
   pause(): Promise<void> | undefined {
-    return this.#busyMs < SLICE_MS_MAX ? undefined : this.#pause ??= this.#whenLoopIdles();
+    return this.#busyMs < this.sliceMs ? undefined : this.#pause ??= this.#whenLoopIdles();
   }
 
   /** Runs a step in its turn. Returns a promise if it has to wait. */
@@ -117,6 +117,24 @@ export class TimeShare {
     }
     this.#busyMs = 0;
     this.#pause = undefined;
+  }
+}
+
+/** A {@linkcode TimeShare} for each owner. */
+export class TimeShares<Owner> {
+  readonly #byOwner = new Map<Owner, TimeShare>();
+
+  constructor(readonly clock: Clock, readonly sliceMs: number = SLICE_MS_MAX) {}
+
+  of(owner: Owner): TimeShare {
+    let time = this.#byOwner.get(owner);
+    if (!time) this.#byOwner.set(owner, time = new TimeShare(this.clock, this.sliceMs));
+    return time;
+  }
+
+  /** Drops the owners that are not paused. Call periodically. */
+  sweep(): void {
+    for (const [owner, time] of this.#byOwner) if (!time.pause()) this.#byOwner.delete(owner);
   }
 }
 

@@ -38,11 +38,11 @@ import {
 import { describeCorruptTransit } from "../../text/corruption_advice.ts";
 import { DelayedCopies } from "../common/delayed_routes.ts";
 import type { LogFields } from "../common/logger.ts";
-import { MessageReader } from "../common/message_reader.ts";
+import { MessageReader, READ_SLICE_MS } from "../common/message_reader.ts";
 import { LaneScheduler } from "./lane_scheduler.ts";
 import { CostlyFailure, Reconciler } from "./reconciler.ts";
 import { KeyRouting } from "./key_routing.ts";
-import { TimeShare } from "../common/slices.ts";
+import { TimeShare, TimeShares } from "../common/slices.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { type Diversion, diversionOf, mayBeDiverted } from "./routed_dead_letters.ts";
 import { addTransferred, isReturn } from "./transferred_message.ts";
@@ -67,9 +67,6 @@ const BATCH_BYTES_MAX = 1 << 20;
 
 /** A transfer is in memory several times, so a tenant starts no more to a shard beyond this size. */
 const SENT_BYTES_MAX = 4 << 20;
-
-/** The most log entries read for one transfer. Each may block the event loop for a disk read. */
-const BATCH_READS_MAX = 256;
 
 /** A tenant's failed transfers of the first size or more are retried at the second, per millisecond. */
 const LARGE_BYTES = 32 << 10;
@@ -108,7 +105,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   readonly #retriesUntilMs = new Map<number | undefined, number>();
 
   /** By tenant. */
-  readonly #timeShares = new Map<number, TimeShare>();
+  readonly #timeShares = new TimeShares<number>(this.host.clock);
 
   readonly #inFlight = new Set<TransferTarget>();
   /** The large ones among those transfers. */
@@ -204,9 +201,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   /** A loop of dead letters needs no request, so nothing else would pace it. */
   #timeShareOf({ queue }: TransferTarget): TimeShare | undefined {
     const tenant = this.host.memory.tenants.of(queue);
-    if (tenant === undefined) return undefined;
-    if (!this.#timeShares.has(tenant)) this.#timeShares.set(tenant, new TimeShare(this.host.clock));
-    return this.#timeShares.get(tenant);
+    return tenant === undefined ? undefined : this.#timeShares.of(tenant);
   }
 
   #pauseBefore(target: TransferTarget, place: PartitionLocation): Promise<void> | undefined {
@@ -300,17 +295,14 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
    */
   #findDiverted(transfers: Transfer[], hasTarget: boolean): Diverted[] {
     const diverted: Diverted[] = [];
-    let reader: MessageReader | undefined;
-    let [reads, lastIndex, bytes] = [0, 0, 0];
+    const reader = this.#newReader();
+    let bytes = 0;
     for (const [at, transfer] of transfers.entries()) {
       if (!mayBeDiverted(transfer)) continue;
-      if (transfer.entryIndex !== lastIndex) reads++;
-      if (reads > BATCH_READS_MAX || bytes >= BATCH_BYTES_MAX) {
+      if (bytes >= BATCH_BYTES_MAX || bytes > 0 && reader.pauseBefore(transfer.entryIndex)) {
         transfers.length = at;
         break;
       }
-      lastIndex = transfer.entryIndex;
-      reader ??= new MessageReader(this.shard.store);
       const data = this.#readMessage(reader, transfer, at === 0);
       if (data === undefined) {
         transfers.length = at;
@@ -426,18 +418,16 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     { partitionId, firstPartitionId }: PartitionLocation,
   ): { ids: number[]; replyQueues: Map<number, string>; command: Uint8Array } {
     const messages = new PublishBatch(new PublishArena());
-    const reader = new MessageReader(this.shard.store);
+    const reader = this.#newReader();
     const ids: number[] = [];
     /** By transfer ID: the reply queue of each dead-lettered request. */
     const replyQueues = new Map<number, string>();
     const mayReply = hasFeature(this.shard.machine.level, "replies");
-    let [reads, lastIndex] = [0, 0];
     const areReturns = isReturn(transfers[0]!);
     for (const transfer of transfers) {
       const { id, entryIndex } = transfer;
       if (messages.bytes >= BATCH_BYTES_MAX || isReturn(transfer) !== areReturns) break;
-      if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
-      lastIndex = entryIndex;
+      if (ids.length > 0 && reader.pauseBefore(entryIndex)) break;
       const data = this.#readMessage(reader, transfer, ids.length === 0);
       if (data === undefined) break;
       addTransferred(
@@ -462,6 +452,11 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       comesBack: areReturns && hasFeature(this.shard.machine.level, "fanOut"),
     };
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
+  }
+
+  /** A reader for one batch, which ends when the reader has used up its time on the disk. */
+  #newReader(): MessageReader {
+    return new MessageReader(this.shard.store, new TimeShare(this.host.clock, READ_SLICE_MS));
   }
 
   /** Returns `undefined` for a corrupt entry, so that the transfers before it can still be sent. */

@@ -67,7 +67,7 @@ function receive(call: ShardCall, request: RequestOf<"receive">): void {
     if (waits.hasUnclaimed(partitionId)) return lease(call, request);
     if (machine.stats(partitionId) === undefined) return rejectGone(call);
     waits.claim(partitionId)();
-    sendReceived(call, request, { kind: "received", messages: [], endsAtMs: shard.nowMs });
+    return sendReceived(call, request, { kind: "received", messages: [], endsAtMs: shard.nowMs });
   });
 }
 
@@ -85,7 +85,7 @@ function leaseNow(
   call: ShardCall,
   request: RequestOf<"receive">,
   reservedBytes?: number,
-  ended?: () => void,
+  ended?: (sending?: Promise<void>) => void,
 ): void {
   const { shard } = call;
   const { partitionId } = request;
@@ -105,13 +105,16 @@ function leaseNow(
     }
   }
   const endClaim = waits.claim(partitionId);
+  let sending: Promise<void> | undefined;
   call.propose({ ...request, countMax: countMax || wanted }, ({ reply }) => {
     if (reply.kind !== "received") return call.rejectWithReply(reply);
     waits.taken(partitionId, reply.messages.length);
-    sendReceived(call, request, reply, reservedBytes);
+    sending = sendReceived(call, request, reply, reservedBytes)
+      .catch((error) => shard.failOnCorruption(error));
   }, () => {
     endClaim();
-    ended?.();
+    // This runs just before the response is begun, whose memory stays reserved until it is sent.
+    ended?.(Promise.resolve().then(() => sending));
   });
 }
 
@@ -137,29 +140,44 @@ function likelyCount({ machine }: Shard, partitionId: number): number {
 
 /**
  * Sends the leased messages. Releases those that do not fit, those from a corrupt one on, or all if
- * the client has disconnected.
+ * the client has disconnected. It waits only if its token has used up its time on the disk.
  *
  * @param reservedBytes An estimate. A response far exceeds it only while there is memory to spare.
  */
-function sendReceived(
+async function sendReceived(
   call: ShardCall,
   request: RequestOf<"receive">,
   { messages, endsAtMs }: Received,
   reservedBytes: number = SMALL_BYTES,
-): void {
+): Promise<void> {
   const { shard, link } = call;
   const { partitionId } = request;
   const target = { shard: shard.id, term: shard.term, consumerId: 0, partitionId };
   const builder = new DeliverBuilder(target, messages.length);
-  const copier = new MessageCopier(shard);
+  const newCopier = () => new MessageCopier(shard, shard.clients.receiveTimes.of(link.tokenHash));
+  let copier = newCopier();
   const bytesMax = frameBytesMaxOf(link) - OTHER_FIELDS_BYTES;
-  const allowedBytes = call.hasResponseMemory ? Infinity : 2 * reservedBytes;
+  let allowedBytes = call.hasResponseMemory ? Infinity : 2 * reservedBytes;
   let [sent, largestBytes] = [0, 0];
+  let hasWaited = false;
   let damage: unknown;
   let unreadable: string | undefined;
   try {
     while (sent < messages.length && builder.byteLength < RECEIVED_BYTES_SOFT && !link.closed) {
       const { offset, deliveryCount, entryIndex, position } = messages[sent]!;
+      const pause = copier.pauseBefore(entryIndex);
+      if (pause !== undefined) {
+        await pause;
+        if (!shard.leading || shard.isClosed) break;
+        [copier, hasWaited] = [newCopier(), true];
+        if (!call.hasResponseMemory) allowedBytes = 2 * reservedBytes;
+        continue;
+      }
+      // Without its lease, the message may be gone from the log.
+      if (hasWaited && !isLeased(shard, partitionId, messages[sent]!)) {
+        messages = messages.toSpliced(sent, 1);
+        continue;
+      }
       const bytes = copier.sizeOf(entryIndex, position);
       largestBytes = Math.max(largestBytes, bytes);
       if (builder.byteLength + bytes > allowedBytes) break;
@@ -202,6 +220,11 @@ function sendReceived(
     ...wait,
     ...last,
   });
+}
+
+function isLeased(shard: Shard, partitionId: number, one: Received["messages"][number]): boolean {
+  const { lease, deliveryCount } = shard.machine.partition(partitionId)?.find(one.offset) ?? {};
+  return lease !== undefined && deliveryCount === one.deliveryCount;
 }
 
 /** The offsets of the messages that one more failure would dead-letter, if there are any. */

@@ -8,6 +8,8 @@
 import type { Effects, RevokedLogins } from "../../queue/mod.ts";
 import { encodePush } from "../../wire/mod.ts";
 import { type Attachment, type ClientLink, SessionBindings } from "../cluster/client_link.ts";
+import { READ_SLICE_MS } from "../common/message_reader.ts";
+import { TimeShares } from "../common/slices.ts";
 import { DeliverySender } from "../clients/delivery_sender.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { LastUses } from "../clients/last_uses.ts";
@@ -20,6 +22,8 @@ import { JobWaiters } from "../clients/job_waiters.ts";
 export class ShardClients {
   readonly bindings = new SessionBindings();
   readonly deliveries: DeliverySender;
+  /** By token: the time that receives spend on the disk. Deliveries have their own. */
+  readonly receiveTimes: TimeShares<string | undefined>;
   /** Long polls: clients that wait for messages without a consumer. */
   readonly longPolls: LongPolls;
   readonly jobWaiters: JobWaiters;
@@ -35,7 +39,8 @@ export class ShardClients {
   constructor(shard: Shard, host: ShardHost, waitsMax?: number) {
     this.#shard = shard;
     this.moved = new MovedPartitions(shard, this.bindings, host);
-    this.deliveries = new DeliverySender(shard, this.bindings);
+    this.deliveries = new DeliverySender(shard, this.bindings, host.clock);
+    this.receiveTimes = new TimeShares(host.clock, READ_SLICE_MS);
     this.longPolls = new LongPolls(shard, host.clock, this.bindings, waitsMax);
     this.jobWaiters = new JobWaiters(host.clock, waitsMax);
     this.jobNotices = new JobNotices(shard, this.bindings);

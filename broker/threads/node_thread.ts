@@ -36,7 +36,7 @@ import type { LatencyCounts } from "../common/latency_histogram.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { type Logger, silentLogger } from "../common/logger.ts";
 import { idleMsMax, Rounds } from "../common/rounds.ts";
-import { TimeShare } from "../common/slices.ts";
+import { TimeShares } from "../common/slices.ts";
 import { version } from "../common/version.ts";
 import { AuditLog } from "../connections/audit_log.ts";
 import { ClientListener } from "../connections/client_listener.ts";
@@ -136,12 +136,13 @@ export class NodeThread {
   readonly #relayHost: Pick<RelayHost, "random" | "log">;
   readonly #relays: Relays[] = [];
   /** By token, for those that have sent a request since the last check. */
-  readonly #timeShares = new Map<string, TimeShare>();
+  readonly #timeShares: TimeShares<string>;
 
   constructor(config: NodeConfig, runtime: NodeRuntime, host: ThreadHost) {
     const { nodeId, threads = 1, observer, adminTokenHash, autoCreate = true } = config;
     const { messageBytesMax = defaultLimits.messageBytesMax } = config;
     const { clock, random, openFilesMax } = runtime;
+    this.#timeShares = new TimeShares(clock);
     const { thread, listen: address, peers, shardCount, members, log } = host;
     const limits = { ...defaultLimits, messageBytesMax };
     const peerLogin = peerLoginOf(config);
@@ -304,11 +305,8 @@ export class NodeThread {
       request: (link, frame) => audit.request(link, frame),
       closed: (link) => audit.closed(link),
       whenCollected: memory.whenCollected,
-      timeShareOf: (tokenHash) => {
-        if (memory.tenants.owners.length === 0) return undefined;
-        if (!this.#timeShares.has(tokenHash)) this.#timeShares.set(tokenHash, new TimeShare(clock));
-        return this.#timeShares.get(tokenHash);
-      },
+      timeShareOf: (tokenHash) =>
+        memory.tenants.owners.length === 0 ? undefined : this.#timeShares.of(tokenHash),
       get welcome() {
         const { clusterId, isNew } = host.cluster.hello;
         return {
@@ -364,12 +362,11 @@ export class NodeThread {
       const userCount = this.userShard?.machine.access.size ?? 0;
       this.connections.pool.userCount = this.clients.buffers.userCount = userCount;
       this.clients.check();
-      for (const [token, time] of this.#timeShares) {
-        if (!time.pause()) this.#timeShares.delete(token);
-      }
+      this.#timeShares.sweep();
       for (const { clients } of this.runner.list()) {
         clients.checkLogins();
         clients.deliveries.extendWithheld();
+        clients.receiveTimes.sweep();
       }
     });
     this.rounds.every(PING_INTERVAL_MS, () => this.#host.peers.check());

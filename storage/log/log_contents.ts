@@ -128,6 +128,10 @@ export class LogContents {
       this.#pages.borrowEntry(this.#segmentWith(index), index, () => this.#load(index));
   }
 
+  isRecent(index: number): boolean {
+    return index >= this.#memoryIndex;
+  }
+
   /** See {@linkcode SegmentedLog.entries}. */
   entries(low: number, high: number, bytesMax: number): RecordEntry[] {
     const entries: RecordEntry[] = [];

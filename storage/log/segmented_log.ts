@@ -273,6 +273,11 @@ export class SegmentedLog {
     return this.#contents.borrowEntry(index);
   }
 
+  /** Whether an entry is among the newest, which are read without the disk. */
+  isRecent(index: number): boolean {
+    return this.#contents.isRecent(index);
+  }
+
   /**
    * Entries `low <= index < high`, at least one, then as many as fit into `bytesMax` of data. Their
    * data are views of bytes that never change.

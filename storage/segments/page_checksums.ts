@@ -4,7 +4,7 @@
  * A record has one checksum and may hold thousands of messages, so verifying one message normally
  * takes a read of the whole block. When a block has to be read for the second time, a checksum of
  * each of its pages is therefore computed from the verified bytes and kept in memory. Later
- * reads fetch and verify only the pages that they need. This takes about 1 % of the block's size.
+ * reads fetch and verify only the pages that they need. This takes at most 1 % of the block's size.
  *
  * Sequential readers are unaffected: their first pass computes no page checksums, and consecutive
  * reads from one block load all of it.
@@ -31,6 +31,9 @@ import { RecordIndex } from "./record_index.ts";
 
 /** A record starts less than this many pages after an indexed one. */
 const placeIntervalPages = 2;
+
+/** A large block gets larger pages, so that the checksums cover more of the log. */
+const blockPagesMax = 256;
 
 /** After this many consecutive entry lookups in one block, loading it is cheaper. */
 const consecutiveMax = 8;
@@ -114,7 +117,8 @@ export class PageChecksums {
     const entry = block.entry(index);
     const end = Math.min(block.endPosition, segment.places.after(index) ?? Infinity);
     const isRepeat = this.#ranges.has(range);
-    this.#remember(range, isRepeat ? new Pages(block, end, this.#pageBytes) : undefined);
+    const pageBytes = Math.max(this.#pageBytes, Math.ceil((end - block.position) / blockPagesMax));
+    this.#remember(range, isRepeat ? new Pages(block, end, pageBytes) : undefined);
     return entry;
   }
 

@@ -342,6 +342,11 @@ export class ShardStore implements LogStorage {
     return this.#current.compactor.borrowEntry(index);
   }
 
+  /** See {@linkcode SegmentedLog.isRecent}. */
+  isRecent(index: number): boolean {
+    return this.#current.log.isRecent(index);
+  }
+
   /** See {@linkcode SegmentedLog.evictThrough}. */
   evictThrough(index: number): void {
     this.#current.log.evictThrough(index);
