@@ -33,6 +33,12 @@ const heapGrowthPercent = 50;
 const semiSpaceMiBMax = 16;
 
 /**
+ * If a class's first instances are collected early, V8 stores all fields of later ones outside the
+ * object, and beyond this many in a hash table. At the default of 12, they take four times the memory.
+ */
+const fastFieldsMax = 64;
+
+/**
  * V8 reads these flags only at process start, so `deno task start` repeats them. `--expose-gc` lets a
  * node near its memory limit collect garbage. `--no-incremental-marking-task` keeps the marking of a
  * full collection off the event loop: Deno runs V8's tasks until none is left, and each marking task
@@ -41,4 +47,5 @@ const semiSpaceMiBMax = 16;
  */
 export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
   `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax},--expose-gc,` +
-  `--no-incremental-marking-task,--no-allocation-site-pretenuring,${heapFlag}`;
+  `--no-incremental-marking-task,--no-allocation-site-pretenuring,` +
+  `--fast-properties-soft-limit=${fastFieldsMax},${heapFlag}`;

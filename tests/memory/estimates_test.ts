@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { v8Flags } from "../../cli/node/memory.ts";
 
 Deno.test("the estimate of a shard's memory is close to the measured heap", async () => {
   const script = new URL("./measure_state.ts", import.meta.url).pathname;
@@ -14,4 +15,18 @@ Deno.test("the estimate of a shard's memory is close to the measured heap", asyn
   const isClose = ({ estimate, measured }: typeof loads[number]) =>
     estimate > 0.75 * measured - 1e6 && estimate < 2 * measured + 1e6;
   assertEquals(loads.filter((load) => !isClose(load)), []);
+});
+
+Deno.test("objects keep their size if the first instances of their class were collected", async () => {
+  const script = `
+    class Channel { ${Array.from({ length: 20 }, (_, i) => `#field${i} = 0;`).join("")} }
+    for (let i = 0; i < 10; i++) (() => void new Channel())(), gc(), gc(), gc(), gc();
+    const before = Deno.memoryUsage().heapUsed;
+    const all = Array.from({ length: 100_000 }, () => new Channel());
+    gc();
+    console.log(String((Deno.memoryUsage().heapUsed - before) / all.length));`;
+  const args = ["eval", v8Flags, script];
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args }).output();
+  const bytes = Number(new TextDecoder().decode(stdout));
+  assert(bytes > 80 && bytes < 300, `${bytes} bytes`);
 });
