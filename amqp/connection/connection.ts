@@ -11,6 +11,7 @@
 import type { PortConnection } from "../../broker/mod.ts";
 import { type ClientCore, coreOf, hostOf } from "../../client/internal.ts";
 import type { Client } from "../../client/mod.ts";
+import { withoutSizes } from "../../text/memory_use.ts";
 import type { TimerId } from "../../runtime/runtime.ts";
 import { withTimeout } from "../../runtime/waiting.ts";
 import {
@@ -324,7 +325,8 @@ export class Connection implements ChannelOwner {
     }
     const label = labelOf(this.#clientProperties);
     const client = await this.#login.connect(label, {
-      onBlocked: (reason) => this.setBlocked(this, reason?.message),
+      // A reason ends after 255 bytes, which would cut off the advice.
+      onBlocked: (reason) => this.setBlocked(this, reason && withoutSizes(reason.message)),
     });
     if (this.#released !== undefined) return await client.close();
     this.#client = client;

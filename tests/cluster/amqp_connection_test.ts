@@ -12,6 +12,7 @@ import { serveHttp } from "../../http/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { canCallLibc } from "../../runtime/platforms/deno_libc.ts";
 import { Renewable } from "../../runtime/renewable.ts";
+import { fillMemory } from "../fill_memory.ts";
 import { until, within } from "../waiting.ts";
 import { AmqpCluster, type AmqpConnection } from "./amqp_cluster.ts";
 import { CLOSE, framesOf, publishTo, RawAmqp } from "./raw_amqp.ts";
@@ -378,6 +379,25 @@ Deno.test("full disks block AMQP publishers until there is space, and confirm no
   assertEquals(events, []);
   await restart(2, { ...full, diskReserveBytes: 1 << 20 });
   await Promise.all([confirmed, unblocked]);
+});
+
+Deno.test("the reason of connection.blocked keeps the advice", async () => {
+  await using amqp = await AmqpCluster.start(1, { shards: 1, memoryLimitBytes: 8 * 2 ** 30 });
+  await using client = await amqp.cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: 200 << 10 });
+  await fillMemory(client, "shop.jobs");
+  const connection = await amqp.connect();
+  const channel = await connection.createConfirmChannel();
+  const blocked = once(connection, "blocked");
+  await until("a publish is blocked", async () => {
+    for (let i = 0; i < 200; i++) {
+      channel.sendToQueue("shop.jobs", Buffer.from("x"), { expiration: `${600_000 + i}` });
+    }
+    return (await Promise.race([blocked, channel.waitForConfirms().then(() => [])])).length > 0;
+  });
+  assertMatch((await blocked)[0], /Consume or purge "shop.jobs".*--max-memory of policy "shop"/);
+  await client.queue("shop.jobs").purge();
+  await channel.waitForConfirms();
 });
 
 Deno.test("before the upgrade is finalized, AMQP methods fail with the fix", async () => {
