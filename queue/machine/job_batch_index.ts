@@ -115,6 +115,9 @@ export class JobBatchIndex {
   }
 
   *tasks(): Generator<JobBatchTask> {
+    // Partitions take turns, because one may never run out of changes.
+    const [first] = this.#pending;
+    if (first !== undefined && this.#pending.delete(first)) this.#pending.add(first);
     for (const partition of this.#pending) {
       const { identity } = partition;
       const { members: { changed }, unannounced } = partition.jobBatches!;

@@ -95,3 +95,18 @@ Deno.test("from level 5, the lists of other partitions evict no list", () => {
     assertEquals(listOf(shard, 1), level === 5 ? [0] : undefined);
   }
 });
+
+Deno.test("partitions take turns to report on their batches", () => {
+  const shard = new BatchShard();
+  shard.add(1, [{}]);
+  const identity = { partitionId: 2, queueId: 2, queueName: "other", partitionNumber: 0 };
+  shard.apply({ kind: "createPartition", ...identity, settings: queueSettings() });
+  shard.apply({
+    kind: "publish",
+    ...{ sessionId: shard.session(60_000), partitionId: 2, baseSequence: 0, count: 1, bytes: 1 },
+    details: { hasOptions: true, at: () => ({}) },
+    batchMembers: { headersOf: () => ({ [JobBatchHeader.member]: `0:${ticketOf(2)}` }) },
+  });
+  const first = () => shard.machine.jobBatches.tasks().next().value!.identity.id;
+  assertEquals(new Set([first(), first()]), new Set([1, 2]));
+});
