@@ -10,6 +10,7 @@
 
 import { COMMANDS } from "../../queue/mod.ts";
 import type { Entry } from "../../raft/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
 import { PagedEntry } from "../../storage/mod.ts";
 import {
   commandHeaderBytes,
@@ -18,7 +19,7 @@ import {
   publishTableOffset,
 } from "../../wire/mod.ts";
 import type { RunningShard } from "./running_shard.ts";
-import type { TimeShare } from "./slices.ts";
+import { TimeShare } from "./slices.ts";
 
 /** The slice of a reader's time. It is long, so that pauses hardly slow the reading of a backlog. */
 export const READ_SLICE_MS = 16;
@@ -91,6 +92,26 @@ export class MessageReader {
     bounds.start = commandHeaderBytes;
     bounds.end = length;
     return excerpt;
+  }
+}
+
+/** A reader for one step of a reconciler. The step ends where `pauseBefore()` returns a pause. */
+export class StepReader extends MessageReader {
+  readonly #shard: Pick<RunningShard, "failOnCorruption">;
+
+  constructor(shard: Pick<RunningShard, "store" | "failOnCorruption">, clock: Clock) {
+    super(shard.store, new TimeShare(clock, READ_SLICE_MS));
+    this.#shard = shard;
+  }
+
+  /** Also starts the repair of a corrupt entry. */
+  override read(index: number, position: number): Uint8Array {
+    try {
+      return super.read(index, position);
+    } catch (error) {
+      this.#shard.failOnCorruption(error);
+      throw error;
+    }
   }
 }
 

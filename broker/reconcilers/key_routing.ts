@@ -10,13 +10,9 @@
  */
 
 import type { Transfer, TransferLane, TransferTarget } from "../../queue/mod.ts";
-import type { Entry } from "../../raft/mod.ts";
-import {
-  type MessageBounds,
-  messageBoundsIn,
-  nextPartitionOfKey,
-  readMessageDetails,
-} from "../../wire/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { nextPartitionOfKey, readMessageDetails } from "../../wire/mod.ts";
+import { StepReader } from "../common/message_reader.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** The most keys that one call reads from the log. */
@@ -33,11 +29,13 @@ interface Scan {
 
 /** Finds the misrouted transfers in the outbox of a shard. */
 export class KeyRouting {
-  readonly #shard: Pick<RunningShard, "machine" | "entry">;
+  readonly #shard: RunningShard;
+  readonly #clock: Clock;
   /** A lane that receives rerouted transfers is a new object, so it is scanned again. */
   readonly #scans = new WeakMap<TransferLane, Scan>();
 
-  constructor(shard: Pick<RunningShard, "machine" | "entry">) {
+  constructor(shard: RunningShard, clock: Clock) {
+    this.#clock = clock;
     this.#shard = shard;
   }
 
@@ -49,7 +47,7 @@ export class KeyRouting {
    */
   sendableTo(target: TransferTarget, partitions: number, lastId: number): number | undefined {
     if (target.partition === 0) return lastId;
-    const nextPartition = this.#reader();
+    const reader = new StepReader(this.#shard, this.#clock);
     let reads = 0;
     for (const lane of this.#shard.machine.outbox.lanesTo(target.queue)) {
       if (lane.target.partition >= target.partition) continue;
@@ -59,7 +57,8 @@ export class KeyRouting {
       for (const transfer of transfersIn(lane, scan.nextId, lastId)) {
         scan.nextId = transfer.id;
         if (++reads > READS_MAX + target.partition) return undefined;
-        if (nextPartition(transfer) < partitions) {
+        if (reads > target.partition && reader.pauseBefore(transfer.entryIndex)) return undefined;
+        if (nextPartition(reader, transfer) < partitions) {
           lastId = transfer.id - 1;
           break;
         }
@@ -71,30 +70,22 @@ export class KeyRouting {
 
   /** The ids of the first misrouted transfers, by the partition that their keys moved to next. */
   misrouted(transfers: IteratorObject<Transfer>, partitions: number): Map<number, number[]> {
-    const nextPartition = this.#reader();
+    const reader = new StepReader(this.#shard, this.#clock);
     const ids = new Map<number, number[]>();
     for (const transfer of transfers.take(READS_MAX)) {
-      const partition = nextPartition(transfer);
+      if (ids.size > 0 && reader.pauseBefore(transfer.entryIndex)) break;
+      const partition = nextPartition(reader, transfer);
       if (partition >= partitions) continue;
       if (ids.get(partition)?.push(transfer.id) === undefined) ids.set(partition, [transfer.id]);
     }
     return ids;
   }
+}
 
-  /**
-   * Returns a function that finds the next partition that a transfer's key moves to as the queue
-   * grows; `Infinity` for a message without a key.
-   */
-  #reader(): (transfer: Transfer) => number {
-    const bounds: MessageBounds = { start: 0, end: 0 };
-    let entry: Entry | undefined;
-    return ({ target, entryIndex, position }) => {
-      if (entry?.index !== entryIndex) entry = this.#shard.entry(entryIndex);
-      messageBoundsIn(entry.data, position, bounds);
-      const { key } = readMessageDetails(entry.data, bounds.start);
-      return key === undefined ? Infinity : nextPartitionOfKey(key, target.partition);
-    };
-  }
+/** The next partition that a transfer's key moves to as the queue grows; `Infinity` without a key. */
+function nextPartition(reader: StepReader, { target, entryIndex, position }: Transfer): number {
+  const { key } = readMessageDetails(reader.read(entryIndex, position), reader.bounds.start);
+  return key === undefined ? Infinity : nextPartitionOfKey(key, target.partition);
 }
 
 /**

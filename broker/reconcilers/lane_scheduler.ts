@@ -1,9 +1,10 @@
 /**
  * Chooses the outbox lanes that the reconciler works on next.
  *
- * Lanes take turns, and none is visited while it is running or waiting for a retry, so the cost per
- * transfer does not depend on the number of lanes. Each group of lanes has its own concurrency
- * limit: the requests to a shard without a leader hang, and must not take the slots of the others.
+ * Tenants take turns, and so do the lanes of each. No lane is visited while it is running or waiting
+ * for a retry, so the cost per transfer does not depend on the number of lanes. Each group of lanes
+ * has its own concurrency limit: the requests to a shard without a leader hang, and must not take
+ * the slots of the others.
  *
  * @module
  */
@@ -13,10 +14,15 @@ import { laneKey, type TransferTarget } from "../../queue/mod.ts";
 /** The most concurrent transfers of one group. */
 const RUNNING_MAX = 32;
 
-interface Group {
-  /** The lanes that wait for their turn start at `next`. */
+/** The lanes that wait for their turn start at `next`. */
+interface Line {
   ready: TransferTarget[];
   next: number;
+}
+
+interface Group {
+  /** By tenant, in the order of their turns. None is empty. */
+  readonly lines: Map<number | undefined, Line>;
   running: number;
 }
 
@@ -31,13 +37,15 @@ export class LaneScheduler {
   }
 
   /** Schedules a lane, unless it is scheduled already. */
-  add(target: TransferTarget): void {
+  add(target: TransferTarget, tenant?: number): void {
     const key = laneKey(target);
     if (this.#lanes.has(key)) return;
     const id = this.#groupOf(target);
     let group = this.#groups.get(id);
-    if (group === undefined) this.#groups.set(id, group = { ready: [], next: 0, running: 0 });
-    group.ready.push(target);
+    if (group === undefined) this.#groups.set(id, group = { lines: new Map(), running: 0 });
+    const line = group.lines.get(tenant);
+    if (line === undefined) group.lines.set(tenant, { ready: [target], next: 0 });
+    else line.ready.push(target);
     this.#lanes.set(key, group);
   }
 
@@ -45,12 +53,16 @@ export class LaneScheduler {
   *take(): Generator<TransferTarget> {
     if (this.#lanes.size === 0) return;
     for (const group of this.#groups.values()) {
-      while (group.running < RUNNING_MAX && group.next < group.ready.length) {
-        const target = group.ready[group.next++]!;
-        if (2 * group.next >= group.ready.length) {
-          group.ready = group.ready.slice(group.next);
-          group.next = 0;
+      // A line that is added again comes up again in this loop.
+      for (const [tenant, line] of group.lines) {
+        if (group.running >= RUNNING_MAX) break;
+        const target = line.ready[line.next++]!;
+        if (2 * line.next >= line.ready.length) {
+          line.ready = line.ready.slice(line.next);
+          line.next = 0;
         }
+        group.lines.delete(tenant);
+        if (line.ready.length > 0) group.lines.set(tenant, line);
         yield target;
       }
     }

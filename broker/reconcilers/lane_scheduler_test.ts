@@ -23,3 +23,11 @@ Deno.test("transfers that hang on one shard leave the slots of the others free",
   const waiting = Array.from(scheduler.take(), ({ queue }) => queue);
   assertEquals([waiting.length, waiting[0], waiting.at(-1)], [69, "stalled-32", "stalled-0"]);
 });
+
+Deno.test("a tenant's lane does not wait behind the many lanes of another", () => {
+  const scheduler = new LaneScheduler(() => 0);
+  for (let at = 0; at < 1_000; at++) scheduler.add({ queue: `shop-${at}`, partition: 0 }, 0);
+  scheduler.add({ queue: "bank", partition: 0 }, 1);
+  const first = scheduler.take().take(3).map(({ queue }) => queue).toArray();
+  assertEquals(first, ["shop-0", "bank", "shop-1"]);
+});

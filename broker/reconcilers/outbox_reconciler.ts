@@ -68,6 +68,9 @@ const BATCH_BYTES_MAX = 1 << 20;
 /** A transfer is in memory several times, so a tenant starts no more to a shard beyond this size. */
 const SENT_BYTES_MAX = 4 << 20;
 
+/** The most log entries read for one transfer. Each may block the event loop for a disk read. */
+const BATCH_READS_MAX = 256;
+
 /** A tenant's failed transfers of the first size or more are retried at the second, per millisecond. */
 const LARGE_BYTES = 32 << 10;
 const RETRY_BYTES_PER_MS = 16 << 10;
@@ -96,7 +99,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   protected override readonly failureMessage = "Failed to transfer messages to a queue; retrying";
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
   readonly #queues = new Map<string, QueueInfo>();
-  readonly #routing = new KeyRouting(this.shard);
+  readonly #routing = new KeyRouting(this.shard, this.host.clock);
   readonly #delayedCopies = new DelayedCopies(() => this.shard.machine.catalog);
   /** The size of the next transfer, for lanes whose target lacked capacity. An emptied lane starts afresh. */
   readonly #countsMax = new WeakMap<TransferLane, number>();
@@ -157,7 +160,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
 
   protected override tasks(): Iterable<TransferTarget> {
     if (this.#newLanes.length > 0) {
-      for (const target of this.#newLanes.splice(0)) this.#scheduler.add(target);
+      for (const target of this.#newLanes.splice(0)) {
+        this.#scheduler.add(target, this.host.memory.tenants.of(target.queue));
+      }
     }
     return this.#scheduler.take();
   }
@@ -423,11 +428,14 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     /** By transfer ID: the reply queue of each dead-lettered request. */
     const replyQueues = new Map<number, string>();
     const mayReply = hasFeature(this.shard.machine.level, "replies");
+    let [reads, lastIndex] = [0, 0];
     const areReturns = isReturn(transfers[0]!);
     for (const transfer of transfers) {
       const { id, entryIndex } = transfer;
       if (messages.bytes >= BATCH_BYTES_MAX || isReturn(transfer) !== areReturns) break;
+      if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
       if (ids.length > 0 && reader.pauseBefore(entryIndex)) break;
+      lastIndex = entryIndex;
       const data = this.#readMessage(reader, transfer, ids.length === 0);
       if (data === undefined) break;
       addTransferred(

@@ -93,7 +93,7 @@ class Rig {
       { shardCount: () => 2, clock, memory: { tenants: { of: () => 0 } } },
       client,
     );
-    const store = { borrowEntry: entry };
+    const store = { borrowEntry: entry, isRecent: () => true };
     const running = runningShard({ id: 1, machine: this.machine, entry, store, ...source });
     this.reconciler = new OutboxReconciler(running, host);
   }

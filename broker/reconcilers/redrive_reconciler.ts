@@ -20,14 +20,11 @@ import type {
   SkippedDeadLetters,
 } from "../../queue/mod.ts";
 import { queueNameProblem } from "../../queue/format/queue_name.ts";
-import type { Entry } from "../../raft/mod.ts";
 import {
   belongsTo,
   decodeMessage,
   encodeHeaders,
   freeCapacity,
-  type MessageBounds,
-  messageBoundsIn,
   messageContentBytes,
   type MessageHeaders,
   parseDeadLetterHeaders,
@@ -35,6 +32,7 @@ import {
   withoutDeadLetterHeaders,
 } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
+import { StepReader } from "../common/message_reader.ts";
 import { Reconciler } from "./reconciler.ts";
 
 /** The maximum number of dead letters, and roughly of bytes, read in one step. */
@@ -190,16 +188,17 @@ export class RedriveReconciler extends Reconciler<Redrive> {
     });
     const wanted = redrive.ids && new Set(redrive.ids);
     const letters: SelectedDeadLetter[] = [];
-    const bounds: MessageBounds = { start: 0, end: 0 };
-    let entry: Entry | undefined;
+    const reader = new StepReader(this.shard, this.host.clock);
+    const { bounds } = reader;
     let readBytes = 0;
     for (const { offset, state, entryIndex, position } of seen.messages) {
       if (offset >= endOffset) return { letters, endOffset };
-      if (readBytes >= STEP_BYTES_MAX) return { letters, endOffset: offset };
-      if (entry?.index !== entryIndex) entry = this.shard.entry(entryIndex);
-      messageBoundsIn(entry.data, position, bounds);
+      if (readBytes >= STEP_BYTES_MAX || reader.pauseBefore(entryIndex)) {
+        return { letters, endOffset: offset };
+      }
+      const data = reader.read(entryIndex, position);
       readBytes += bounds.end - bounds.start;
-      const { key, headers } = decodeMessage(entry.data, bounds.start, bounds.end);
+      const { key, headers } = decodeMessage(data, bounds.start, bounds.end);
       const death = parseDeadLetterHeaders(headers);
       if (!belongsTo(diedIn, death, queueName)) continue;
       if (deathReason !== undefined && death?.reason !== deathReason) continue;
@@ -212,7 +211,7 @@ export class RedriveReconciler extends Reconciler<Redrive> {
           .filter((id) => wanted.delete(id));
         if (ids.length === 0) continue;
       }
-      const bytes = messageContentBytes(entry.data, bounds.start, bounds.end) -
+      const bytes = messageContentBytes(data, bounds.start, bounds.end) -
         headerBytes(headers) + headerBytes(withoutDeadLetterHeaders(headers));
       const target = state === "leased" ? LEASED : this.#targetOf(redrive, death?.queue);
       letters.push({ offset, key, bytes, target, ids });
