@@ -46,6 +46,14 @@ export interface DeliveryMemory {
   add(bytes: number): void;
 }
 
+/** The unconfirmed copies that a connection's publishes have made for their queues. */
+export interface CopyMemory {
+  /** Whether further copies should wait. */
+  readonly hasTooManyCopies: boolean;
+  /** A negative number releases them. */
+  addCopy(bytes: number): void;
+}
+
 /** The consumers of a connection, for which its user is charged. */
 export interface ConsumerQuota {
   /** One for each partition that a consumer or `basic.get` reads. */
@@ -86,6 +94,7 @@ export interface ConnectionContext {
   /** The queue that gets all of its publishes, if it is a shovel (`shovel.ts`). */
   readonly shovelQueue: string | undefined;
   readonly deliveryMemory: DeliveryMemory;
+  readonly copyMemory: CopyMemory;
   readonly quota: ConsumerQuota;
   /** The peer, as `host:port`. */
   readonly remoteAddress: string;

@@ -27,7 +27,12 @@ import {
   readMethod,
   ReplyCode,
 } from "../codec/mod.ts";
-import type { AccessRules, ConnectionContext, DeliveryMemory } from "../common/context.ts";
+import type {
+  AccessRules,
+  ConnectionContext,
+  CopyMemory,
+  DeliveryMemory,
+} from "../common/context.ts";
 import { amqpErrorOf } from "../common/errors.ts";
 import { type PartClass, Parts } from "../common/parts.ts";
 import { VirtualHost } from "../common/virtual_host.ts";
@@ -106,6 +111,10 @@ export class Connection implements ChannelOwner {
   }
 
   get deliveryMemory(): DeliveryMemory {
+    return this.transport.memory;
+  }
+
+  get copyMemory(): CopyMemory {
     return this.transport.memory;
   }
 

@@ -8,7 +8,7 @@
  */
 
 import type { BufferAccount } from "../../broker/mod.ts";
-import type { DeliveryMemory } from "../common/context.ts";
+import type { CopyMemory, DeliveryMemory } from "../common/context.ts";
 import { amqpLimits } from "./limits.ts";
 import type { Output } from "./output.ts";
 
@@ -18,15 +18,23 @@ const TRANSIENT_FACTOR = 8;
 /** The multiple for unsent bytes: one buffer is written while the next one fills. */
 const UNSENT_FACTOR = 2;
 
+/** The multiple for copies, which are in memory several times on their way to the leader. */
+const COPIES_FACTOR = 2;
+
+/** The most that copies may add to their messages, and the same once nothing is charged for them. */
+const COPY_BYTES_MAX = 16 << 20;
+const CLOSED_COPY_BYTES_MAX = 256 << 10;
+
 /** Buffered deliveries are reported in steps of this size, because that is too slow for each. */
 const STEP_BYTES = 16 * 1024;
 
-export class ConnectionMemory implements DeliveryMemory {
+export class ConnectionMemory implements DeliveryMemory, CopyMemory {
   /** Deliveries pause above this many unsent bytes. */
   unsentBytesMax: number = amqpLimits.congestedBytes;
   readonly #account: BufferAccount;
   readonly #output: Output;
   #inboundBytes = 0;
+  #copyBytes = 0;
   #bufferedBytes = 0;
   /** The size of the buffered deliveries at the last report. */
   #reportedBytes = 0;
@@ -52,6 +60,24 @@ export class ConnectionMemory implements DeliveryMemory {
   /** Reading pauses above this many received bytes that wait for the cluster. */
   get heldBytesMax(): number {
     return Math.min(this.#account.shareBytes(TRANSIENT_FACTOR), amqpLimits.heldBytesMax);
+  }
+
+  get hasTooManyCopies(): boolean {
+    const bytes = this.#fanOutBytes;
+    if (bytes <= STEP_BYTES) return false;
+    if (this.#account.isClosed) return bytes > CLOSED_COPY_BYTES_MAX;
+    return bytes > Math.min(this.#account.shareBytes(COPIES_FACTOR), COPY_BYTES_MAX);
+  }
+
+  addCopy(bytes: number): void {
+    const before = Math.floor(this.#fanOutBytes / STEP_BYTES);
+    this.#copyBytes += bytes;
+    if (Math.floor(this.#fanOutBytes / STEP_BYTES) !== before) this.#report();
+  }
+
+  /** The copies beyond one of each received message. */
+  get #fanOutBytes(): number {
+    return Math.max(0, this.#copyBytes - this.#inboundBytes);
   }
 
   get #outboundBytes(): number {
@@ -111,6 +137,7 @@ export class ConnectionMemory implements DeliveryMemory {
   #report(): void {
     this.#reportedBytes = this.#bufferedBytes;
     this.#admittedBytes = 0;
-    this.#account.set(this.#inboundBytes + this.#outboundBytes + this.#reservedBytes);
+    const publishedBytes = this.#inboundBytes + this.#fanOutBytes;
+    this.#account.set(publishedBytes + this.#outboundBytes + this.#reservedBytes);
   }
 }

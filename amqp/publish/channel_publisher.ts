@@ -34,16 +34,8 @@ const OVERHEAD_BYTES = 400;
 const LOOKUP_COUNT_MAX = 2_048;
 const LOOKUP_BYTES_MAX = 512 * 1024;
 
-/** Above this size of a connection's unconfirmed copies, routed ones wait. It bounds fan-out. */
-const COPY_BYTES_MAX = 16 * 1024 * 1024;
-
 /** How long a channel that has failed waits for its publishes. */
 const CLOSE_TIMEOUT_MS = 30_000;
-
-/** The size of the unconfirmed copies of all channels of a connection. */
-class ConnectionCopies {
-  bytes = 0;
-}
 
 function sizeOf({ properties, body }: Publication): number {
   return OVERHEAD_BYTES + properties.length + body.length;
@@ -66,7 +58,6 @@ export class ChannelPublisher {
   /** The messages without an outcome. */
   #pending = 0;
   #copyBytes = 0;
-  readonly #connectionCopies: ConnectionCopies;
   /** The size of the messages that ended since the last flush. */
   #endedBytes = 0;
   #nextCopyEnded: PromiseWithResolvers<void> | undefined;
@@ -75,7 +66,6 @@ export class ChannelPublisher {
   constructor(channel: ChannelContext) {
     this.#channel = channel;
     this.#routing = new Routing(channel, () => this.#whileCopiesPending(() => true));
-    this.#connectionCopies = channel.connection.part(ConnectionCopies);
     this.#sender = new CopySender(channel.client, (one, error) => this.#copyEnded(one, error));
     const { shovelQueue } = channel.connection;
     this.#shovelTarget = shovelQueue === undefined
@@ -199,7 +189,7 @@ export class ChannelPublisher {
     this.#isRouting = false;
   }
 
-  readonly #lacksRoom = (): boolean => this.#connectionCopies.bytes > COPY_BYTES_MAX;
+  readonly #lacksRoom = (): boolean => this.#channel.connection.copyMemory.hasTooManyCopies;
 
   /** A publisher takes far more memory than a small copy, and every connection has its own. */
   #lacksPublisher({ name }: Target): boolean {
@@ -235,7 +225,7 @@ export class ChannelPublisher {
 
   #countCopy(bytes: number): void {
     this.#copyBytes += bytes;
-    this.#connectionCopies.bytes += bytes;
+    this.#channel.connection.copyMemory.addCopy(bytes);
   }
 
   #copyEnded(publication: Publication, error: unknown): void {

@@ -143,6 +143,31 @@ Deno.test("AMQP consumers that do not read stay within the buffers, and are not 
   await ended;
 });
 
+Deno.test("the copies of AMQP publishes are charged to their user, and stay within the buffers", async () => {
+  await using amqp = await AmqpCluster.start(1, { memoryLimitBytes: 128 << 20 });
+  const { buffers } = amqp.cluster.nodes.get(1)!;
+  const setup = await amqp.channel();
+  await setup.assertExchange("events", "fanout");
+  for (let i = 0; i < 50; i++) {
+    await setup.assertQueue(`q${i}`);
+    await setup.bindQueue(`q${i}`, "events", "");
+  }
+  const channels = await Promise.all(
+    Array.from({ length: 10 }, async () => await (await amqp.connect()).createConfirmChannel()),
+  );
+  let peakBytes = 0;
+  const record = buffers.record.bind(buffers);
+  buffers.record = (...args) => {
+    record(...args);
+    peakBytes = Math.max(peakBytes, buffers.bytes);
+  };
+  for (const channel of channels) channel.publish("events", "", Buffer.from(BODY));
+  await Promise.all(channels.map((channel) => channel.waitForConfirms()));
+  assertEquals((await setup.checkQueue("q49")).messageCount, 10);
+  const chargedCopies = peakBytes / BODY.length;
+  assert(chargedCopies > 20 && peakBytes < buffers.bytesMax, `${peakBytes} bytes`);
+});
+
 Deno.test("WebSocket consumers that do not read stay within the buffers, and are not disconnected", async () => {
   await using node = await HttpNode.start({ memoryLimitBytes: 128 << 20 });
   const { cluster } = node;
