@@ -1,9 +1,12 @@
 /**
- * Streams a JSON list. Items are fetched only when the caller has read the previous ones.
+ * Responds with JSON lists that can be long, within the port's memory.
  *
  * @module
  */
 
+import type { Client } from "../../client/mod.ts";
+import type { HttpRequest } from "../common/host.ts";
+import { TextResponse } from "../common/response.ts";
 import { type JsonResponse, streamedResponse } from "./operation.ts";
 
 const encoder = new TextEncoder();
@@ -12,7 +15,8 @@ const encoder = new TextEncoder();
 const CHUNK_LENGTH = 32 * 1024;
 
 /**
- * Responds with `{"NAME":[…]}`. An error before the first item fails the request; a later one aborts the response.
+ * Streams `{"NAME":[…]}`. Items are fetched only when the caller has read the previous ones.
+ * An error before the first item fails the request; a later one aborts the response.
  *
  * @param max The maximum number of items in the response.
  * @param hold Charges the unsent text to the port's memory limit, and throws if it does not fit.
@@ -54,4 +58,47 @@ export async function jsonList<Name extends string, T, Json extends object>(
       await items.return();
     },
   });
+}
+
+interface Line {
+  last: Promise<unknown>;
+  /** By URL. A list that has begun is not shared, because it may miss the caller's last write. */
+  readonly waiting: Map<
+    string,
+    { readonly text: Promise<string>; readonly signals: AbortSignal[] }
+  >;
+}
+
+const lines = new WeakMap<Client, Line>();
+
+/**
+ * Responds with a list that is collected as a whole. That takes many times the memory of the
+ * response, so a token collects one list at a time, and equal requests that wait share the result.
+ *
+ * @param collect Must depend only on the client and the URL.
+ */
+export async function listing<T>(
+  request: HttpRequest,
+  client: Client,
+  collect: () => Promise<NoInfer<T>>,
+): Promise<JsonResponse<T>> {
+  const line: Line = lines.get(client) ?? { last: Promise.resolve(), waiting: new Map() };
+  lines.set(client, line);
+  const { url } = request;
+  let shared = line.waiting.get(url);
+  if (shared === undefined) {
+    const signals: AbortSignal[] = [];
+    const text = line.last.then(async () => {
+      line.waiting.delete(url);
+      if (signals.every(({ aborted }) => aborted)) throw signals[0]!.reason;
+      return `${JSON.stringify(await collect())}\n`;
+    });
+    line.waiting.set(url, shared = { text, signals });
+    line.last = text.then(() => {}, () => {});
+  }
+  shared.signals.push(request.signal);
+  const text = await shared.text;
+  // Before it is encoded, or every rejected response would leave a copy as garbage.
+  request.hold?.(text.length);
+  return new TextResponse(text, "application/json");
 }

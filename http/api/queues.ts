@@ -9,6 +9,7 @@ import { sourceQueueOf } from "../../queue/format/queue_name.ts";
 import { consumersOf } from "../../health/queue_health.ts";
 import { RequestError } from "../common/problem.ts";
 import { requireOneOf } from "./dead_letters.ts";
+import { listing } from "./json_list.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
 import { booleanParameter, pastTime, tags } from "./parameters.ts";
 import {
@@ -48,10 +49,10 @@ export const queueOperations = [
     summary: "List queues with their message counts",
     query: { tag: tags("Only queues with this tag, such as team=mail.") },
     answers: { 200: jsonResponseSpec("The queues, sorted by name", { queues: [shapes.queue] }) },
-    async handle({ client, query: { tag }, wait }) {
-      const reports = await client.queueReports({ tags: tag, ...wait });
-      return json({ queues: reports.map(queueJson) });
-    },
+    handle: ({ request, client, query: { tag }, wait: { timeoutMs } }) =>
+      listing(request, client, async () => ({
+        queues: (await client.queueReports({ tags: tag, timeoutMs })).map(queueJson),
+      })),
   }),
   operation({
     id: "createQueue",

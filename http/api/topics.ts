@@ -8,6 +8,7 @@ import { routeJson } from "../common/json_forms.ts";
 import { text as string } from "../common/json_schema.ts";
 import { changeTags } from "../common/shapes.ts";
 import * as shapes from "../common/topic_shapes.ts";
+import { listing } from "./json_list.ts";
 import { json, jsonBody, jsonResponseSpec, noContent, operation } from "./operation.ts";
 import { booleanParameter, headers, tags, text } from "./parameters.ts";
 
@@ -26,9 +27,12 @@ export const topicOperations = [
     summary: "List topics with their counts",
     query: { tag: tags("Only topics with this tag, such as team=mail.") },
     answers: { 200: jsonResponseSpec("The topics, sorted by name", { topics: [shapes.topic] }) },
-    async handle({ client, query: { tag }, wait }) {
-      return json({ topics: await client.topics.list({ tags: tag, ...wait }) });
-    },
+    handle: ({ request, client, query: { tag }, wait: { timeoutMs } }) =>
+      listing(
+        request,
+        client,
+        async () => ({ topics: await client.topics.list({ tags: tag, timeoutMs }) }),
+      ),
   }),
   operation({
     id: "createTopic",
