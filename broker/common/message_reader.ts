@@ -24,6 +24,12 @@ import { TimeShare } from "./slices.ts";
 /** The slice of a reader's time. It is long, so that pauses hardly slow the reading of a backlog. */
 export const READ_SLICE_MS = 16;
 
+/** The read of a small entry loads about this much. */
+const BLOCK_BYTES = 256 << 10;
+
+/** A message of at least this fraction of its read is not charged. */
+const LARGE_FRACTION = 1 / 10;
+
 /**
  * Consecutive messages usually share an entry, so the reader keeps the last one. That entry is
  * borrowed from the log's read buffer, so nothing else may read the log while a reader is in use.
@@ -56,7 +62,15 @@ export class MessageReader {
    */
   read(index: number, position: number): Uint8Array {
     const time = this.#timeFor(index);
-    return time ? time.measure(() => this.#read(index, position)) : this.#read(index, position);
+    if (time === undefined) return this.#read(index, position);
+    return time.measureUnless(() => this.#read(index, position), () => this.#wasLarge);
+  }
+
+  /** Whether the last message was a large part of its read. The limits on bytes sent bound those. */
+  get #wasLarge(): boolean {
+    const bytes = this.bounds.end - this.bounds.start;
+    const readBytes = Math.max(this.#entry?.data.length ?? 0, BLOCK_BYTES);
+    return bytes >= LARGE_FRACTION * readBytes;
   }
 
   #timeFor(index: number): TimeShare | undefined {
