@@ -169,11 +169,12 @@ export class SimulatedNode {
     return this.isGone || this.isDead;
   }
 
-  /**
-   * Whether all nodes in its member list have left, so that none can tell it that it was removed.
-   */
+  /** Whether no node can tell it that it was removed, for example because all it knows have left. */
   get isForgotten(): boolean {
-    const { nodes } = this.#cluster;
+    const { nodes, settings } = this.#cluster;
+    // A removal notice is signed with the cluster id, which an empty node derives from its --cluster.
+    const hasOtherId = this.#isBlank && this.#told.some((node) => !node.#isInitialMember);
+    if (settings.isSecured === true && hasOtherId) return true;
     // Only initial members recognize a removed node with an empty disk, because it is in their
     // --cluster.
     const known = this.meta?.members?.nodes ?? this.#told.filter((node) => node.#isInitialMember);
