@@ -15,9 +15,14 @@ import { Clients, tokenOf } from "./clients.ts";
 import { OriginGuard } from "./guard.ts";
 import { createHandler } from "./handler.ts";
 import { type Handler, type HttpRequest, pathOf } from "./common/host.ts";
-import { LimitError } from "./common/limit_error.ts";
 import { defaultTimeouts, httpLimits, type Timeouts } from "./common/limits.ts";
-import { describeProblem, problemResponse, RequestError, SHUTTING_DOWN } from "./common/problem.ts";
+import {
+  describeProblem,
+  LimitError,
+  problemResponse,
+  RequestError,
+  SHUTTING_DOWN,
+} from "./common/problem.ts";
 import { type HttpStats, increment } from "./common/stats.ts";
 import {
   DISCONNECTED,

@@ -394,6 +394,13 @@ Deno.test("the client reports invalid arguments with wire/format/argument_errors
   ]);
 });
 
+Deno.test("HTTP handlers collect whole lists of queues and topics in turns", () => {
+  const collectors = sources("http").map((path) => [path, Deno.readTextFileSync(root + path)])
+    .filter(([, text]) => /\.(queues|queueReports|(queues|topics)\.list)\(/.test(text!));
+  assert(collectors.length > 0);
+  for (const [path, text] of collectors) assert(/\b(collectInTurn|listing)\(/.test(text!), path);
+});
+
 Deno.test("the import check finds the expected imports", () => {
   const [first, second] = importsOf(
     'import { a, type B } from "./x.ts";\nexport type { C } from "../y.ts";',

@@ -6,6 +6,7 @@
 
 import type { Client } from "../../client/mod.ts";
 import type { HttpRequest } from "../common/host.ts";
+import { collectInTurn } from "../common/list_turns.ts";
 import { TextResponse } from "../common/response.ts";
 import { type JsonResponse, streamedResponse } from "./operation.ts";
 
@@ -60,44 +61,14 @@ export async function jsonList<Name extends string, T, Json extends object>(
   });
 }
 
-interface Line {
-  last: Promise<unknown>;
-  /** By URL. A list that has begun is not shared, because it may miss the caller's last write. */
-  readonly waiting: Map<
-    string,
-    { readonly text: Promise<string>; readonly signals: AbortSignal[] }
-  >;
-}
-
-const lines = new WeakMap<Client, Line>();
-
-/**
- * Responds with a list that is collected as a whole. That takes many times the memory of the
- * response, so a token collects one list at a time, and equal requests that wait share the result.
- *
- * @param collect Must depend only on the client and the URL.
- */
+/** Responds with a list that is collected as a whole. See {@linkcode collectInTurn}. */
 export async function listing<T>(
   request: HttpRequest,
   client: Client,
   collect: () => Promise<NoInfer<T>>,
 ): Promise<JsonResponse<T>> {
-  const line: Line = lines.get(client) ?? { last: Promise.resolve(), waiting: new Map() };
-  lines.set(client, line);
-  const { url } = request;
-  let shared = line.waiting.get(url);
-  if (shared === undefined) {
-    const signals: AbortSignal[] = [];
-    const text = line.last.then(async () => {
-      line.waiting.delete(url);
-      if (signals.every(({ aborted }) => aborted)) throw signals[0]!.reason;
-      return `${JSON.stringify(await collect())}\n`;
-    });
-    line.waiting.set(url, shared = { text, signals });
-    line.last = text.then(() => {}, () => {});
-  }
-  shared.signals.push(request.signal);
-  const text = await shared.text;
+  const collectText = async () => `${JSON.stringify(await collect())}\n`;
+  const text = await collectInTurn(request, client, collectText);
   // Before it is encoded, or every rejected response would leave a copy as garbage.
   request.hold?.(text.length);
   return new TextResponse(text, "application/json");

@@ -5,7 +5,7 @@
  */
 
 import type { HttpRequest } from "./host.ts";
-import { LimitError } from "./limit_error.ts";
+import { LimitError } from "./problem.ts";
 
 /** Once this much of a body has arrived, memory for its whole `Content-Length` is reserved. */
 const LARGE_BYTES = 64 * 1024;

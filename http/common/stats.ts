@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Rejection } from "./limit_error.ts";
+import type { Rejection } from "./problem.ts";
 
 /** Counters since the port opened. */
 export interface HttpStats {

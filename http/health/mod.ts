@@ -18,6 +18,7 @@ import {
   type HttpRequest,
   pathOf,
 } from "../common/host.ts";
+import { collectInTurn } from "../common/list_turns.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { metricsResponse } from "./exposition.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
@@ -85,20 +86,23 @@ export const ENDPOINTS: { readonly [path: string]: Endpoint } = {
         "Missing query parameter queue or topic, as in /metrics/detailed?queue=orders&queue=mail.*",
       );
     }
-    // A pattern that matches no queue is not an error: the queue may not exist yet, and a failed
-    // scrape makes Prometheus report the node as down.
     const client = await host.clientFor(request);
-    const partitionIds = await partitionsOf(client, patterns);
-    if (partitionIds.length > PARTITIONS_MAX) {
-      const count = partitionIds.length;
-      throw new RequestError(
-        `These queues have ${count} partitions, and the limit is ${PARTITIONS_MAX}. Select fewer queues`,
-      );
-    }
-    return metricsResponse(request, [
-      ...partitionMetrics(await host.node.measure({ partitionIds })),
-      ...topicMetrics(await topicsOf(host, client, topicPatterns)),
-    ]);
+    const metrics = await collectInTurn(request, client, async () => {
+      // A pattern that matches no queue is not an error: the queue may not exist yet, and a failed
+      // scrape makes Prometheus report the node as down.
+      const partitionIds = await partitionsOf(client, patterns);
+      if (partitionIds.length > PARTITIONS_MAX) {
+        const count = partitionIds.length;
+        throw new RequestError(
+          `These queues have ${count} partitions, and the limit is ${PARTITIONS_MAX}. Select fewer queues`,
+        );
+      }
+      return [
+        ...partitionMetrics(await host.node.measure({ partitionIds })),
+        ...topicMetrics(await topicsOf(host, client, topicPatterns)),
+      ];
+    });
+    return metricsResponse(request, metrics);
   },
 };
 

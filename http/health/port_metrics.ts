@@ -5,7 +5,7 @@
  */
 
 import type { BufferMeasures, PortMeasures } from "../../broker/mod.ts";
-import { type Rejection, REJECTIONS } from "../common/limit_error.ts";
+import { type Rejection, REJECTIONS } from "../common/problem.ts";
 import type { AmqpStats, HttpStats } from "../common/stats.ts";
 import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { HttpHost } from "../common/host.ts";
-import { LimitError } from "../common/limit_error.ts";
+import { LimitError } from "../common/problem.ts";
 import { sqsHandler } from "./mod.ts";
 
 Deno.test("an overloaded node returns errors in the SQS format", async () => {

@@ -7,8 +7,7 @@
 import { Buffer } from "node:buffer";
 import type { AcceptedStream } from "../../runtime/runtime.ts";
 import { newBytes } from "../../wire/format/new_bytes.ts";
-import { LimitError } from "../common/limit_error.ts";
-import { TITLES } from "../common/problem.ts";
+import { LimitError, TITLES } from "../common/problem.ts";
 
 /** A host name or IP address with an optional port: nothing that would change the path of a URL. */
 const AUTHORITY = /^[\w.~%:[\]-]+$/;

@@ -16,8 +16,7 @@ import type { AcceptedStream, TimerId } from "../../runtime/runtime.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { newBytes } from "../../wire/format/new_bytes.ts";
 import { Collector } from "../common/body.ts";
-import { LimitError } from "../common/limit_error.ts";
-import { problemResponse, requestProblem } from "../common/problem.ts";
+import { LimitError, problemResponse, requestProblem } from "../common/problem.ts";
 import { httpLimits } from "../common/limits.ts";
 import {
   type Channel,

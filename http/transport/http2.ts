@@ -9,7 +9,7 @@ import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 
 import type { PortConnection } from "../../broker/mod.ts";
 import { isDenoBefore } from "../../runtime/platforms/deno_version.ts";
 import type { AcceptedStream } from "../../runtime/runtime.ts";
-import { LimitError } from "../common/limit_error.ts";
+import { LimitError } from "../common/problem.ts";
 import { httpLimits } from "../common/limits.ts";
 import {
   type Channel,

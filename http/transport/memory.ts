@@ -8,7 +8,7 @@
 import type { BufferAccount, BufferPool } from "../../broker/mod.ts";
 import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
 import type { Clock } from "../../runtime/runtime.ts";
-import { LimitError } from "../common/limit_error.ts";
+import { LimitError } from "../common/problem.ts";
 
 /**
  * A request can always hold this much, so small ones such as `/livez` are never rejected. The
