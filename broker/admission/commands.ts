@@ -97,6 +97,15 @@ export function demandOf(command: Command, machine: ShardMachine): Demand | unde
   return typeof row === "string" ? undefined : row(command, machine);
 }
 
+/** The demand of a command that another shard's leader sends. */
+export function demandOfNode(command: Command, machine: ShardMachine): Demand | undefined {
+  // The client's own session was admitted, in the shard that its partition has left.
+  if (command.kind === "openSession") return undefined;
+  const demand = demandOf(command, machine);
+  // A dead-letter queue is created for messages that can be consumed only there.
+  return demand && command.kind === "createQueue" ? { ...demand, source: "cleanup" } : demand;
+}
+
 function all<Kind extends Command["kind"]>(
   reason: Exemption,
   ...kinds: Kind[]

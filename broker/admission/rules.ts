@@ -57,7 +57,7 @@ export const RULES: { readonly [S in Source]: Rule } = {
   // Any command without a more specific source.
   command:     ["limitReached",   [SMALL,  SMALL,  NONE,  1,      1,      SMALL, NONE,   NONE,  1]],
   // A command that needs memory now, and frees more later.
-  cleanup:     ["limitReached",   [SMALL,  DRAINS, NONE,  1,      2,      SMALL, NONE,   NONE,  NONE]],
+  cleanup:     ["limitReached",   [SMALL,  DRAINS, NONE,  1,      2,      SMALL, NONE,   NONE,  1]],
   // Deduplication windows for a new partition.
   inheritance: ["limitReached",   [DRAINS, DRAINS, NONE,  1,      1,      SMALL, NONE,   NONE,  NONE]],
   // A move or a restore. A backup of a full cluster must fit into one of the same size.

@@ -7,7 +7,7 @@
 import { declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
 import { commandPartitionId, decodeCborMap, decodeCommand, type Frame } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
-import { demandOf } from "../admission/commands.ts";
+import { demandOfNode } from "../admission/commands.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import {
@@ -36,10 +36,7 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     const refused = `Shard ${shard.id} has not finished its upgrade`;
     return link.send(encodeCommandReply(frame.correlationId, { refused }));
   }
-  // From a node, a client's command continues admitted work: it creates a dead-letter queue, for example.
-  const demand = declarationOf(command.kind).from.includes("client")
-    ? undefined
-    : demandOf(command, shard.machine);
+  const demand = demandOfNode(command, shard.machine);
   const rejection = demand && rejectionOf(shard, demand);
   if (rejection !== undefined) {
     if (command.kind === "transfer") {

@@ -529,7 +529,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       settings: isOwn ? DEAD_LETTER_SETTINGS : SHARED_DEAD_LETTER_SETTINGS,
       shardCount: shardCount(),
       acceptExisting: true,
-    });
+    }).catch((error) => this.#failSlowly(error, target, LARGE_BYTES));
     const newQueue = await client.findQueue(queue);
     if (newQueue === undefined) {
       throw new Error(`Queue ${JSON.stringify(queue)} was deleted right after it was created`);

@@ -156,6 +156,27 @@ Deno.test("copies for many empty queues wait at a maximum of disk space, and dra
   );
 });
 
+Deno.test("dead-letter queues are not created above a maximum, and their messages wait", async () => {
+  await using cluster = await TestCluster.start(1, { memoryLimitBytes: 256 * MIB });
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: MIB });
+  await cluster.advance(1_000);
+  const names: string[] = [];
+  await fill(cluster, async (i) => {
+    await client.createQueue(`shop.${i}`, { deadLetterExpired: true });
+    const messages = [{ body: "expires", ttlMs: 60_000 }, { body: "stays" }];
+    await client.queue(`shop.${i}`).publishBatch(messages, { timeoutMs: 500 });
+    names.push(`shop.${i}`);
+  });
+  await cluster.advance(70_000);
+  const used = await useOf(client, "shop", "memory");
+  assert(used < 1.2 * MIB, `${used}`);
+  await client.policies.set("shop", { pattern: "shop.*", maxMemoryBytes: 16 * MIB });
+  await cluster.advance(5_000);
+  for (const name of names) assertEquals((await client.queue(`${name}.dead`).info()).ready, 1);
+});
+
 Deno.test("a batch that is estimated above a small quota is stored", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
   await using client = await cluster.connect();
