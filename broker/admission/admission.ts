@@ -24,6 +24,9 @@ const PREFETCH_MIN = 16;
 /** Reports name owners that use this much, or a thousandth of the budget. */
 const LARGE_BYTES = 1 << 20;
 
+/** A ranking of more partitions is reused for proportionally longer. */
+const RANKED_PER_PERIOD = 2_000;
+
 /** How many refused owners are reported, and for how long after their last attempt. */
 const BLOCKED_MAX = 64;
 const BLOCKED_MS = 600_000;
@@ -34,7 +37,7 @@ export class Admission implements Context {
   stateBytesWhenLow: number | undefined;
   /** By resource and owner, oldest first: the last refused demand. */
   readonly #refused = new Map<string, { readonly demand: Demand; readonly atMs: number }>();
-  #largest: { readonly queues: readonly QueueMemory[]; readonly atMs: number } | undefined;
+  #largest: { readonly queues: readonly QueueMemory[]; readonly untilMs: number } | undefined;
 
   constructor(readonly shard: Context["shard"], readonly host: Context["host"]) {}
 
@@ -154,11 +157,12 @@ export class Admission implements Context {
   /** The queues and tenants that use the most memory. */
   get largestQueues(): readonly QueueMemory[] {
     const atMs = this.host.clock.monotonic();
-    if (this.#largest === undefined || atMs - this.#largest.atMs >= RANKING_CACHE_MS) {
+    if (this.#largest === undefined || atMs >= this.#largest.untilMs) {
       const { stateBytesMax } = this.host.capacity.smallestMemory;
       const bytesMin = Math.min(LARGE_BYTES, stateBytesMax / 1_000);
-      const uses = this.shard.machine.memory.partitionUses();
-      this.#largest = { queues: largestOwners(uses, this.host.memory.tenants, bytesMin), atMs };
+      const uses = [...this.shard.machine.memory.partitionUses()];
+      const untilMs = atMs + RANKING_CACHE_MS * Math.max(1, uses.length / RANKED_PER_PERIOD);
+      this.#largest = { queues: largestOwners(uses, this.host.memory.tenants, bytesMin), untilMs };
     }
     return this.#largest.queues;
   }

@@ -30,6 +30,9 @@ interface Pace {
 /** A throttle ends only at these checks, so that it does not flap. */
 const RECHECK_MS = 1_000;
 
+/** More partitions take turns, so that their number does not slow the shard. */
+const RECHECKS_MAX = 1_000;
+
 const PORTION_MIN = 8;
 
 /** The pause after a portion doubles up to this while each one adds memory. */
@@ -47,6 +50,8 @@ export class ThrottleReconciler extends Reconciler<Change> {
   readonly #histories = new Set<number>();
   /** The partitions whose next check may end their throttle. */
   #rechecked = new Set<number>();
+  /** The partitions that wait for their turn to be checked. */
+  #round: number[] = [];
   #recheckAtMs = 0;
   /** The memory of the records of pending purges. */
   #purgeBytes = 0;
@@ -97,8 +102,14 @@ export class ThrottleReconciler extends Reconciler<Change> {
       const nowMs = this.host.clock.monotonic();
       if (nowMs >= this.#recheckAtMs) {
         this.#recheckAtMs = nowMs + RECHECK_MS;
-        this.#rechecked = new Set([...throttles.keys(), ...this.#paces.keys()]);
-        for (const id of this.#histories) if (!this.#mayRecord(id)) this.#rechecked.add(id);
+        if (this.#round.length === 0) {
+          this.#round = [
+            ...new Set([...throttles.keys(), ...this.#paces.keys(), ...this.#histories]),
+          ];
+        }
+        const isLimited = (id: number): boolean =>
+          throttles.has(id) || this.#paces.has(id) || !this.#mayRecord(id);
+        this.#rechecked = new Set(this.#round.splice(0, RECHECKS_MAX).filter(isLimited));
         for (const id of this.#rechecked) changed.add(id);
       }
       this.checkIn(this.#recheckAtMs - nowMs);
