@@ -57,6 +57,7 @@ export { clusterNode, memberList } from "./manage/cluster_admin.ts";
 export { messagePlace, promoteMessage, removeMessage } from "./manage/message_by_id.ts";
 export { isMoving } from "./manage/move_queue.ts";
 export { peekQueue } from "./manage/peek.ts";
+export { queueReports } from "./manage/queue_report.ts";
 export { cancelRedrive, listRedrives, redriveDeadLetters, startRedrive } from "./manage/redrive.ts";
 export { redriveFailure } from "./manage/redrive_tally.ts";
 export { Restoration } from "./manage/restoration.ts";

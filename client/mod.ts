@@ -147,6 +147,7 @@ export type {
   NodeInfo,
   NodeStatus,
   PeerStatus,
+  QuarantinedPartition,
   ReplicaIncident,
   ShardInfo,
   ShardStatus,

@@ -11,7 +11,7 @@ import type { NodeInfo } from "../wire/mod.ts";
 import { type ClusterHealth, leaderOf, type NodeHealth, type NodeState } from "./cluster_health.ts";
 import { corruptionProblems, describeSetAside } from "./corruption.ts";
 import { dataLossFindings, type LossFinding } from "./data_loss.ts";
-import { haltProblems, partialRepairProblems } from "./halted_shards.ts";
+import { haltProblems, partialRepairProblems, quarantineProblems } from "./halted_shards.ts";
 import { jobMemoryProblems } from "./job_memory.ts";
 import { marginOf } from "./quorum.ts";
 import { blockedOwners, describeBlocked, scaledQuotaProblems } from "./quotas.ts";
@@ -27,6 +27,7 @@ export interface Finding {
     | "bootstrap"
     | "halted"
     | "partialRepair"
+    | "quarantined"
     | "noLeader"
     | "noQuorum"
     | "unreachable"
@@ -75,6 +76,7 @@ export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
       (isUnavailable ? critical : warning)("halted", message)
     ),
     ...partialRepairProblems(health).map((message) => critical("partialRepair", message)),
+    ...quarantineProblems(statuses).map((message) => critical("quarantined", message)),
     ...corruptionProblems(statuses).map((message) => critical("corruptSegment", message)),
     ...missing.length === 0
       ? [...leaderFindings(leaderless), ...quorumFindings({ ...health, leaderless })]

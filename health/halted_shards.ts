@@ -8,6 +8,9 @@ import { formatNodeIds } from "../text/node_names.ts";
 import type { FailedEntry, NodeStatus } from "../wire/mod.ts";
 import type { ClusterHealth } from "./cluster_health.ts";
 
+/** The feature level of `quarantine`. */
+const QUARANTINE_LEVEL = 5;
+
 /** The replicas of one shard that halted at the same entry. */
 export interface HaltProblem {
   /** Whether the shard is unavailable, because the other replicas are not a majority. */
@@ -16,29 +19,37 @@ export interface HaltProblem {
 }
 
 /** The command that skips an entry, without the data directory. */
-export function skipCommand(shard: number, { index, term }: FailedEntry): string {
-  return `flowmq log skip DIR --shard ${shard} --index ${index} --term ${term}`;
+export function skipCommand(shard: number, entry: FailedEntry, level = 0): string {
+  const { index, term, partitionId } = entry;
+  const canFreeze = partitionId !== undefined && level >= QUARANTINE_LEVEL;
+  return `flowmq log skip DIR --shard ${shard} --index ${index} --term ${term}` +
+    (canFreeze ? ` --quarantine ${partitionId}` : "");
 }
 
 export function haltProblems(statuses: readonly NodeStatus[]): HaltProblem[] {
   const replicas = statuses.flatMap(({ nodeId, shards }) =>
-    shards.flatMap(({ id, failedEntry: entry, isHalted = false }) =>
-      entry === undefined ? [] : [{ nodeId, id, entry, isHalted }]
+    shards.flatMap(({ id, failedEntry: entry, isHalted = false, featureLevel }) =>
+      entry === undefined ? [] : [{ nodeId, id, entry, isHalted, featureLevel }]
     )
   );
+  const hasLeader = (id: number): boolean =>
+    statuses.some(({ shards }) => shards[id]?.role === "leader");
   const groups = Map.groupBy(replicas, ({ id, entry }) => `${id} ${entry.index}`);
   return Array.from(groups.values(), (group) => {
-    const { id, entry } = group[0]!;
-    const isUnavailable = group.some(({ isHalted }) => isHalted);
+    const { id, entry, featureLevel } = group[0]!;
+    // A repaired and an unrepaired replica are both running, but form no majority.
+    const isUnavailable = group.some(({ isHalted }) => isHalted) || !hasLeader(id) &&
+        statuses.some(({ shards }) => shards[id]?.unrepairedPeers !== undefined);
     const place = entry.partitionId === undefined ? "" : ` in partition ${entry.partitionId}`;
     const problem = `Shard ${id} is halted on ${formatNodeIds(group.map((one) => one.nodeId))}: ` +
       `entry ${entry.index} (${entry.command}) hit a bug${place}.`;
     const lost = id === 0 ? "Its queues and the catalog are" : "Its queues are";
+    const skip = `${skipCommand(id, entry, featureLevel)} --dry-run`;
     const fix = isUnavailable
-      ? `${lost} unavailable. Upgrade, or preview a repair with: ${
-        skipCommand(id, entry)
-      } --dry-run`
-      : 'The other replicas serve its queues. See "A halted shard" in docs/RECOVERY.md.';
+      ? `${lost} unavailable. Upgrade, or preview a repair with: ${skip}`
+      : hasLeader(id)
+      ? 'The other replicas serve its queues. See "A halted shard" in docs/RECOVERY.md.'
+      : `The others have no leader yet. If that lasts, preview a repair with: ${skip}`;
     return { isUnavailable, message: `${problem} ${fix}` };
   });
 }
@@ -62,4 +73,26 @@ export function partialRepairProblems({ nodes, leaderless }: ClusterHealth): str
         `with the same flags on ${formatNodeIds(unrepairedPeers)}. ${fix}`;
     })
   );
+}
+
+/** Describes what repairs have taken out of service, according to each shard's leader. */
+export function quarantineProblems(statuses: readonly NodeStatus[]): string[] {
+  const leaders = statuses.flatMap(({ shards }) => shards.filter(({ role }) => role === "leader"));
+  return leaders.flatMap(({ id, quarantined = [], pausedCommands = [] }) => {
+    const lift = `Once all nodes have a fixed version, run: flowmq quarantine lift --shard ${id}`;
+    const frozen = quarantined.map(({ partitionId, queue, isDamaged }) => {
+      const problem = `Partition ${partitionId}${
+        queue === undefined ? "" : ` of queue "${queue}"`
+      }`;
+      const drop = "save its messages with flowmq export, then run: flowmq quarantine drop " +
+        `--shard ${id} --partition-id ${partitionId}`;
+      return isDamaged
+        ? `${problem} is quarantined, and a bug has damaged it. To use it again, ${drop}`
+        : `${problem} is quarantined. ${lift}. To empty it instead, ${drop}`;
+    });
+    const paused = [...new Set(pausedCommands)].map((command) =>
+      `Shard ${id} has paused the command ${command} after a bug. ${lift}`
+    );
+    return [...frozen, ...paused];
+  });
 }

@@ -58,6 +58,7 @@ export {
   type Membership,
   readMeta,
   replicaDirectory,
+  saltOf,
 } from "./shard/data_dir.ts";
 export {
   CorruptFileError,
@@ -77,6 +78,7 @@ export {
 } from "./files/errors.ts";
 export type { Finding } from "./check/findings.ts";
 export {
+  findFatalDamage,
   inspectShard,
   type LocatedEntry,
   readShardRecords,
@@ -107,7 +109,7 @@ export { replaceState } from "./shard/replaced_state.ts";
 export { readCheckedFile, writeCheckedFile } from "./files/checked_file.ts";
 export { makeDirectoryDurable } from "./files/failures.ts";
 export { findLogEnd, makeSoleMember } from "./shard/sole_member.ts";
-export { isUnreadable } from "./segments/segment_check.ts";
+export { isUnreadable, readIntactParts } from "./files/failures.ts";
 export type { ArchivedSegment } from "./segments/sparse_segment.ts";
 export { StagedShard } from "./shard/staged_shard.ts";
 export { type ReadState, shardsIn, verifyDataDirectory } from "./check/verify.ts";

@@ -142,7 +142,7 @@ function selectedPortion(
     partitionIds.has(partitionId);
   switch (part.kind) {
     case "shard": {
-      const { access: _, throttles, ...others } = part;
+      const { access: _, quarantine: __, throttles, ...others } = part;
       return { ...others, ...throttles && { throttles: throttles.filter(isInSelectedPartition) } };
     }
     case "users":

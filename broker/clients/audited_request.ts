@@ -82,6 +82,7 @@ export function targetOf(
     case "removeProducers":
       return request.user === undefined ? `shard:${shard}` : `user:${clipped(request.user)}`;
     case "captureState":
+    case "liftQuarantine":
       return `shard:${shard}`;
     case "createTopic":
     case "deleteTopic":

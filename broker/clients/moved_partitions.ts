@@ -188,7 +188,7 @@ function withoutChangeFilter(request: MultiPartitionRequest): MultiPartitionRequ
   return whole;
 }
 
-function partitionOf(request: ClientRequest): number | undefined {
+export function partitionOf(request: ClientRequest): number | undefined {
   if ("command" in request) return commandPartitionId(request.command);
   return "partitionId" in request ? request.partitionId : undefined;
 }

@@ -156,6 +156,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     createBatch: "publish admin",
     sealBatch: "publish admin",
     listConnections: "monitor admin",
+    liftQuarantine: "admin",
     removeProducers: "admin",
     closeConnection: "admin",
     setPolicy: "admin",

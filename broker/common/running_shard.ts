@@ -58,6 +58,7 @@ export interface RunningShard extends ReplicaName, LogDates {
   readonly installer: SnapshotSink;
   readonly repair: {
     hasFailedFor(index: number): boolean;
+    readonly isSnapshotDamaged: boolean;
     readonly lostIndexes: ReadonlySet<number>;
   };
   readonly isClosed: boolean;

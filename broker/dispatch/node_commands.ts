@@ -5,7 +5,13 @@
  */
 
 import { declarationOf, hasFeature, type Reply } from "../../queue/mod.ts";
-import { commandPartitionId, decodeCborMap, decodeCommand, type Frame } from "../../wire/mod.ts";
+import {
+  commandPartitionId,
+  decodeCborMap,
+  decodeCommand,
+  encodeCommand,
+  type Frame,
+} from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { demandOfNode } from "../admission/commands.ts";
 import { rejectNotLeader, rejectOutcome, rejectRequest } from "../clients/responses.ts";
@@ -16,10 +22,16 @@ import {
   encodeLastUses,
 } from "../cluster/internal_client.ts";
 import { type Demand, refusalMessage } from "../common/demand.ts";
+import { placementOf, type ServingHost } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 
 /** Proposes an internal command in a shard that this node leads. */
-export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): void {
+export function proposeForNode(
+  link: ClientLink,
+  frame: Frame,
+  shard: Shard,
+  host: ServingHost,
+): void {
   // Every node applies every command in the log, so admit only the kinds that nodes may send.
   const command = decodeCommand(frame.payload);
   if (!declarationOf(command.kind).from.includes("node")) {
@@ -30,7 +42,7 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
       "This command is not allowed between nodes",
     );
   }
-  if (shard.backups.defer(() => proposeForNode(link, frame, shard))) return;
+  if (shard.backups.defer(() => proposeForNode(link, frame, shard, host))) return;
   const isHashed = command.kind === "inheritTexts" && command.isHashed;
   if (isHashed && !hasFeature(shard.machine.level, "windowFingerprints")) {
     const refused = `Shard ${shard.id} has not finished its upgrade`;
@@ -47,7 +59,10 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
   const activates = command.kind === "createPartition" &&
     shard.machine.arrived(command.partitionId).length > 0;
   const release = demand && shard.admission.hold(demand);
-  shard.propose(frame.payload, (outcome) => {
+  const payload = command.kind === "createQueue"
+    ? encodeCommand({ ...command, ...placementOf({ host, shard }) })
+    : frame.payload;
+  shard.propose(payload, (outcome) => {
     release?.();
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     if (command.kind === "transfer" && outcome.reply.kind === "refused") {

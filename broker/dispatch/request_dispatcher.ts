@@ -7,7 +7,8 @@
 
 import { topicTarget } from "../../queue/format/topic.ts";
 import { FEATURES, hasFeature } from "../../queue/mod.ts";
-import { type ClientRequest, featureOf, type Frame } from "../../wire/mod.ts";
+import { type ClientRequest, featureOf, type Frame, isReadOnly } from "../../wire/mod.ts";
+import { partitionOf } from "../clients/moved_partitions.ts";
 import type { Denial } from "../clients/permissions.ts";
 import { ResponseBudget } from "../clients/response_budget.ts";
 import {
@@ -15,6 +16,7 @@ import {
   rejectNotLeader,
   rejectOverloaded,
   rejectRequest,
+  rejectWithReply,
 } from "../clients/responses.ts";
 import { withPortTags } from "../clients/tag_edits.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
@@ -53,6 +55,7 @@ export class RequestDispatcher {
     const { permission, serveFrame } = REQUESTS[request.kind];
     const denial = shard.authorizer.denial(link, request, permission);
     if (denial !== undefined) return this.#serveDenied(link, frame, shard, request, denial);
+    if (!shard.machine.quarantine.isEmpty && rejectQuarantined(link, frame, shard, request)) return;
     if (serveFrame !== undefined) return serveFrame(link, frame, shard, this.#host);
     const call = this.#admit(link, frame, shard, request);
     if (call !== undefined) REQUESTS[request.kind].serve!(call, withPortTags(call, request));
@@ -129,4 +132,17 @@ export class RequestDispatcher {
       }
     });
   }
+}
+
+/** Rejects a change of a quarantined partition before any handler reads its state. */
+function rejectQuarantined(
+  link: ClientLink,
+  frame: Frame,
+  { machine, hasBegunTerm }: Shard,
+  request: ClientRequest,
+): boolean {
+  if (!hasBegunTerm || !("command" in request) && isReadOnly(request.kind)) return false;
+  const rejection = machine.quarantine.rejectionFor(partitionOf(request) ?? 0);
+  if (rejection !== undefined) rejectWithReply(link, frame, rejection);
+  return rejection !== undefined;
 }

@@ -112,6 +112,7 @@ Deno.test("below its feature level, a request is rejected with the error that it
       "findBatch",
       "findCustomJob",
       "findTopic",
+      "liftQuarantine",
       "listBatchMembers",
       "listBatches",
       "listMemberPlaces",

@@ -86,7 +86,9 @@ export class RequestHandler {
     if (shard?.leading !== true || isForNode(frame) || !isOpenTo(link, frame.shard, shardCount())) {
       return passOn(link, frame, shard);
     }
-    if (frame.type === InternalFrameType.command) return proposeForNode(link, frame, shard);
+    if (frame.type === InternalFrameType.command) {
+      return proposeForNode(link, frame, shard, this.#host);
+    }
     if (isFromNode) return serveLastUses(link, frame, shard);
     if (rejectLargeFrame(link, frame, shard)) return;
     const request = readRequest(link, frame);

@@ -35,6 +35,7 @@ function fullQueue(hasBegunTerm: boolean) {
     counters: new ShardCounters(),
     machine: {
       earlyRejection: () => rejection,
+      quarantine: { isEmpty: true },
       access: new AccessTable(),
       identity: () => undefined,
       stats: () => undefined,
@@ -102,7 +103,11 @@ Deno.test("a consumer is not attached over a connection that is losing its sessi
   const waiting: OutcomeCallback[] = [];
   const shard = {
     leading: true,
-    machine: { memory: { sessions: new Map() }, access: new AccessTable() },
+    machine: {
+      memory: { sessions: new Map() },
+      access: new AccessTable(),
+      quarantine: { isEmpty: true },
+    },
     admission: {
       admit: () => undefined,
       hold: () => () => {},

@@ -128,7 +128,7 @@ function inspectPartition(
   const partition = machine.partition(partitionId);
   if (partition === undefined) return undefined;
   const { identity, history, oldest, parked, concurrency } = partition;
-  const stats = partition.stats();
+  const stats = machine.stats(partitionId)!;
   const receivers = shard.clients.longPolls.receivers(stats);
   const corruptData = shard.repair.corruptData?.filter((one) => one.partitionId === partitionId);
   // Until a repair has failed, the read throws, and the client retries.

@@ -122,6 +122,7 @@ class Peek {
   readonly #slices: Slices;
   readonly #reader: EntryReader;
   readonly #messages: PeekedRecord[] = [];
+  readonly #corrupt: number[] = [];
   #bytes = 0;
 
   constructor(shard: Shard, query: PeekQuery, clock: Clock, caller: Caller) {
@@ -151,12 +152,17 @@ class Peek {
       await this.#slices.step();
     }
     const { nowMs } = this.#shard;
-    const messages = this.#messages;
-    return next === undefined ? { nowMs, messages } : { nowMs, messages, nextOffset: next };
+    return {
+      nowMs,
+      messages: this.#messages,
+      ...(next !== undefined && { nextOffset: next }),
+      ...(this.#corrupt.length > 0 && { corrupt: this.#corrupt }),
+    };
   }
 
   get #isFull(): boolean {
-    return this.#messages.length >= Math.min(this.#query.count, PAGE_COUNT_MAX) ||
+    const count = this.#messages.length + this.#corrupt.length;
+    return count >= Math.min(this.#query.count, PAGE_COUNT_MAX) ||
       this.#bytes >= PAGE_BYTES_SOFT || this.#reader.bytesRead >= READ_BYTES_MAX ||
       this.#caller.closed;
   }
@@ -164,7 +170,8 @@ class Peek {
   /** Adds a message if it matches the query. Returns whether to continue. */
   #take(view: MessageView, partitionId: number): "go on" | "stop" {
     const { key, fromMs = 0, toMs = Infinity } = this.#query;
-    const message = this.#reader.read(view);
+    const message = this.#readUnlessLost(view);
+    if (message === undefined) return "go on";
     if (message.publishedAtMs >= toMs) return "stop";
     if (message.publishedAtMs < fromMs) return "go on";
     if (key !== undefined && keyOf(message.record) !== key) return "go on";
@@ -172,6 +179,16 @@ class Peek {
     this.#messages.push(shown);
     this.#bytes += shown.record.length;
     return "go on";
+  }
+
+  #readUnlessLost(view: MessageView): ReadMessage | undefined {
+    try {
+      return this.#reader.read(view);
+    } catch (error) {
+      if (!this.#query.skipsCorrupt || !this.#shard.repair.isBeyondRepair(error)) throw error;
+      this.#corrupt.push(view.offset);
+      return undefined;
+    }
   }
 
   /**

@@ -296,6 +296,7 @@ class Node implements RunningNode {
       ...counters,
       capacityChanged: announce,
       halted: announce,
+      haltedShards: (): number[] => requests.report.haltedShards(),
       policiesChanged: (policies) => threads?.setPolicies(policies),
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,
       otherThreadsBackpressure: () =>

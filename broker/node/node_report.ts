@@ -175,6 +175,11 @@ export class NodeReport {
     return this.isHalted(shard) ? { ...status, isHalted: true } : status;
   }
 
+  haltedShards(): number[] {
+    return Array.from({ length: this.#context.shardCount() }, (_, id) => this.#shardAt(id))
+      .flatMap((shard) => shard !== undefined && this.isHalted(shard) ? shard.id : []);
+  }
+
   /** Whether a shard has halted replicas, and too few others are reachable for a quorum. */
   isHalted(shard: Shard | ShardProxy): boolean {
     const { config: { nodeId }, members, thread: { clusterView } } = this.#context;

@@ -149,6 +149,11 @@ export class NodeRequests {
       ...shard.blocked && { blocked: shard.blocked.filter(isVisible) },
       ...shard.jobMemory && { jobMemory: visibleJobMemory(shard.jobMemory, canSee) },
       ...shard.transit && { transit: visibleTransit(shard.transit, canSee) },
+      ...shard.quarantined && {
+        quarantined: shard.quarantined.map(({ queue = "", ...one }) =>
+          canSee(queue) ? { ...one, queue } : one
+        ),
+      },
       ...shard.corruptData &&
         { corruptData: shard.corruptData.filter(({ queue }) => canSee(queue)) },
       ...[...shard.largestQueues ?? [], ...shard.diskUse?.largestQueues ?? []]

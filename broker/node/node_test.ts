@@ -14,6 +14,7 @@ import {
   visitDeliveries,
 } from "../../wire/mod.ts";
 import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
+import { until } from "../../tests/waiting.ts";
 import { queueSettings } from "../../queue/mod.ts";
 
 const settings = queueSettings();
@@ -261,7 +262,7 @@ Deno.test("a disk failure during shutdown is reported", async () => {
   Deno.removeSync(config.dataDirectory, { recursive: true });
 });
 
-Deno.test("a node that finds its log corrupt during a peek reports that, and stops", async () => {
+Deno.test("a node that finds its log corrupt during a peek reports that, and keeps running", async () => {
   const config = configOfOne();
   const node = await startNode(config);
   using client = await TestClient.connect(node.clientAddress);
@@ -277,7 +278,8 @@ Deno.test("a node that finds its log corrupt during a peek reports that, and sto
   file.seekSync(500_000, Deno.SeekMode.Start);
   file.writeSync(new TextEncoder().encode("y"));
   void client.request({ kind: "findMessage", partitionId, offset: 0 });
-  assertStringIncludes((await node.failed).message, path);
+  await until("the loss is reported", () => node.status().shards[0]!.corruptData !== undefined);
+  await client.ask(publish(sessionId, partitionId, 48, "later"), "published");
   await node.stop();
   Deno.removeSync(config.dataDirectory, { recursive: true });
 });

@@ -34,6 +34,7 @@ const CONSEQUENCES: ReadonlySet<string> = new Set([
   "sequenceGap",
   "sessionNotFound",
   "partitionNotFound",
+  "shardHalted",
 ]);
 
 const PAGE_MESSAGES = 10_000;

@@ -11,8 +11,11 @@ import type { LogReplay } from "../snapshots/log_replay.ts";
 export type RolledBackCatalog = NonNullable<ShardMachine["catalog"]>;
 
 /** The catalog with which a recovery resumes, if this finished replay of shard 0 stopped early. */
-export function rolledBackCatalog(replay: LogReplay): RolledBackCatalog | undefined {
-  const hasStopped = replay.lostIndex !== undefined || replay.failure !== undefined;
+export function rolledBackCatalog(
+  replay: LogReplay,
+  hasLostTail = false,
+): RolledBackCatalog | undefined {
+  const hasStopped = hasLostTail || replay.lostIndex !== undefined || replay.failure !== undefined;
   return hasStopped ? replay.machine.catalog : undefined;
 }
 

@@ -17,23 +17,43 @@
 import {
   DataDirectory,
   findLogEnd,
+  makeDirectoryDurable,
   makeSoleMember,
+  readIntactParts,
   readShardFile,
   replicaDirectory,
   shardsIn,
   ShardStore,
 } from "../../storage/mod.ts";
 import { EMPTY_CONFIGURATION } from "../../raft/mod.ts";
+import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import type { Clock, NodeRuntime } from "../../runtime/runtime.ts";
 import { newReplica } from "../common/replica_id.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { encodeMachine } from "../snapshots/machine_codec.ts";
 import { machineAfterLoss } from "./after_loss.ts";
 import type { RecoveryPlan } from "./recovery_plan.ts";
+import { writeFile } from "./skip_entry.ts";
 import type { Survivor } from "./survivor.ts";
 
 export interface RecoveryRuntime extends Pick<NodeRuntime, "files" | "random" | "processId"> {
   readonly clock: Pick<Clock, "now">;
+}
+
+/** Copies the corrupt files into `damaged/`, because the recovered node replaces them. */
+async function keepDamagedFiles(
+  files: FileSystem,
+  path: string,
+  shards: Survivor["shards"],
+): Promise<void> {
+  const kept = joinPath(path, "damaged");
+  for (const file of new Set(shards.flatMap(({ corruption }) => corruption?.file ?? []))) {
+    if (!/(\.seg|journal-\d+)$/.test(file)) continue;
+    await makeDirectoryDurable(files, kept);
+    const name = file.slice(path.length + 1).replaceAll("/", "-");
+    await writeFile(files, joinPath(kept, name), [readIntactParts(files, file)]);
+    await files.syncDirectory(kept);
+  }
 }
 
 /**
@@ -52,7 +72,14 @@ export async function recoverNode(
 ): Promise<void> {
   if (!pending.includes(nodeId)) return;
   const { files, clock, random, processId: pid } = runtime;
-  const directory = await DataDirectory.open(files, path, { nodeId, pid, random });
+  await keepDamagedFiles(files, path, shards);
+  const salvagesJournals = true;
+  const directory = await DataDirectory.open(files, path, {
+    nodeId,
+    pid,
+    random,
+    salvagesJournals,
+  });
 
   async function openEnd(shardPath: string, shard: number) {
     // Opening the store truncates a torn tail, and syncs the rest.
@@ -74,7 +101,9 @@ export async function recoverNode(
     // A replica of the old cluster must never return.
     await directory.setRepairState(shard, undefined);
     const isCorrupt = shards.some((one) => one.shard === shard && one.corruption?.isFatal);
-    const end = isCorrupt ? findLogEnd(files, shardPath) : await openEnd(shardPath, shard);
+    const end = isCorrupt
+      ? findLogEnd(files, shardPath, directory.salt)
+      : await openEnd(shardPath, shard);
     const { term } = end;
     const index = isCorrupt ? end.index + 1 : end.index;
     const before = Math.max(

@@ -126,7 +126,7 @@ function earlierResult(
   path: string,
   request: SkipRequest,
 ): SkipResult | undefined {
-  const { shard, index, dropPartition } = request;
+  const { shard, index, dropPartition, quarantine } = request;
   const copy = copyPath(path, request);
   if (!files.exists(copy)) return undefined;
   const report = readCheckedFile(files, joinPath(copy, "report"), "skip", REPORT_VERSION) as
@@ -135,10 +135,15 @@ function earlierResult(
   const { replica = 0 } = inspectShard(files, joinPath(path, `shard-${shard}`), true);
   if (report === undefined || replica < report.replica) return undefined;
   const dropped = report.dropped?.partitionId;
-  if (dropped === dropPartition) return { ...report, copy, wasDone: true };
+  const isSame = dropped === dropPartition && report.quarantine === quarantine;
+  if (isSame) return { ...report, copy, wasDone: true };
+  const flags = [
+    ...dropped === undefined ? [] : [`--drop-partition ${dropped}`],
+    ...report.quarantine === undefined ? [] : [`--quarantine ${report.quarantine}`],
+  ].join(" ");
   throw new RecoveryError(
     `This node has already skipped entry ${index} of shard ${shard}, ${
-      dropped === undefined ? "without --drop-partition" : `with --drop-partition ${dropped}`
+      flags === "" ? "without --drop-partition or --quarantine" : `with ${flags}`
     }. Use the same flags on every node`,
   );
 }
@@ -199,7 +204,7 @@ function* chunksOf(lines: Iterable<string>): Generator<Uint8Array> {
   yield new TextEncoder().encode(text);
 }
 
-async function writeFile(
+export async function writeFile(
   files: FileSystem,
   path: string,
   chunks: Iterable<Uint8Array>,

@@ -13,24 +13,23 @@ import {
 } from "../../raft/mod.ts";
 import type { Command, MessageLocation, ShardMachine } from "../../queue/mod.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { messageOf } from "../../runtime/thrown.ts";
 import { crc32c, inspectShard, type ShardSnapshotMetadata } from "../../storage/mod.ts";
 import { commandTimestampMs, decodeCommand } from "../../wire/mod.ts";
 import { formatMany } from "../../text/counts.ts";
 import { repairedReplica, type ReplicaId } from "../common/replica_id.ts";
-import { applyCommand, ApplyError, UNDECODABLE } from "../snapshots/apply_failure.ts";
+import { type ApplyError, UNDECODABLE } from "../snapshots/apply_failure.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { decodeMachine, encodeMachine } from "../snapshots/machine_codec.ts";
-import { TRANSFERS_AHEAD } from "./after_loss.ts";
 import { displacedMessages, type MessageRun, messageRuns, replayLater } from "./later_entries.ts";
+import { fails, noPartitionError, type PartitionRepairs, repairedState } from "./repaired_state.ts";
 import { RecoveryError } from "./survivor.ts";
 
 /** The same on every node. */
-export interface SkipRequest {
+export interface SkipRequest extends PartitionRepairs {
   readonly shard: number;
   readonly index: number;
   readonly term: number;
-  /** The ID of a partition whose contents are dropped too. */
-  readonly dropPartition?: number | undefined;
   /** Skips the entry even if it applies without an exception here, or did on another replica. */
   readonly force?: boolean;
 }
@@ -59,6 +58,14 @@ export interface SkipReport {
     /** The fan-out copies that waited in it, by target queue; absent if there were none. */
     readonly copies?: readonly { readonly queue: string; readonly count: number }[];
   };
+  /** The requested `quarantine`. */
+  readonly quarantine?: number;
+  /** The partitions that are frozen; absent if there are none. */
+  readonly quarantined?: readonly { readonly partitionId: number; readonly queue: string }[];
+  /** Present if the entry is not skipped after all, because it applies once those are frozen. */
+  readonly isApplied?: true;
+  /** Present if the shard rejects such commands until the quarantine is lifted. */
+  readonly isPaused?: true;
   /** Present if the entry applies without an exception on this replica. */
   readonly isForced?: true;
   /** Present if the entry fails here, but a later one proves that a replica has applied it. */
@@ -126,7 +133,10 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
     : messageRuns(index, found.command, found.data, nameOf);
   const skipped = describe(found.command, own, before.machine);
   const unchanged = [...encodeMachine(before.machine.capture().parts())];
-  const isForced = !fails(decodeMachine(shard, unchanged), request, found);
+  const open = () => decodeChecked(shard, unchanged, false);
+  const meta = { index, term, timestampMs: found.command ? commandTimestampMs(found.data) : 0 };
+  const failed = { meta, command: found.command };
+  const isForced = !fails(open(), failed);
   if (isForced && request.force !== true) {
     throw new RecoveryError(
       `Entry ${index} of shard ${shard} (${skipped.command}) applies without an error here, so ` +
@@ -134,8 +144,8 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
         "shard needs this node for a majority: in a running shard, it isolates the node",
     );
   }
-  const machine = stateWithout(found.command, () => decodeMachine(shard, unchanged));
-  const mayReuseIds = !keepsOffsets(found.command, own, before.machine, machine);
+  const { machine, quarantined, isApplied, isPaused } = repairedState(open, failed, request);
+  const mayReuseIds = !isApplied && !keepsOffsets(found.command, own, before.machine, machine);
   const drop = dropPartition === undefined ? undefined : dropFrom(machine, dropPartition);
   const state = [...encodeMachine(machine.capture().parts())];
   const checksum = state.reduce(
@@ -144,8 +154,7 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
   );
   const rename = (replica: ReplicaId): ReplicaId => repairedReplica(replica, checksum);
   const neededIndex = Math.min(machine.lowestLiveEntryIndex() ?? Infinity, index + 1);
-  // Decoding also checks the invariants of the new state.
-  const base = { index, open: () => decodeMachine(shard, state) };
+  const base = { index, open: () => decodeChecked(shard, state, true) };
   const replay = (stopIndex: number | undefined, from?: typeof base) =>
     new LogReplay(files, path, shard, stopIndex, { ...from && { base: from }, skipsCovered: true });
   const after = replay(undefined, base);
@@ -167,7 +176,10 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
         "which loses nothing. To skip it anyway, add --force, first with --dry-run",
     );
   }
-  const runsByFile = new Map([...splitByQueue("entry", own), ...splitByQueue("later", atRisk)]);
+  const runsByFile = new Map([
+    ...splitByQueue("entry", isApplied ? [] : own),
+    ...splitByQueue("later", atRisk),
+  ]);
   const saved = Array.from(runsByFile, ([name, runs]): SavedFile => {
     const { target } = runs[0]!;
     return { name, queue: typeof target === "string" ? target : null, messages: countOf(runs) };
@@ -185,6 +197,12 @@ export function planSkip(files: FileSystem, directory: string, request: SkipRequ
       replica: rename(summary.replica!),
       skipped,
       ...(drop && { dropped: drop.dropped }),
+      ...(request.quarantine !== undefined && { quarantine: request.quarantine }),
+      ...(quarantined.length > 0 && {
+        quarantined: quarantined.map((id) => ({ partitionId: id, queue: nameOf(id)! })),
+      }),
+      ...(isApplied && { isApplied }),
+      ...(isPaused && { isPaused }),
       ...(isForced && { isForced }),
       ...(wasApplied && { wasApplied }),
       ...(laterMessages > 0 && { laterMessages }),
@@ -227,22 +245,21 @@ function keepsOffsets(
   return repaired.stats(partitionId)?.nextOffset !== before.stats(partitionId)?.nextOffset;
 }
 
-/**
- * The state after a skipped command. It must not depend on whether the command fails on this
- * replica, or on the later log, because all replicas need the same.
- */
-function stateWithout(command: Command | undefined, open: () => ShardMachine): ShardMachine {
-  let machine = open();
+/** Decoding checks the invariants, so that no node starts from a state that fails them. */
+function decodeChecked(
+  shard: number,
+  state: readonly Uint8Array[],
+  checksPartitions: boolean,
+): ShardMachine {
   try {
-    if (command?.kind === "publish") machine.skipPublish(command);
-  } catch {
-    // The bug is in the checks that precede storing. The command then used no offsets.
-    machine = open();
+    return decodeMachine(shard, state, {}, checksPartitions);
+  } catch (cause) {
+    throw new RecoveryError(
+      `Shard ${shard} is damaged outside its partitions (${messageOf(cause)}). Install a fixed ` +
+        "version, or skip the earlier entry that did the damage, with --force",
+      { cause },
+    );
   }
-  // A replica that continued may have sent transfers. With the same ids, other messages would count
-  // as already transferred.
-  machine.skipTransferIds(TRANSFERS_AHEAD);
-  return machine;
 }
 
 /** Compares the log with and without an entry that applies. No other message may be affected. */
@@ -325,21 +342,6 @@ function readUpTo(
   return { configuration, found };
 }
 
-function fails(
-  machine: ShardMachine,
-  { index, term }: SkipRequest,
-  { command, data }: FoundEntry,
-): boolean {
-  if (command === undefined) return true;
-  try {
-    applyCommand(machine, { index, term, timestampMs: commandTimestampMs(data) }, command);
-    return false;
-  } catch (error) {
-    if (error instanceof ApplyError) return true;
-    throw error;
-  }
-}
-
 function describe(
   command: Command | undefined,
   runs: readonly MessageRun[],
@@ -363,12 +365,7 @@ function dropFrom(
   uncopied: DroppedMessage[];
 } {
   const view = machine.partition(partitionId);
-  if (view === undefined) {
-    throw new RecoveryError(
-      `Shard ${machine.shard} has no active partition with the ID ${partitionId}. Pass the ID ` +
-        "that flowmq log inspect reports for the failed entry",
-    );
-  }
+  if (view === undefined) throw noPartitionError(machine, partitionId);
   const messages: DroppedMessage[] = [];
   const uncopied: DroppedMessage[] = [];
   let page = view.needed(0, PAGE_MESSAGES);

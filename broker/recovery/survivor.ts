@@ -7,17 +7,19 @@
 import type { NodeId } from "../../raft/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import {
-  CorruptRecordError,
+  findFatalDamage,
   findLogEnd,
-  inspectShard,
   readMeta,
   ReadOnlyView,
+  readShardFile,
   replicaDirectory,
+  saltOf,
   shardsIn,
 } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { FailedEntry } from "../../wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
+import { messageRuns } from "./later_entries.ts";
 import { countOrphans, type RolledBackCatalog, rolledBackCatalog } from "./orphans.ts";
 
 /** A survivor's replica of one shard. */
@@ -37,7 +39,7 @@ export interface SurvivingShard {
 }
 
 export interface Corruption {
-  /** The first corrupt segment. */
+  /** The first corrupt or missing file. */
   readonly file: string;
   /** Whether the replica cannot start. Otherwise the snapshot covers all corrupt segments. */
   readonly isFatal: boolean;
@@ -65,6 +67,15 @@ export interface Survivor {
    * The encoded summary omits them, because it must stay short.
    */
   readonly orphans?: readonly { readonly queue: string; readonly messages: number }[];
+  /** The readable messages in discarded entries; absent if there are none. Not encoded either. */
+  readonly unapplied?: readonly UnappliedMessages[];
+}
+
+export interface UnappliedMessages {
+  readonly shard: number;
+  /** The name, or the partition's ID if the entry with the name is lost. */
+  readonly queue: string;
+  readonly messages: number;
 }
 
 /** The requested recovery is impossible. The message suggests a fix. */
@@ -77,7 +88,7 @@ export class RecoveryError extends Error {
  *
  * @param files A read-only view, if a node may be using the directory.
  * @throws {RecoveryError} If it never belonged to a cluster.
- * @throws {CorruptFileError} If anything but a record is corrupt.
+ * @throws {CorruptFileError} If anything but a segment or the journal is corrupt.
  */
 export function inspectSurvivor(files: FileSystem, directory: string): Survivor {
   const meta = readMeta(files, directory);
@@ -95,7 +106,8 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
   const { nodeId: node, clusterId, firstShards, incarnation } = meta;
   // Prefer the member list in shard 0: during a recovery, the meta file's copy is updated before
   // the replicas are.
-  const { shards, members, workingShards, orphans } = replayShards(files, directory, meta.members);
+  const replayed = replayShards(files, directory, meta.members);
+  const { shards, members, workingShards, orphans, unapplied } = replayed;
   const shardCount = Math.max(
     firstShards ?? 0,
     workingShards ?? meta.shards ?? 0,
@@ -111,6 +123,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
     shards,
     ...(members === undefined ? {} : { members }),
     ...(orphans.length === 0 ? {} : { orphans }),
+    ...(unapplied.length === 0 ? {} : { unapplied }),
   };
 }
 
@@ -121,6 +134,7 @@ interface ReplayedShards {
   /** The shard count in shard 0, without shards that are still being added; `undefined` if none was ever added. */
   readonly workingShards: number | undefined;
   readonly orphans: NonNullable<Survivor["orphans"]>;
+  readonly unapplied: readonly UnappliedMessages[];
 }
 
 /**
@@ -138,27 +152,37 @@ export function replayShards(
   let workingShards: number | undefined;
   let catalog: RolledBackCatalog | undefined;
   const counts = new Map<string, number>();
+  const unapplied: UnappliedMessages[] = [];
+  const journal = files instanceof ReadOnlyView ? files.journalDamage?.path : undefined;
   for (const shard of shardsIn(files, directory)) {
     const path = replicaDirectory(files, directory, shard);
-    let file: string | undefined;
-    try {
-      if (inspectShard(files, path, true).configuration === undefined) continue;
-    } catch (error) {
-      if (!(error instanceof CorruptRecordError)) throw error;
-      file = error.path;
-    }
+    if (readShardFile(files, path) === undefined) continue;
+    let file = findFatalDamage(files, path)?.path ?? journal;
     const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
     let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
-    for (const { entry } of replay.entries()) {
-      if (entry.index > index && replay.lostIndex === undefined) ({ index, term } = entry);
+    const lost = new Map<string | number, number>();
+    const names = new Map<number, string>();
+    const nameOf = (id: number) => replay.machine.identity(id)?.queueName ?? names.get(id);
+    for (const { entry, command } of replay.entries()) {
+      if (command?.kind === "createPartition") names.set(command.partitionId, command.queueName);
+      if (replay.lostIndex === undefined) {
+        if (entry.index > index) ({ index, term } = entry);
+      } else if (command !== undefined) {
+        for (const { target, count } of messageRuns(entry.index, command, entry.data, nameOf)) {
+          lost.set(target, (lost.get(target) ?? 0) + count);
+        }
+      }
     }
     if (index === 0) continue;
-    if (shard === 0) catalog = rolledBackCatalog(replay);
+    const salt = saltOf(readMeta(files, directory)!);
+    const last = file === undefined ? index : findLogEnd(files, path, salt).index;
+    const discarded = last > index && { first: index + 1, last };
+    for (const [queue, messages] of lost) unapplied.push({ shard, queue: `${queue}`, messages });
+    if (shard === 0) catalog = rolledBackCatalog(replay, last > index);
     else if (catalog !== undefined) countOrphans(catalog, replay.machine, counts);
-    const { machine, lostIndex: first } = replay;
+    const { machine } = replay;
     const isFatal = file !== undefined;
     file ??= replay.damage[0]?.path;
-    const discarded = first && { first, last: findLogEnd(files, path).index };
     const { ready, leased, delayed, dead } = machine.liveCounts();
     shards.push({
       shard,
@@ -177,7 +201,7 @@ export function replayShards(
     queue,
     messages: counts.get(queue)!,
   }));
-  return { shards, members, workingShards, orphans };
+  return { shards, members, workingShards, orphans, unapplied };
 }
 
 /**

@@ -34,7 +34,7 @@ const TEXT_BYTES_MAX = 1 << 20;
  * assertEquals(parseSurvivor(encodeSurvivor(survivor)), survivor);
  * ```
  */
-export function encodeSurvivor({ orphans: _, ...survivor }: Survivor): string {
+export function encodeSurvivor({ orphans: _, unapplied: __, ...survivor }: Survivor): string {
   return TEXT_PREFIX + Buffer.from(deflateSync(JSON.stringify(survivor))).toString("base64url");
 }
 

@@ -40,6 +40,8 @@ export class Proposals {
   #lastPending: Proposal | undefined;
   #isCongested = false;
   #capacityWaiters: (() => void)[] = [];
+  /** The responses to commands that the quarantine keeps out of the log. */
+  readonly rejections: (() => void)[] = [];
 
   /** @param bytesMax The size at which the backlog is full. */
   constructor(readonly bytesMax: number = DEFAULT_LIMITS.proposalBytesMax) {}
@@ -135,6 +137,12 @@ export class Proposals {
   failAll(leader: NodeId): void {
     while (this.#firstPending !== undefined) this.#takePending()(LEADERSHIP_LOST);
     this.#rejectWaiting(leader);
+    this.sendRejections();
+  }
+
+  /** Called once per tick, so that a reconciler that retries at once cannot spin. */
+  sendRejections(): void {
+    if (this.rejections.length > 0) { for (const send of this.rejections.splice(0)) send(); }
   }
 
   #enqueue(command: Uint8Array, done: OutcomeCallback | undefined): void {

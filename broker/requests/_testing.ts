@@ -156,6 +156,7 @@ export function requestsOf(
       policy: { name: "all", pattern: "*", defaults: {}, limits: {}, maxQueues: 0 },
     },
     listConnections: { kind: "listConnections", nodeId: 1, limit: 1 },
+    liftQuarantine: { kind: "liftQuarantine", drop: 3 },
     removeProducers: { kind: "removeProducers", user: "ann" },
     closeConnection: { kind: "closeConnection", id: "1-0-a-1" },
     setPolicyWithQuotas: {

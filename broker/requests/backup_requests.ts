@@ -55,6 +55,14 @@ function captureState(
   { mark, queues: patterns }: RequestOf<"captureState">,
 ): void {
   const isChosen = patterns && queueSelector(patterns);
+  const frozen = shard.machine.quarantine.capture().partitions
+    .map(({ partitionId }) => shard.machine.identity(partitionId)!.queueName)
+    .find((queue) => isChosen?.(queue) ?? true);
+  if (frozen !== undefined) {
+    const message = `Cannot back up queue ${JSON.stringify(frozen)}: it has a quarantined ` +
+      "partition. Save it with flowmq export, and select the other queues with --queue";
+    return rejectRequest(link, frame, "shardHalted", message);
+  }
   const scope = { isChosen, withKeys: mayReadKeys(link, shard) };
   shard.backups.requestCapture(mark, link, scope, (captured) => {
     if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);

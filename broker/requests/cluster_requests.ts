@@ -33,6 +33,12 @@ export const clusterDeclarations: Declarations<keyof typeof clusterRequests> = {
     belowLevel: "served",
     serve: finishUpgrade,
   },
+  liftQuarantine: {
+    permission: ["cluster", "admin"],
+    isAudited: true,
+    belowLevel: "unknown",
+    serve: (call, request) => call.propose(request),
+  },
 };
 
 /**

@@ -21,7 +21,7 @@ import { protectReservedTags } from "../clients/tag_edits.ts";
 import { queuePage, reportedQueue } from "../inspection/queue_page.ts";
 import type { Declarations } from "./declaration.ts";
 import type { PartitionKind } from "./partition_requests.ts";
-import { featureLevelMessage, type ShardCall } from "./shard_call.ts";
+import { featureLevelMessage, placementOf, type ShardCall } from "./shard_call.ts";
 import { chosenSettings, recordUse } from "./unchanged_queue.ts";
 
 export const queueDeclarations: Declarations<Exclude<keyof typeof queueRequests, PartitionKind>> = {
@@ -82,7 +82,7 @@ function proposeCreation(
     if (rejectUnusedMaxResults(call, supplied, request.settings)) return;
   }
   const creation = { ...command, ...(chosen.length > 0 && { chosen }) };
-  call.propose({ ...creation, shardCount: call.host.shardCount() }, ({ reply }) => {
+  call.propose({ ...creation, ...placementOf(call) }, ({ reply }) => {
     const created = reply.kind === "queue" && reply.created;
     whenReady(call, name, () => respondWithQueue(call, name, created));
   });
@@ -95,7 +95,7 @@ function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
   const current = call.shard.machine.catalog?.find(name)?.settings;
   if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
   protectReservedTags(call, { kind: "queue", name }, request.settings, (settings) => {
-    call.propose({ ...request, settings, shardCount: call.host.shardCount() }, () => {
+    call.propose({ ...request, settings, ...placementOf(call) }, () => {
       call.shard.reconcilers.catalog!.whenUpToDate(name, (isUpToDate) => {
         if (isUpToDate) respondWithQueue(call, name, false);
         else rejectCatalogMoved(call.link, call.frame);

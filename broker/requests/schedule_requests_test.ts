@@ -67,6 +67,7 @@ Deno.test("schedule fields that older nodes would ignore are rejected until all 
   };
   const machine = {
     level: 1,
+    quarantine: { isEmpty: true },
     identity: () => undefined,
     schedules: { find: () => undefined },
   };

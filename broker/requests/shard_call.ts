@@ -9,6 +9,7 @@ import {
   declarationOf,
   type Feature,
   FEATURES,
+  hasFeature,
   LEVEL_VERSIONS,
   type Reply,
   ROW_BYTES,
@@ -55,6 +56,8 @@ export interface ServingHost {
   isConnected(node: NodeId): boolean;
   /** The number of active shards. */
   shardCount(): number;
+  /** The shards that a bug has made unavailable. Known only in thread 0, which has the catalog. */
+  readonly haltedShards?: (() => number[]) | undefined;
   readonly clock: Clock;
   readonly log: Logger;
   readonly throttle: LogThrottle;
@@ -321,4 +324,12 @@ export class ShardCall {
     const fix = "No reachable node has an intact copy: see flowmq cluster status";
     this.reject("messageCorrupt", `${problem}. ${fix}`);
   }
+}
+
+/** The shards that new partitions may be placed in. */
+export function placementOf(
+  { host, shard }: Pick<ShardCall, "host" | "shard">,
+): { shardCount: number; avoidedShards?: number[] } {
+  const halted = hasFeature(shard.machine.level, "avoidedShards") && host.haltedShards?.() || [];
+  return { shardCount: host.shardCount(), ...(halted.length > 0 && { avoidedShards: halted }) };
 }

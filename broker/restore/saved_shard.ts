@@ -33,6 +33,8 @@ export class SavedShard implements MessageSource {
   constructor(machine: ShardMachine) {
     this.machine = machine;
     this.#lastIndex = machine.appliedIndex;
+    // A restore needs the commands that were paused.
+    if (!machine.quarantine.isEmpty) this.apply({ kind: "liftQuarantine" });
   }
 
   /** Replaces the current block's entries. */

@@ -183,7 +183,9 @@ export class FlowMeter {
     const windowMs = Math.max(WINDOW_MS_MIN, this.#clock.monotonic() - since.atMs);
     // A partition created after the sample started at zero.
     const then = since.flows.get(partitionId) ?? ZERO_FLOW;
-    const rate = (count: keyof PartitionFlow) => (now[count] - then[count]) * 1_000 / windowMs;
+    // The counters of a quarantined partition may be damaged.
+    const rate = (count: keyof PartitionFlow) =>
+      Math.max(0, now[count] - then[count]) * 1_000 / windowMs;
     return {
       published: rate("published"),
       delivered: rate("delivered"),

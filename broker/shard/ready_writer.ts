@@ -80,6 +80,7 @@ export class ReadyWriter {
       () => {
         this.times.end(begunMs);
         written.durable = true;
+        this.#shard.scrubber.written(begunMs);
         this.#shard.enter(() => this.#reportDurable());
       },
       (error) => this.#fail(error),

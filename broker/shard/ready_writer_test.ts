@@ -21,6 +21,7 @@ class Rig {
       },
     },
     peers: { send: (message: unknown) => void this.events.push(`sent ${message}`) },
+    scrubber: { written: () => {} },
     enter: (work: () => void) => work(),
   };
   readonly raft = {

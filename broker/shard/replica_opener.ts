@@ -40,6 +40,7 @@ export class ReplicaOpener {
   readonly #whenFull: DiskFullHandler;
   /** The journal shared by this thread's shards, named after the first of them. */
   #journal: Journal | undefined;
+  #firstShard: number | undefined;
 
   constructor(
     config: NodeConfig,
@@ -110,6 +111,7 @@ export class ReplicaOpener {
     const directory = this.#directory;
     const { files } = this.#runtime;
     const limits = storageLimits(this.#config, sharing);
+    this.#firstShard ??= id;
     this.#journal ??= new Journal(files, directory.path, `journal-${id}`, directory.salt, limits);
     const store = await ShardStore.open(files, directory.shardDirectory(id), {
       shard: id,
@@ -144,11 +146,18 @@ export class ReplicaOpener {
           setState: (state) => directory.setRepairState(id, state),
           openLog: () => directory.discardedLog(id),
         },
+        id === this.#firstShard ? () => this.#scrubShared() : undefined,
       );
     } catch (error) {
       await store.close();
       throw error;
     }
+  }
+
+  /** Replaces the files that belong to no shard if they are damaged, and returns their paths. */
+  async #scrubShared(): Promise<string[]> {
+    const meta = this.#firstShard === 0 ? await this.#directory.restoreMeta() : [];
+    return [...meta, ...await this.#journal!.scrub()];
   }
 
   /** Lets shards that write concurrently share a sync. */

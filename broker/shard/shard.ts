@@ -29,7 +29,7 @@
  * - `leader_search.ts`: fast failover;
  * - `snapshot_manager.ts`: snapshots and log compaction; `snapshot_installer.ts`: installs another
  *   node's snapshot;
- * - `scrubber.ts` and `segment_repair.ts`: find and repair corruption in old segments;
+ * - `scrubber.ts` and `segment_repair.ts`: find and repair damaged files;
  * - `shard_reconcilers.ts`: background loops that act on the state.
  *
  * @module
@@ -173,6 +173,7 @@ export class Shard implements RunningShard {
     timings: RaftTimings,
     limits: ShardLimits,
     setAside?: SetAsideReplica,
+    scrubShared?: () => Promise<string[]>,
   ) {
     this.id = id;
     this.store = store;
@@ -189,12 +190,13 @@ export class Shard implements RunningShard {
     this.leaderSearch = new LeaderSearch(this, this.#raft, host);
     this.installer = new SnapshotInstaller(this, this.#raft, fail);
     this.repair = new SegmentRepair(this, host);
-    this.scrubber = new Scrubber(this, host, this.repair, limits.scrubIntervalMs);
+    this.scrubber = new Scrubber(this, host, this.repair, limits.scrubIntervalMs, scrubShared);
     if (setAside !== undefined) {
       this.replicaRepair = new ReplicaRepair(this, host, this.repair.exchange, setAside);
       this.repair.exchange.readSetAside = (index) => this.replicaRepair?.entry(index);
     }
-    store.onDamage = (error) => this.reportDamage(error);
+    // No snapshot can cover an entry that cannot be applied, so that needs a restart.
+    store.onDamage = (error, index) => index <= this.#raft.appliedIndex && this.reportDamage(error);
     const space = this.snapshotSpace = new SnapshotSpace({
       disk: host.disk,
       memoryBytes: () => this.#machine.memory.bytes,
@@ -290,6 +292,8 @@ export class Shard implements RunningShard {
   propose(command: Uint8Array, done?: OutcomeCallback): void {
     if (this.#closed) return done?.({ kind: "notLeader", leader: 0 });
     this.raftClock.idleTicks = 0;
+    const { quarantine, level } = this.#machine;
+    if (!quarantine.isEmpty && this.#rejectQuarantined(command, done)) return;
     const ended = this.access.proposing(command);
     this.#proposals.add(
       command,
@@ -297,10 +301,23 @@ export class Shard implements RunningShard {
         ended();
         done?.(outcome);
       },
-      hasFeature(this.#machine.level, "settleGroups"),
+      // The command for a group may be paused.
+      quarantine.isEmpty && hasFeature(level, "settleGroups"),
     );
     this.#host.busy();
     this.wake();
+  }
+
+  /** Keeps the retries of a command that would be rejected out of the log. Returns whether it is one. */
+  #rejectQuarantined(encoded: Uint8Array, done: OutcomeCallback | undefined): boolean {
+    const command = decodeCommand(encoded);
+    const reply = this.#machine.quarantine.rejection(command);
+    // A rejected tick still advances the time.
+    if (reply === undefined || !this.#hasBegunTerm || command.kind === "tick") return false;
+    const { term, appliedIndex: index } = this.#raft;
+    if (done) this.#proposals.rejections.push(() => done({ kind: "applied", reply, index, term }));
+    this.#host.busy();
+    return true;
   }
 
   /**
@@ -389,6 +406,7 @@ export class Shard implements RunningShard {
       if (this.#raft.isQuiesced) this.flow.skipIdleTime();
       else if (this.#leading) this.flow.check(this.#machine);
       this.clients.retryDetaches();
+      this.#proposals.sendRejections();
     } catch (error) {
       this.#fail(error);
     }
@@ -405,6 +423,7 @@ export class Shard implements RunningShard {
   get idleMs(): number {
     if (this.#failedEntry !== undefined) return Infinity;
     if (!this.#proposals.isEmpty || this.#leading && !this.#hasBegunTerm) return 0;
+    if (this.#proposals.rejections.length > 0) return 0;
     const { nowMs, raftClock: { idleMs } } = this;
     const deadlineMs = this.deadlines.nextMs(nowMs + idleMs) ?? Infinity;
     return Math.max(0, Math.min(idleMs, deadlineMs - nowMs));

@@ -69,6 +69,18 @@ export function statusOf(
     ...(missingIndex > 0 && { missingIndex }),
     ...(incidents.length > 0 && { incidents }),
     ...(failedEntry && { failedEntry }),
+    ...quarantineOf(shard),
+  };
+}
+
+function quarantineOf({ machine }: Shard): Pick<ShardStatus, "quarantined" | "pausedCommands"> {
+  const { partitions, commands } = machine.quarantine.capture();
+  const quarantined = partitions.map((one) => {
+    return { ...one, queue: machine.identity(one.partitionId)!.queueName };
+  });
+  return {
+    ...(partitions.length > 0 && { quarantined }),
+    ...(commands.length > 0 && { pausedCommands: commands.map(({ command }) => command) }),
   };
 }
 

@@ -21,6 +21,8 @@ export class ApplyError extends Error {
   readonly entry: FailedEntry;
   /** The queue of `entry.partitionId`, if the shard has that partition. */
   readonly queue: string | undefined;
+  /** The feature level of the shard. */
+  readonly level: number;
 
   /** @param command `undefined` if the entry cannot be decoded. */
   constructor(
@@ -45,6 +47,7 @@ export class ApplyError extends Error {
     this.shard = shard;
     this.entry = { index, term, command: kind, ...(partitionId !== 0 && { partitionId }) };
     this.queue = queue;
+    this.level = machine.level;
   }
 
   /** The form in the JSON output of commands. */

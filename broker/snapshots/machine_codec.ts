@@ -81,8 +81,8 @@ export class MachineDecoder {
   #bytes: Uint8Array = new Uint8Array(0);
   #at = 0;
 
-  constructor(shard: number, limits: Partial<MachineLimits> = {}) {
-    this.#restorer = ShardMachine.restorer({ shard, limits });
+  constructor(shard: number, limits: Partial<MachineLimits> = {}, checksPartitions = true) {
+    this.#restorer = ShardMachine.restorer({ shard, limits, checksPartitions });
   }
 
   /** Adds the next bytes, which must not change until all parts in them are restored. */
@@ -142,8 +142,9 @@ export function decodeMachine(
   shard: number,
   pieces: Iterable<Uint8Array>,
   limits: Partial<MachineLimits> = {},
+  checksPartitions = true,
 ): ShardMachine {
-  const decoder = new MachineDecoder(shard, limits);
+  const decoder = new MachineDecoder(shard, limits, checksPartitions);
   for (const piece of pieces) {
     decoder.push(piece);
     while (decoder.step());
@@ -164,7 +165,8 @@ export function openMachine(
 ): ShardMachine {
   if (state === undefined) return new ShardMachine({ shard, limits });
   try {
-    return decodeMachine(shard, state, limits);
+    // A partition that a bug has damaged must not keep the node from starting, or from a repair.
+    return decodeMachine(shard, state, limits, false);
   } catch (error) {
     if (!(error instanceof MalformedStateError)) throw error;
     throw new ForeignStateError(shard, error);

@@ -1,5 +1,8 @@
 /**
- * Tracks and repairs the corrupt segments that the snapshot covers, while the shard keeps running.
+ * Tracks and repairs the damaged segments and snapshots of a running shard.
+ *
+ * The state in memory is intact, so a new snapshot replaces a damaged one. It also covers a damaged
+ * segment, after the log has moved on to a new file, and then only the live entries are needed.
  *
  * A repair rewrites the segment as compaction does, and fetches the live entries that it cannot read
  * from a peer. The replica is never discarded for such damage, because it may hold the only intact
@@ -12,10 +15,12 @@
 import { hasFeature, type Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,
+  CorruptFileError,
   CorruptRecordError,
   isUnreadable,
   type RecordEntry,
   type RepairWork,
+  type StoredSnapshot,
 } from "../../storage/mod.ts";
 import type { CorruptData } from "../../wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -35,7 +40,8 @@ const LOST_MAX = 256;
 const SEARCH_MS_MAX = 5_000;
 
 interface Damage {
-  readonly segment: ArchivedSegment;
+  /** It can change until the snapshot covers it. */
+  segment: ArchivedSegment;
   /** The live entry at which the last attempt failed. */
   lostIndex: number | undefined;
   /** The entries of which no intact copy was found, starting with `lostIndex`. */
@@ -54,6 +60,7 @@ export class SegmentRepair {
   readonly #shard: RunningShard;
   readonly #host: ShardHost;
   #damages: Damage[] = [];
+  #damagedSnapshot: StoredSnapshot | undefined;
   #repaired = 0;
 
   constructor(shard: RunningShard, host: ShardHost) {
@@ -74,7 +81,41 @@ export class SegmentRepair {
 
   /** The names of the files that are corrupt now. */
   get damagedFiles(): string[] {
-    return this.#current.map(({ segment: { path } }) => path.slice(path.lastIndexOf("/") + 1));
+    const paths = this.#current.map(({ segment }) => segment.path);
+    if (this.isSnapshotDamaged) paths.push(this.#shard.store.snapshotPath!);
+    return paths.map((path) => path.slice(path.lastIndexOf("/") + 1));
+  }
+
+  get isSnapshotDamaged(): boolean {
+    const { storedSnapshot } = this.#shard.store;
+    return storedSnapshot !== undefined && storedSnapshot === this.#damagedSnapshot;
+  }
+
+  /**
+   * Whether a snapshot at this index would make progress. A restart tolerates a damaged segment only
+   * if the snapshot includes the entry after it.
+   */
+  needsSnapshot(appliedIndex: number): boolean {
+    const index = this.#shard.store.storedSnapshot?.index ?? 0;
+    return this.isSnapshotDamaged || appliedIndex > index &&
+        this.#current.some(({ segment: { lastIndex } }) =>
+          index <= lastIndex && lastIndex <= appliedIndex
+        );
+  }
+
+  /** Stops appending to damaged segments. A truncation of the log can return to one. */
+  closeSegments(): void {
+    if (this.#current.length === 0) return;
+    const shard = this.#shard;
+    const { segments } = shard.store;
+    for (const damage of this.#damages) {
+      damage.segment = segments.find(({ places }) => places === damage.segment.places)!;
+    }
+    const newest = segments.at(-1)!;
+    if (!this.isDamaged(newest)) return;
+    shard.store.roll().catch((error) => shard.failOnCorruption(error));
+    if (newest.records === 0) this.#damages = this.#damages.filter((one) => one.segment !== newest);
+    if (shard.leading) shard.proposeOwn({ kind: "tick" });
   }
 
   /** The data that no reachable node can read; `undefined` unless a repair has failed. */
@@ -92,7 +133,7 @@ export class SegmentRepair {
 
   /** Whether a read has failed in a segment whose repair has failed too. */
   isBeyondRepair(error: unknown): boolean {
-    return (error instanceof CorruptRecordError || isUnreadable(error)) &&
+    return isDamage(error) &&
       this.#current.some(({ segment, data }) => data !== undefined && segment.path === error.path);
   }
 
@@ -107,8 +148,9 @@ export class SegmentRepair {
   }
 
   /** The backoff ends early when the lost messages are removed, and again after the next snapshot. */
-  #isDue({ retryAtMs, lostIndex, data = [], transfer }: Damage): boolean {
+  #isDue({ segment, retryAtMs, lostIndex, data = [], transfer }: Damage): boolean {
     const { machine, store } = this.#shard;
+    if (!store.isCovered(segment)) return false;
     return retryAtMs <= this.#host.clock.monotonic() ||
       lostIndex !== undefined && !store.isLive(lostIndex) ||
       transfer !== undefined && !machine.outbox.lane(transfer.target)?.transfers.has(transfer.id) ||
@@ -119,15 +161,22 @@ export class SegmentRepair {
     return this.#damages.some(({ segment }) => segment.places === places);
   }
 
-  /**
-   * Schedules a repair if the error is corruption or a bad sector in a covered segment. Returns
-   * whether it is.
-   */
+  /** Schedules a repair if the error is damage to a segment or the snapshot. Returns whether it is. */
   report(error: unknown): boolean {
-    const isDamage = error instanceof CorruptRecordError || isUnreadable(error);
-    if (!isDamage) return false;
+    if (!isDamage(error)) return false;
+    const { id: shard, store } = this.#shard;
+    const fields = { shard, reason: error.message };
+    if (error.path === store.snapshotPath) {
+      if (this.isSnapshotDamaged) return true;
+      this.#damagedSnapshot = store.storedSnapshot;
+      this.#host.log.error("Found a corrupt snapshot; writing a new one", fields);
+      this.#host.busy();
+      return true;
+    }
     if (this.#current.some(({ segment }) => segment.path === error.path)) return true;
-    const segment = this.#shard.store.coveredSegments.find(({ path }) => path === error.path);
+    // Peers before 0.5.0 send no entries, so only a leader can rebuild the recent log.
+    const segment = (this.isEnabled ? store.segments : store.coveredSegments)
+      .find(({ path }) => path === error.path);
     if (segment === undefined) return false;
     this.#damages.push({
       segment,
@@ -138,10 +187,8 @@ export class SegmentRepair {
       retryAtMs: 0,
       retryMs: RETRY_MS_MIN,
     });
-    this.#host.log.error("Found a corrupt segment; repairing it", {
-      shard: this.#shard.id,
-      reason: error.message,
-    });
+    this.#host.log.error("Found a corrupt segment; repairing it", fields);
+    this.closeSegments();
     this.#host.busy();
     return true;
   }
@@ -217,7 +264,7 @@ export class SegmentRepair {
     try {
       return this.#shard.store.entry(index);
     } catch (error) {
-      if (error instanceof CorruptRecordError || isUnreadable(error)) return undefined;
+      if (isDamage(error)) return undefined;
       throw error;
     }
   }
@@ -265,6 +312,11 @@ export class SegmentRepair {
     const { store } = this.#shard;
     return this.#damages = this.#damages.filter(({ segment }) => store.hasSegment(segment));
   }
+}
+
+function isDamage(error: unknown): error is Error & { readonly path: string } {
+  return error instanceof CorruptRecordError || error instanceof CorruptFileError ||
+    isUnreadable(error);
 }
 
 function* indexesAfter(index: number, lastIndex: number): Generator<number> {

@@ -10,7 +10,7 @@
  * are three exceptions. While the disk is low, snapshots are taken early, to reclaim acked messages
  * before acks use up the remaining space. The same applies while a follower drops entries for lack
  * of space, since a newer snapshot may fit on its disk. And the first snapshot is taken as soon as
- * a new replica needs it. A snapshot that may not fit is first encoded without being written, to
+ * a new replica needs it, as is one that repairs damage. A snapshot that may not fit is first encoded without being written, to
  * learn its size.
  *
  * An entry is no longer needed if it holds no message of the snapshot, and no follower is about to
@@ -201,16 +201,18 @@ export class SnapshotManager {
       this.#clock.monotonic() >= this.#retryAtMs;
     // Drop the entries kept for followers now, because there may be no space for another snapshot.
     if (hasBecomeLow || isRetryDue) this.reclaim().catch((error) => this.#events.failed(error));
+    this.#repair?.closeSegments();
     if (this.#busy) return;
     if (!this.#reclaiming && (this.#repair?.isDue || this.#lacksIndexFiles)) {
       this.reclaim().catch((error) => this.#events.failed(error));
     }
     const usesTime = isLowOnSpace ||
       isDiskTight && this.#clock.monotonic() - this.#begunMs >= PAUSE_WHEN_LOW_MS;
-    if (!this.#isDue(isDiskLow, usesTime) && !this.#raft.lacksSnapshot) return;
-    if (this.#pauseEndMs > 0 && this.#clock.monotonic() < this.#pauseEndMs) return;
     const index = this.#raft.appliedIndex;
-    if (index <= (this.#store.storedSnapshot?.index ?? 0)) return;
+    const repairs = this.#repair?.needsSnapshot(index) ?? false;
+    if (!repairs && !this.#isDue(isDiskLow, usesTime) && !this.#raft.lacksSnapshot) return;
+    if (this.#pauseEndMs > 0 && this.#clock.monotonic() < this.#pauseEndMs) return;
+    if (!repairs && index <= (this.#store.storedSnapshot?.index ?? 0)) return;
     if (!this.#space.fits()) return this.#measure(machine, index);
     this.#bytesCaptured = this.#bytesApplied;
     this.#bytesApplied = 0;

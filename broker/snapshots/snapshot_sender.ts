@@ -15,6 +15,7 @@
 
 import type { InstallSnapshot, NodeId } from "../../raft/mod.ts";
 import {
+  CorruptFileError,
   countRecords,
   type PinnedSnapshot,
   type RecordEntry,
@@ -22,7 +23,6 @@ import {
 } from "../../storage/mod.ts";
 import { encodeSnapshotBegin, encodeSnapshotChunkHead, type SnapshotAck } from "../../wire/mod.ts";
 import type { TimerId } from "../../runtime/runtime.ts";
-import { asError } from "../../runtime/thrown.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -81,7 +81,7 @@ export class SnapshotSender {
     for (const other of this.#transfers.values()) {
       if (other.replica === replica) this.#release(other);
     }
-    const pin = this.#shard.store.pinSnapshot();
+    const pin = this.#pin();
     if (pin?.stored.index !== metadata.index) {
       pin?.release();
       return this.#shard.snapshotSent(replica, false);
@@ -117,6 +117,17 @@ export class SnapshotSender {
     this.#host.log.info("Sending a snapshot", { shard, to, index, stateBytes });
   }
 
+  /** Returns `undefined` while a damaged snapshot is being replaced. Raft then offers the new one. */
+  #pin(): PinnedSnapshot | undefined {
+    if (this.#shard.repair.isSnapshotDamaged) return undefined;
+    try {
+      return this.#shard.store.pinSnapshot();
+    } catch (error) {
+      this.#shard.failOnCorruption(error);
+      return undefined;
+    }
+  }
+
   /** Handles a follower's progress report. */
   acknowledged(from: NodeId, ack: SnapshotAck): void {
     const transfer = this.#transfers.get(ack.transfer);
@@ -132,10 +143,17 @@ export class SnapshotSender {
     try {
       this.#fill(transfer);
     } catch (error) {
-      // Raft offers the snapshot again, and the transfer resumes once the segment is repaired.
-      if (this.#shard.reportDamage(error)) this.#end(transfer, false);
-      else this.#fail(error);
+      this.#failed(transfer, error);
     }
+  }
+
+  /** Raft offers a snapshot again, and that transfer succeeds once the damage is repaired. */
+  #failed(transfer: Transfer, error: unknown): void {
+    const { store } = this.#shard;
+    const isReplaced = transfer.pin.stored !== store.storedSnapshot &&
+      error instanceof CorruptFileError;
+    if (!isReplaced) this.#shard.failOnCorruption(error);
+    this.#end(transfer, false);
   }
 
   /** Handles a follower that declined a snapshot or found it corrupt. */
@@ -153,15 +171,11 @@ export class SnapshotSender {
   async #check(transfer: Transfer): Promise<void> {
     const slices = new Slices(this.#host.clock);
     try {
-      await transfer.pin.check(() => slices.pause());
+      for (const _ of transfer.pin.check()) await slices.pause();
+      this.#end(transfer, false);
     } catch (error) {
-      this.#fail(error);
+      this.#failed(transfer, error);
     }
-    this.#end(transfer, false);
-  }
-
-  #fail(error: unknown): void {
-    this.#host.fail(asError(error), this.#shard);
   }
 
   /** Fails the transfers to a node after a connection broke, because frames may have been lost. */

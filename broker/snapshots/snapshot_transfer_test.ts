@@ -121,6 +121,8 @@ class Pair implements AsyncDisposable {
       get leading() {
         return leads();
       },
+      repair: { isSnapshotDamaged: false },
+      failOnCorruption: (error: Error) => void this.failures.push(error),
       snapshotSent: (_to: number, delivered: boolean) => void this.outcomes.push(delivered),
     } as unknown as Shard;
     this.#follower = {

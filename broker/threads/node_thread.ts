@@ -85,6 +85,8 @@ export interface ThreadHost extends
   readonly listen: Address;
   readonly peers: PeerConnections;
   readonly cluster: KnownCluster;
+  /** See `ServingHost.haltedShards`. */
+  readonly haltedShards?: () => number[];
   /** The feature level that this node announces. */
   level(): number;
   /** The node state to announce, once the shards may run. */
@@ -257,6 +259,7 @@ export class NodeThread {
       cluster: host.cluster,
       isConnected,
       shardCount,
+      haltedShards: host.haltedShards,
       clock,
       log,
       throttle: new LogThrottle(clock),

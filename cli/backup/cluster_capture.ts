@@ -18,11 +18,14 @@ import { CommandError } from "../terminal/failures.ts";
 /** A chunk of a shard's state or log. */
 export type CapturedPiece = ReplyTo<"readCapture">;
 
-type Captured = ReplyTo<"captureState">;
+/** A halted shard is left out. */
+type Captured = Omit<ReplyTo<"captureState">, "kind"> & { readonly isHalted?: true };
 
 export interface CaptureOptions {
   /** Queue names and patterns. Empty means all queues. */
   readonly queues: readonly string[];
+  /** The shards with partitions of those queues. Any other is left out while it is halted. */
+  readonly neededShards?: ReadonlySet<number> | undefined;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -56,6 +59,7 @@ const permanentErrors: ReadonlySet<number> = new Set([
   ErrorCode.permissionDenied,
   ErrorCode.loginFailed,
   ErrorCode.loginRequired,
+  ErrorCode.shardHalted,
 ]);
 
 /** Captured shard states. The node keeps them until they are read or the connection closes. */
@@ -140,13 +144,26 @@ export class ClusterCapture {
     options: CaptureOptions,
     signal: AbortSignal,
   ): Promise<ClusterCapture | string> {
-    const { queues } = options;
+    const { queues, neededShards } = options;
     const { shards } = await connection.request({ kind: "metadata" }, 0);
+    const running = shards.filter(({ isHalted }) => !isHalted);
+    for (const { id, isHalted } of shards) {
+      if (!isHalted || id !== 0 && neededShards?.has(id) === false) continue;
+      const fix = id === 0 ? "Repair it first" : "Select queues of other shards with --queue";
+      throw new CommandError(
+        `cannot start a backup: shard ${id} is halted. ${fix}; see flowmq cluster status`,
+        ExitCode.unreachable,
+      );
+    }
     // A late request would make the node drop the capture of the next attempt.
     signal.throwIfAborted();
     const mark = Math.floor(core.runtime.random() * markMax);
     const wanted = { kind: "captureState", mark, ...(queues.length > 0 && { queues }) } as const;
-    const states = Promise.all(shards.map(({ id }) => connection.request(wanted, id)));
+    const states = Promise.all(
+      shards.map(({ id, isHalted }): Captured | Promise<Captured> =>
+        isHalted ? { level: 0, messages: 0, isHalted } : connection.request(wanted, id)
+      ),
+    );
     states.catch(() => {});
     // A node handles requests in order, so once it responds to the ping, every `captureState`
     // request is waiting for the mark to appear in its shard's log.
@@ -154,7 +171,7 @@ export class ClusterCapture {
     const { clock } = core.runtime;
     const startMs = clock.monotonic();
     for (const ends of [false, true]) {
-      await Promise.all(shards.map(({ id }) => {
+      await Promise.all(running.map(({ id }) => {
         const request = { kind: "holdShard", mark, ...(ends && { ends }) } as const;
         return core.shards.request("back up", request, { timeoutMs: holdMs, signal }, id);
       }));
@@ -173,6 +190,11 @@ export class ClusterCapture {
 
   get shardCount(): number {
     return this.#states.length;
+  }
+
+  /** The shards that were left out. They cannot be read. */
+  get haltedShards(): number[] {
+    return this.#states.flatMap(({ isHalted }, id) => isHalted ? id : []);
   }
 
   /** The highest feature level of any shard. */

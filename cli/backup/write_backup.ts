@@ -6,6 +6,8 @@
 
 import { BackupWriter } from "../../broker/backup/backup_writer.ts";
 import { version } from "../../broker/common/version.ts";
+import { ShardMachine } from "../../queue/mod.ts";
+import { concatBytes, encodePart } from "../../wire/mod.ts";
 import type { CapturedPiece, ClusterCapture } from "./cluster_capture.ts";
 
 /**
@@ -31,11 +33,19 @@ export async function writeBackup(
   });
   for (const kind of ["state", "entries"] as const) {
     for (let shard = 0; shard < shards; shard++) {
-      for await (const piece of capture.read(shard, kind)) {
+      const isHalted = capture.haltedShards.includes(shard);
+      for await (const piece of isHalted ? [emptyPiece(shard, kind)] : capture.read(shard, kind)) {
         await writer.add(kind, shard, piece.bytes, piece.isCut);
         onProgress(shard, piece);
       }
     }
   }
   await writer.finish();
+}
+
+/** All data of a shard without queues. */
+function emptyPiece(shard: number, kind: "state" | "entries"): CapturedPiece {
+  const parts = kind === "state" ? [...new ShardMachine({ shard }).capture().parts()] : [];
+  const bytes = concatBytes(parts.map((part) => encodePart(part, true)));
+  return { bytes, isCut: false, isLast: true };
 }

@@ -90,7 +90,7 @@ async function dump(
   const { LoggedMessages, replicaDirectory } = await import("../node/lazy_imports.ts");
   if (!json) await out.line(paint.dim(titles));
   let isKnown = queue === undefined;
-  const damage: Error[] = [];
+  const damage: Error[] = files.journalDamage === undefined ? [] : [files.journalDamage];
   let catalog: RolledBackCatalog | undefined;
   try {
     for (const shard of shards) {
@@ -154,7 +154,7 @@ export const logDump = defineCommand({
   async run({ flags: values, positionals }, terminal): Promise<ExitCode> {
     terminal.exitOnInterrupt();
     const { openDataView } = await import("../node/lazy_imports.ts");
-    using view = openDataView(positionals[0]!);
+    using view = openDataView(positionals[0]!, { salvagesJournal: true });
     await dump(view, values.queue, values.json, terminal);
     return ExitCode.ok;
   },

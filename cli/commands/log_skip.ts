@@ -21,7 +21,7 @@ import { audited } from "./cluster/offline_audit.ts";
 
 export const logSkip = defineCommand({
   name: "log skip",
-  summary: "Repair a halted shard by skipping a log entry",
+  summary: "Repair a halted shard: skip a log entry, and quarantine its partition",
   synonyms: ["skip", "log repair", "shard repair"],
   description: [
     "Use this when a bug has halted a shard on a majority of the nodes, and no fixed version is " +
@@ -37,6 +37,11 @@ export const logSkip = defineCommand({
     shard: integerFlag({ help: "The halted shard. Required.", minimum: 0 }),
     index: integerFlag({ help: "The index of the entry that failed. Required.", minimum: 1 }),
     term: integerFlag({ help: "The Raft term of that entry. Required.", minimum: 1 }),
+    quarantine: integerFlag({
+      valueName: "ID",
+      help: "Freeze this partition with its data, and reject its commands. See flowmq quarantine.",
+      minimum: 1,
+    }),
     dropPartition: integerFlag({
       valueName: "ID",
       help: "Also drop the messages, job records and deduplication keys of this partition.",
@@ -51,23 +56,23 @@ export const logSkip = defineCommand({
     }),
     json: jsonFlag,
   },
-  safeguards: ["dropPartition"],
+  safeguards: ["dropPartition", "quarantine"],
   examples: {
     "flowmq log skip /var/lib/flowmq --shard 1 --index 420 --term 3 --dry-run":
       "Show what skipping the entry would lose.",
-    "flowmq log skip /var/lib/flowmq --shard 1 --index 420 --term 3 --drop-partition 7":
-      "Skip the entry, and empty the partition with the ID 7.",
+    "flowmq log skip /var/lib/flowmq --shard 1 --index 420 --term 3 --quarantine 7":
+      "Skip the entry, and freeze the partition with the ID 7.",
   },
 
   async run(
-    { flags: { shard, index, term, dropPartition, force, dryRun }, positionals },
+    { flags: { shard, index, term, quarantine, dropPartition, force, dryRun }, positionals },
     terminal,
   ) {
     if (shard === undefined || index === undefined || term === undefined) {
       throw new UsageError("--shard, --index and --term are required: see flowmq cluster status");
     }
     terminal.exitOnInterrupt();
-    const request = { shard, index, term, dropPartition, force };
+    const request = { shard, index, term, quarantine, dropPartition, force };
     const result = await repair(resolve(positionals[0]!), request, dryRun).catch((error) => {
       throw toCommandError(error);
     });
@@ -108,15 +113,28 @@ function lineOf(message: RemovedMessage): string {
 function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: boolean): string[] {
   const { skipped, dropped, laterEntries, nextFailure, repairId, copy, wasDone } = result;
   const isPreview = isDryRun && !wasDone;
+  const [skip, skipDone] = result.isApplied ? ["keep", "Kept"] : ["skip", "Skipped"];
   const lines = [
-    `${isPreview ? "Would skip" : "Skipped"} entry ${index} of shard ${shard}: ${skipped.command}` +
+    `${
+      isPreview ? `Would ${skip}` : skipDone
+    } entry ${index} of shard ${shard}: ${skipped.command}` +
     (skipped.queue === null ? "" : ` for queue "${skipped.queue}"`) +
     `, with ${
       skipped.messages === null
         ? "an unknown number of messages"
         : formatMany(skipped.messages, "message")
     }.`,
+    ...(result.quarantined ?? []).map(({ partitionId, queue }) =>
+      `${isPreview ? "Would quarantine" : "Quarantined"} partition ${partitionId} of queue ` +
+      `"${queue}". It keeps its data, and rejects all changes.`
+    ),
   ];
+  if (result.isPaused) {
+    lines.push(
+      `${isPreview ? "Would pause" : "Paused"} the command ${skipped.command}, which its sender ` +
+        `would repeat. Resume it under a fixed version with: flowmq quarantine lift --shard ${shard}`,
+    );
+  }
   if (dropped !== undefined) {
     const { queue, partition, ready, delayed, leased, copies = [] } = dropped;
     lines.push(
@@ -157,7 +175,7 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
     lines.push(
       `Warning: the shard ${isPreview ? "would" : "will"} halt again. ${nextFailure.message}`,
       ...isPreview && partitionId !== undefined && dropped === undefined
-        ? [`Consider adding --drop-partition ${partitionId}.`]
+        ? [`Consider adding --quarantine ${partitionId}, or --drop-partition ${partitionId}.`]
         : [],
     );
   }
@@ -177,16 +195,35 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
     `Repair ${repairId}${
       wasDone ? " was already made on this node" : " is complete on this node"
     }.`,
-    "Start it, and repeat on the next node, until flowmq cluster status reports a healthy cluster.",
+    "Start it, and repeat on the next node, until flowmq cluster status reports no halted shard.",
     "All nodes must print the same repair ID.",
     ...importLines(result),
   ];
 }
 
-function importLines({ copy, files }: SkipResult): string[] {
+function importLines({ copy, files: all, skipped }: SkipResult): string[] {
+  const isOfEntry = ({ name }: { name: string }): boolean => name.startsWith("entry");
+  // The cluster keeps the messages of its own commands, and sends them again.
+  const isResent = skipped.command === "transfer" || skipped.command === "fireSchedule";
+  return [
+    ...importSection(
+      "Then import the saved messages that are missing, from one node only:",
+      copy,
+      all.filter((file) => !isOfEntry(file)),
+    ),
+    ...importSection(
+      "The messages of the skipped entry may halt the shard again. Import them only under a fixed " +
+        "version, from one node only:",
+      copy,
+      isResent ? [] : all.filter(isOfEntry),
+    ),
+  ];
+}
+
+function importSection(heading: string, copy: string, files: SkipResult["files"]): string[] {
   if (files.length === 0) return [];
   return [
-    "Then import the saved messages that are missing, from one node only:",
+    heading,
     ...files.map(({ name, queue, messages }) => {
       const count = formatMany(messages, "message");
       const path = shellWord(`${copy}/${name}`);

@@ -129,11 +129,12 @@ Deno.test("log skip saves each queue's later messages in its own file, and print
       },
     );
     assertEquals(imports, [
-      ["a", "entry.jsonl", "skipped"],
       ["a", "later-1.jsonl", "to a", "to a"],
       ["'../b c'", "later-2.jsonl", "to ../b c"],
       ["-- -d", "later-3.jsonl", "to -d"],
+      ["a", "entry.jsonl", "skipped"],
     ]);
+    assertEquals(/only under a fixed version.*\n.*entry\.jsonl/.test(stdout), true);
     assertEquals(stdout.includes("can be reused"), false);
   });
 });

@@ -56,6 +56,7 @@ import { queueReplay } from "./queue/queue_replay.ts";
 import { queueRm } from "./queue/queue_rm.ts";
 import { scheduleCommands } from "./queue/queue_schedule.ts";
 import { request } from "./queue/request.ts";
+import { quarantineCommands } from "./cluster/quarantine.ts";
 import { restore } from "./cluster/restore.ts";
 import { secureCommands } from "./secure.ts";
 import { secureAdmin } from "./secure_admin.ts";
@@ -116,6 +117,7 @@ export const commandSections: readonly HelpSection[] = [
       clusterRecover,
       clusterFork,
       logSkip,
+      ...quarantineCommands,
     ],
   },
   {

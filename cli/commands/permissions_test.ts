@@ -75,6 +75,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "cluster status": ["monitor"],
   "connection ls": ["monitor"],
   "producer rm --user gone": [],
+  "quarantine lift --shard 0": [],
   "cluster edit --shards 1": [],
   // Node 2 was already removed, so the command changes nothing.
   "cluster remove 2": [],
@@ -102,7 +103,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
  * for seconds, do not authenticate, or need messages, a batch, a file, a backup, a worker or a connection.
  */
 const OTHERS =
-  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|connection close|batch (seal|get|members|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|definitions .*|secure .*|log .*|backup check)$/;
+  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|job wait|connection close|quarantine drop|batch (seal|get|members|wait|cancel)|import|restore|cluster (add|replace|fork|recover)|config .*|definitions .*|secure .*|log .*|backup check)$/;
 
 /** Runs a test with an admin client, and a function that runs commands as a user, given by name or token. */
 function withUsers(

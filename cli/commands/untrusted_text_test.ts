@@ -182,6 +182,8 @@ Deno.test("every command escapes user-controlled text", async () => {
       await tellBoth("connection ls");
       await tellBoth("connection close", nasty);
       await tellBoth("producer rm", "--user", nasty);
+      await tellBoth("quarantine lift", "--shard", "0");
+      await tellBoth("quarantine drop", "--shard", "0", "--partition-id", "1");
       await tellBoth("cluster upgrade check");
       await tellBoth("cluster upgrade finish");
       await tellBoth("ping");

@@ -109,7 +109,7 @@ const released = keysByCommand({
  * `FLOWMQ_PRUNE` a later apply delete queues.
  */
 const neverVariables = keysOf(
-  "dryRun undo post jobTimeout dropPartition discardCorrupt prune deleteMessages",
+  "dryRun undo post jobTimeout dropPartition quarantine partitionId discardCorrupt prune deleteMessages",
 );
 
 const shared = keysOf(cluster);

@@ -12,6 +12,11 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { mountOf } from "./mounts.ts";
 
+interface DamageOptions {
+  readonly ignoreDamage?: boolean;
+  readonly salvagesJournal?: boolean;
+}
+
 /** A point-in-time view of a data directory. */
 export interface DataView extends Disposable {
   readonly files: ReadOnlyView;
@@ -28,12 +33,15 @@ export interface DataView extends Disposable {
  * Opens a data directory read-only.
  *
  * `ignoreDamage` tolerates a damaged meta file or journal, so that `flowmq log verify` can report
- * it with its other findings.
+ * it with its other findings. `salvagesJournal` tolerates only the latter.
  */
-export function openDataView(path: string, { ignoreDamage = false } = {}): DataView {
+export function openDataView(
+  path: string,
+  { ignoreDamage = false, salvagesJournal = ignoreDamage }: DamageOptions = {},
+): DataView {
   const directory = path.length > 1 ? path.replace(/\/+$/, "") : path;
   try {
-    return open(directory, ignoreDamage);
+    return open(directory, ignoreDamage, salvagesJournal);
   } catch (error) {
     const { line, exitCode } = describeError(error);
     if (exitCode !== ExitCode.failed) throw error;
@@ -44,11 +52,11 @@ export function openDataView(path: string, { ignoreDamage = false } = {}): DataV
   }
 }
 
-function open(directory: string, ignoreDamage: boolean): DataView {
+function open(directory: string, ignoreDamage: boolean, salvagesJournal: boolean): DataView {
   checkDirectory(directory);
   const files = new ReadOnlyView(denoFileSystem(), directory);
   try {
-    if (files.journalDamage !== undefined && !ignoreDamage) throw files.journalDamage;
+    if (files.journalDamage !== undefined && !salvagesJournal) throw files.journalDamage;
     const shards = shardsIn(files, directory);
     if (shards.length === 0 && !files.exists(`${directory}/meta`)) {
       throw new CommandError(

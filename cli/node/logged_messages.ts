@@ -18,6 +18,7 @@ import {
   type ShardMachine,
 } from "../../queue/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
+import { findFatalDamage } from "../../storage/mod.ts";
 import {
   commandTimestampMs,
   decodeMessage,
@@ -113,7 +114,8 @@ export class LoggedMessages {
     const first = this.#replay();
     const end = first.finish();
     this.failure = first.failure;
-    this.damage = first.damage;
+    const fatal = first.damage.length === 0 && findFatalDamage(this.#files, this.#directory);
+    this.damage = fatal ? [fatal] : first.damage;
     if (this.#shard === 0) this.catalog = rolledBackCatalog(first);
     const replay = this.#replay(first.failure?.entry.index);
     this.#recordNames(replay.machine);
@@ -141,7 +143,9 @@ export class LoggedMessages {
 
   /** Records the names of the partitions in the snapshot. */
   #recordNames(machine: ShardMachine): void {
-    for (const { identity: { id, queueName, number } } of machine.partitions()) {
+    const frozen = machine.quarantine.capture().partitions
+      .map(({ partitionId }) => machine.partition(partitionId)!);
+    for (const { identity: { id, queueName, number } } of [...machine.partitions(), ...frozen]) {
       this.#names.set(id, { queue: queueName, partition: number });
     }
   }

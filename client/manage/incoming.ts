@@ -166,7 +166,8 @@ export async function transitBacklogs(
     try {
       return (await core.shards.request(what, request, briefly(core, options), shard)).queues;
     } catch (error) {
-      if (!hasCode(error, ErrorCode.unknownRequest, ErrorCode.requestTimeout)) throw error;
+      const { unknownRequest, requestTimeout, shardHalted } = ErrorCode;
+      if (!hasCode(error, unknownRequest, requestTimeout, shardHalted)) throw error;
       return [];
     }
   }));

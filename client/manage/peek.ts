@@ -52,6 +52,11 @@ export const peekOptionNames: OptionNames<PeekOptions> = [
   ...waitOptionNames,
 ];
 
+interface InternalPeekOptions extends PeekOptions {
+  /** Receives the messages that no node can read. Without it, they fail the peek. */
+  readonly onCorrupt?: (partition: number, offset: number) => void;
+}
+
 /** A message and its state at the time of the peek. */
 export class PeekedMessage extends ReceivedMessage {
   /** The queue name. */
@@ -117,7 +122,7 @@ export class PeekedMessage extends ReceivedMessage {
 export async function* peekQueue(
   core: ClientCore,
   name: string,
-  options: PeekOptions,
+  options: InternalPeekOptions,
   hold?: (bytes: number) => void,
 ): AsyncGenerator<PeekedMessage, void> {
   const { partitions } = await core.queues.refreshQueueOnly(name, waitOf(options), "consume");
@@ -160,10 +165,10 @@ async function* peekPartition(
   core: ClientCore,
   name: string,
   { id, number, shard }: PartitionInfo,
-  options: PeekOptions & { readonly pageSize: number },
+  options: InternalPeekOptions & { readonly pageSize: number },
   hold: ((bytes: number) => void) | undefined,
 ): AsyncGenerator<PeekedMessage, void> {
-  const { state, key, from, to, pageSize } = options;
+  const { state, key, from, to, pageSize, onCorrupt } = options;
   const what = `peek at queue ${JSON.stringify(name)}`;
   const query = {
     kind: "peek",
@@ -173,6 +178,7 @@ async function* peekPartition(
     ...(key === undefined ? {} : { key }),
     ...(from === undefined ? {} : { fromMs: Number(from) }),
     ...(to === undefined ? {} : { toMs: Number(to) }),
+    ...(onCorrupt && { skipsCorrupt: true }),
   } as const;
   const keep = pageKeeper(hold);
   let next: number | undefined = options.offset ?? 0;
@@ -180,6 +186,7 @@ async function* peekPartition(
     const request = { ...query, fromOffset: next };
     const page: PeekedPage = await core.shards.request(what, request, waitOf(options), shard);
     keep(page);
+    for (const offset of page.corrupt ?? []) onCorrupt?.(number, offset);
     for (const message of page.messages) yield new PeekedMessage(name, number, message);
     next = page.nextOffset;
   }

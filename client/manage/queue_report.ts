@@ -5,6 +5,7 @@
  */
 
 import {
+  ErrorCode,
   hasByteLimit,
   type PartitionCounts,
   type PartitionInspection,
@@ -15,7 +16,7 @@ import {
 } from "../../wire/mod.ts";
 import type { Verb } from "../../queue/tables/access.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { RequestTimeoutError } from "../common/errors.ts";
+import { hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import type { ListQueuesOptions } from "../cluster/queue_cache.ts";
@@ -170,15 +171,21 @@ async function fetchReport(
   }
 }
 
-/** Like `queueReport`, for all queues. */
+/**
+ * Like `queueReport`, for all queues.
+ *
+ * @param onHalted Receives the queues that have a partition in a halted shard, which are then left
+ *   out. Without it, such a queue fails the call.
+ */
 export async function queueReports(
   core: ClientCore,
   options: ListQueuesOptions,
+  onHalted?: (queue: string) => void,
 ): Promise<QueueReport[]> {
   const reports: Promise<QueueReport[]>[] = [];
   // Fetch the counts of one page while the next page is being listed.
   for await (const queues of core.queues.pages(options)) {
-    const page = reportPage(core, queues, waitOf(options));
+    const page = reportPage(core, queues, waitOf(options), onHalted);
     page.catch(() => {});
     reports.push(page);
   }
@@ -197,20 +204,31 @@ async function reportPage(
   core: ClientCore,
   queues: readonly QueueInfo[],
   options: WaitOptions,
+  onHalted: ((queue: string) => void) | undefined,
 ): Promise<QueueReport[]> {
-  const responses: Promise<ReplyTo<"queueStats">>[] = [];
+  const responses: Promise<Pick<ReplyTo<"queueStats">, "partitions">>[] = [];
+  const halted = new Set<number>();
   const places = queues.flatMap(({ partitions }) => partitions);
   for (const [shard, own] of groupBy(places, ({ shard }) => shard)) {
     for (let at = 0; at < own.length; at += STATS_COUNT_MAX) {
       const partitionIds = own.slice(at, at + STATS_COUNT_MAX).map(({ id }) => id);
       const request = { kind: "queueStats", partitionIds, brief: true } as const;
       const what = "get the counts of all queues";
-      responses.push(core.shards.request(what, request, options, shard));
+      responses.push(
+        core.shards.request(what, request, options, shard).catch((error) => {
+          if (onHalted === undefined || !hasCode(error, ErrorCode.shardHalted)) throw error;
+          halted.add(shard);
+          return { partitions: [] };
+        }),
+      );
     }
   }
   const counts = (await Promise.all(responses)).flatMap(({ partitions }) => partitions);
   const statsOf = new Map(counts.map((stats) => [stats.partitionId, stats]));
-  return queues.filter(({ state }) => state !== "deleting").map((queue) =>
+  const listed = queues.filter(({ state }) => state !== "deleting");
+  const isHalted = ({ partitions }: QueueInfo) => partitions.some(({ shard }) => halted.has(shard));
+  for (const { name } of listed.filter(isHalted)) onHalted!(name);
+  return listed.filter((queue) => !isHalted(queue)).map((queue) =>
     reportOf(
       queue,
       queue.partitions.flatMap(({ id, number, shard }) => {

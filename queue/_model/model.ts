@@ -270,6 +270,9 @@ export class Model implements ModelShard {
       case "detachSession":
         this.sessions.detach(command);
         return { kind: "ok" };
+      // Only an offline repair starts a quarantine.
+      case "liftQuarantine":
+        throw new Error("The model has no quarantine");
       case "removeProducers":
         return this.sessions.removeProducers(command);
       case "closeSession":

@@ -73,6 +73,8 @@ interface CatalogShard {
   readonly level: number;
   queueGrown?(name: string): void;
   queueDeleted?(name: string): void;
+  /** The shards that get no new partitions. */
+  readonly avoidedShards?: readonly number[] | undefined;
 }
 
 /** All queues of the cluster. */
@@ -858,9 +860,12 @@ export class Catalog {
       return refused("limitReached", "Partition ids are exhausted");
     }
     const partitions: PartitionInfo[] = [];
+    // Shard 0 is running, or this command would not be applied.
+    const shards = Array.from({ length: shardCount }, (_, shard) => shard)
+      .filter((shard) => shard === 0 || !this.#shard.avoidedShards?.includes(shard));
     for (let at = 0; at < count; at++) {
       const id = this.#nextPartitionId + at;
-      partitions.push({ id, number: firstNumber + at, shard: (id - 1) % shardCount });
+      partitions.push({ id, number: firstNumber + at, shard: shards[(id - 1) % shards.length]! });
     }
     for (const partition of partitions) this.#counts.add(partition);
     const { countMax } = this.#counts;

@@ -476,6 +476,16 @@ export const COMMANDS = {
     level: FEATURES.calendar,
     fields: { aheadMs: "integer" },
   },
+  /** Resume the paused commands and the intact quarantined partitions. Idempotent. */
+  liftQuarantine: {
+    code: 196,
+    from: ["client"],
+    level: FEATURES.quarantine,
+    fields: {
+      /** Instead, replace this quarantined partition with an empty one. */
+      drop: "uint?",
+    },
+  },
 
   // Partitions. The catalog reconciler proposes these.
 
@@ -638,6 +648,8 @@ export const COMMANDS = {
       owner: "uint?",
       /** The settings that the client chose. Policies supply only others. From feature level 4. */
       chosen: "texts?",
+      /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
+      avoidedShards: "uints?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
     },
@@ -652,6 +664,8 @@ export const COMMANDS = {
       paused: "boolean?",
       /** The cluster's shard count, for placing new partitions. */
       shardCount: "uint?",
+      /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
+      avoidedShards: "uints?",
       /** Whether reserved tags are port settings (`reserved_tags.ts`). Ignored below level 4. */
       portTags: "boolean?",
     },

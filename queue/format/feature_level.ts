@@ -235,6 +235,10 @@ export const FEATURES = {
   boundedRows: 5,
   /** A window that merges those of several message keys goes to every added partition (`EVERY_PLACE`). */
   mergedWindows: 5,
+  /** A repair can freeze partitions and pause commands (`quarantine.ts`). */
+  quarantine: 5,
+  /** New partitions are not placed in halted shards (`catalog.ts`). */
+  avoidedShards: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -197,6 +197,29 @@ export interface ShardPart {
   readonly retired?: readonly RetiredPartition[];
   /** From feature level 5; absent if there are none. */
   readonly throttles?: readonly Throttle[];
+  /** From feature level 5; absent if it is empty. */
+  readonly quarantine?: QuarantineSnapshot;
+}
+
+/** See `quarantine.ts`. Both lists are oldest first. */
+export interface QuarantineSnapshot {
+  readonly partitions: readonly QuarantinedPartition[];
+  readonly commands: readonly PausedCommand[];
+}
+
+/** A partition that is frozen because of a bug. */
+export interface QuarantinedPartition {
+  /** Its id. Its state is stored like that of a partition that is frozen for a move. */
+  readonly partitionId: number;
+  /** Set if its state is inconsistent, so that it can only be exported and dropped. */
+  readonly isDamaged?: boolean;
+}
+
+/** The commands of one kind that are rejected. */
+export interface PausedCommand {
+  readonly command: string;
+  /** The id or name that they must have, if the kind has one. */
+  readonly subject?: string | number;
 }
 
 /**

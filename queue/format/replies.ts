@@ -80,6 +80,8 @@ export type RejectionReason =
   | "userExists"
   | "tokenNotFound"
   | "permissionDenied"
+  /** The partition is quarantined, or the command is paused. */
+  | "shardHalted"
   /** Temporarily out of capacity. Retryable. */
   | "overloaded";
 

@@ -1,9 +1,11 @@
 /**
- * The rules for the results and progress of jobs. `job_table.ts` stores them.
+ * The rules for the results, progress and cancellation of jobs. `job_table.ts` stores their records.
  *
  * @module
  */
 
+import { CanceledStage, CANCELLATIONS } from "../features/cancellations.ts";
+import type { CancelReply } from "../format/cancellation.ts";
 import type { CommandOf, SettleCommand } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { areSameJobSettings, jobSettingsOf } from "../format/job_status.ts";
@@ -144,4 +146,25 @@ function recordsFull({ shard }: ShardTables, reason: "overloaded" | "jobRecordsF
     `The memory for job records in shard ${shard} is full. Retry when older records have ` +
       "expired, or lower the resultTtlMs of its queues",
   );
+}
+
+/** Cancels a published message. A retry with the same token gets the original reply. */
+export function cancelJob(
+  tables: ShardTables,
+  partition: Partition,
+  { offset, token, replyTo }: CommandOf<"cancelJob">,
+): CancelReply {
+  const kind = "cancellation";
+  const outcome = partition.lifecycle.cancel(offset, token, replyTo);
+  if (outcome !== undefined) {
+    tables.touch(partition);
+    return { kind, outcome };
+  }
+  const cancellations = partition.features.get(CANCELLATIONS);
+  const record = cancellations?.get(offset);
+  if (record === undefined) {
+    return { kind, outcome: "finished", ...(cancellations?.isFull ? { isUncertain: true } : {}) };
+  }
+  if (token === 0 || record.token !== token) return { kind, outcome: "alreadyCanceled" };
+  return { kind, outcome: record.stage === CanceledStage.running ? "running" : "waiting" };
 }

@@ -33,6 +33,7 @@ import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
 import type {
   LastBackups,
+  PausedCommand,
   RetiredPartition,
   SnapshotPart,
   Throttles,
@@ -81,6 +82,13 @@ import {
 import type { PartitionView } from "../partition/partition_view.ts";
 import type { PartitionStats } from "../partition/partition_stats.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
+import type { Quarantine } from "../tables/quarantine.ts";
+import {
+  dropPartition,
+  isDamaged,
+  liftQuarantine,
+  quarantinePartition,
+} from "./quarantine_commands.ts";
 import { cancelRedrive, failRedrive, moveDeadLetters, startRedrive } from "./redrive_commands.ts";
 import type { RedriveTable } from "../tables/redrive_table.ts";
 import {
@@ -152,6 +160,8 @@ export interface MachineOptions {
   readonly shard: number;
   /** Must be the same on every replica, for as long as the log exists. @default {DEFAULT_LIMITS} */
   readonly limits?: Partial<MachineLimits>;
+  /** Whether a restore checks the partitions, in addition to the shard's tables. @default {true} */
+  readonly checksPartitions?: boolean;
 }
 
 /** Builds a machine from the parts of a snapshot. */
@@ -251,8 +261,10 @@ export class ShardMachine {
    *
    * @param hasClients Whether the effects will be performed. If not, they omit the deliveries.
    */
-  apply(meta: CommandMeta, command: Command, hasClients = true): Reply {
+  apply(meta: CommandMeta, given: Command, hasClients = true): Reply {
     const tables = this.#tables;
+    const rejection = tables.quarantine.rejection(given);
+    const command = rejection === undefined ? given : TICK;
     invariant(meta.index > tables.appliedIndex, "Commands are applied in log order");
     tables.activePartitionId = 0;
     const stepsBefore = stepCount();
@@ -264,7 +276,7 @@ export class ShardMachine {
     // deadline while there was no leader.
     if (command.kind === "beginTerm") beginTerm(tables);
     const isSliceFull = tables.defersDueWork(command) || this.#processDue();
-    tables.activePartitionId = 0;
+    tables.activePartitionId = "partitionId" in command ? command.partitionId : 0;
     const reply = this.#execute(meta, command);
     if (tables.catalog?.topics.unused.size) deleteUnusedTopics(tables, tables.catalog);
     tables.dispatch();
@@ -273,7 +285,7 @@ export class ShardMachine {
       tables.terms.applied(meta, hasFeature(tables.level, "replicaChecks"));
     }
     this.#steps = stepsSince(stepsBefore);
-    return reply;
+    return rejection ?? reply;
   }
 
   /**
@@ -346,9 +358,18 @@ export class ShardMachine {
     return Array.from(sessions.values(), (session) => session.info(publishers.count(session.id)));
   }
 
-  /** A view of a local partition, valid until the next command. */
+  /** A view of a local partition, valid until the next command. A quarantined one can be read too. */
   partition(id: number): PartitionView | undefined {
-    return this.#tables.partitions.peek(id)?.view();
+    return (this.#tables.partitions.peek(id) ?? this.#quarantined(id))?.view();
+  }
+
+  #quarantined(id: number): Partition | undefined {
+    const { quarantine, departures } = this.#tables;
+    return quarantine.partitions.has(id) ? departures.find(id)!.partition : undefined;
+  }
+
+  get quarantine(): Pick<Quarantine, "isEmpty" | "rejection" | "rejectionFor" | "capture"> {
+    return this.#tables.quarantine;
   }
 
   /** The identity of a local partition, even if it is closed (frozen for a move). */
@@ -373,7 +394,14 @@ export class ShardMachine {
   }
 
   stats(id: number): PartitionStats | undefined {
-    return this.#tables.partitions.stats(id);
+    const stats = this.#tables.partitions.stats(id);
+    if (stats !== undefined || this.#tables.quarantine.isEmpty) return stats;
+    const frozen = this.#quarantined(id)?.stats();
+    // Clients reject a response with a negative count.
+    return frozen &&
+      Object.fromEntries(
+        Object.entries(frozen).map(([name, n]) => [name, Math.max(0, n)]),
+      ) as never;
   }
 
   /** The total deliveries of a partition, including redeliveries. */
@@ -590,12 +618,14 @@ export class ShardMachine {
   /** Whether any partition has a pending move. */
   get isMoving(): boolean {
     const { moving, departures } = this.#tables;
-    return moving.size > 0 || !departures.closed.next().done;
+    return moving.size > 0 || departures.size > 0 && !this.moving().next().done;
   }
 
   /** The ids of the partitions with a pending move, starting with those already frozen for it. */
   *moving(): Generator<number> {
-    for (const { partition } of this.#tables.departures.closed) yield partition.identity.id;
+    for (const { partition: { identity: { id } } } of this.#tables.departures.closed) {
+      if (this.#quarantined(id) === undefined) yield id;
+    }
     for (const { identity } of this.#tables.moving) yield identity.id;
   }
 
@@ -603,7 +633,7 @@ export class ShardMachine {
   moveOf(partitionId: number): PartitionMove | undefined {
     const closed = this.#tables.departures.find(partitionId)?.partition;
     const identity = (closed ?? this.#tables.partition(partitionId))?.identity;
-    if (identity?.movingTo === undefined) return undefined;
+    if (identity?.movingTo === undefined || this.#quarantined(partitionId)) return undefined;
     const { queueName, revision, movingTo: shard } = identity;
     return { partitionId, queueName, revision, shard, isClosed: closed !== undefined };
   }
@@ -635,10 +665,11 @@ export class ShardMachine {
 
   /**
    * The shard that a partition has moved to, or `"closed"` while it is frozen and the outcome of
-   * its move is not known here. `undefined` for an active or unknown partition.
+   * its move is not known here. `undefined` for an active, quarantined or unknown partition.
    */
   locationOf(partitionId: number): number | "closed" | undefined {
     const { departures } = this.#tables;
+    if (this.#quarantined(partitionId) !== undefined) return undefined;
     if (departures.find(partitionId) !== undefined) return "closed";
     return departures.movedTo(partitionId)?.shard;
   }
@@ -670,7 +701,7 @@ export class ShardMachine {
     return {
       take: (part) => restorer.take(part),
       finish: () => {
-        machine.#tables = restorer.finish();
+        machine.#tables = restorer.finish(options.checksPartitions ?? true);
         return machine;
       },
     };
@@ -688,15 +719,35 @@ export class ShardMachine {
     return machine;
   }
 
+  /** Whether a partition is in this shard, and not frozen. */
+  isActive(id: number): boolean {
+    return this.#tables.partitions.has(id);
+  }
+
+  /** The ids of the active partitions that fail their checks. */
+  damagedPartitions(): number[] {
+    return this.#tables.partitions.all().filter(isDamaged).map(({ identity }) => identity.id)
+      .toArray();
+  }
+
   /**
-   * Replaces an active partition with an empty one that has the same identity, counters and next
-   * offset, so the catalog needs no change. This is not a command: it is for offline repairs, whose
-   * result is stored as a snapshot.
+   * Replaces an active or quarantined partition with an empty one. This is not a command: it is for
+   * offline repairs, whose result is stored as a snapshot.
    */
   dropPartition(id: number): void {
-    const partition = this.#tables.partition(id);
-    invariant(partition !== undefined, "A dropped partition is active");
-    this.#tables.dropPartition(partition);
+    if (this.isActive(id)) return dropPartition(this.#tables, id);
+    liftQuarantine(this.#tables, { kind: "liftQuarantine", drop: id });
+    this.#tables.dispatch();
+  }
+
+  /** Freezes an active partition. For offline repairs. */
+  quarantinePartition(id: number): void {
+    quarantinePartition(this.#tables, id);
+  }
+
+  /** See {@linkcode Quarantine.pause}. For offline repairs. */
+  pause(command: Command): PausedCommand | undefined {
+    return this.#tables.quarantine.pause(command);
   }
 
   /**
@@ -726,6 +777,21 @@ export class ShardMachine {
     return expireSessions(this.#tables) || isFull;
   }
 
+  #defineQueue(given: CommandOf<"createQueue" | "editQueue">): Reply {
+    const tables = this.#tables;
+    const rejection = given.kind === "createQueue"
+      ? ownerRejection(tables, given.owner)
+      : undefined;
+    if (rejection !== undefined) return rejection;
+    const { catalog, shardNumbers } = tables;
+    if (catalog === undefined) return notCatalog(this.shard);
+    const command = shardNumbers!.withCurrentCount(given);
+    tables.avoidedShards = command.avoidedShards;
+    const reply = command.kind === "createQueue" ? catalog.create(command) : catalog.edit(command);
+    tables.avoidedShards = undefined;
+    return reply;
+  }
+
   #execute(meta: CommandMeta, command: Command): Reply {
     const tables = this.#tables;
     switch (command.kind) {
@@ -734,7 +800,12 @@ export class ShardMachine {
       case "settle":
         return settle(tables, command);
       case "settleGroup":
-        return { kind: "settledGroup", replies: command.settles.map((one) => settle(tables, one)) };
+        return {
+          kind: "settledGroup",
+          replies: command.settles.map((one) =>
+            tables.quarantine.rejection(one) ?? settle(tables, one)
+          ),
+        };
       case "settleAndPublish":
         return settleAndPublish(tables, meta, command);
       case "receive":
@@ -786,6 +857,8 @@ export class ShardMachine {
         return raiseLevel(tables, command.level);
       case "setCalendar":
         return setCalendar(tables, command.aheadMs);
+      case "liftQuarantine":
+        return liftQuarantine(tables, command);
       case "cancelJob":
       case "removeMessage":
       case "promoteMessage":
@@ -825,12 +898,8 @@ export class ShardMachine {
       case "retirePartition":
         return retirePartition(tables, command);
       case "createQueue":
-        return ownerRejection(tables, command.owner) ??
-          tables.catalog?.create(tables.shardNumbers!.withCurrentCount(command)) ??
-          notCatalog(this.shard);
       case "editQueue":
-        return tables.catalog?.edit(tables.shardNumbers!.withCurrentCount(command)) ??
-          notCatalog(this.shard);
+        return this.#defineQueue(command);
       case "setPolicy":
         if (!hasFeature(tables.level, "policies")) return refused("overloaded", NO_POLICIES_YET);
         if (hasQuotas(command.policy) && !hasFeature(tables.level, "policyQuotas")) {
@@ -913,6 +982,9 @@ export class ShardMachine {
     }
   }
 }
+
+/** What remains of a command that the quarantine rejects: its timestamp. */
+const TICK: Command = { kind: "tick" };
 
 const NOT_UPGRADED = "Moving queues requires all nodes to be up and running FlowMQ 0.2.0 or later";
 

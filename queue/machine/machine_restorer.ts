@@ -54,11 +54,11 @@ export class TablesRestorer {
   }
 
   /** Returns the tables. Throws a `RangeError` if parts are missing. */
-  finish(): ShardTables {
+  finish(checksPartitions: boolean): ShardTables {
     if (!this.#isComplete) throw new RangeError("Cannot restore a truncated snapshot");
     const tables = this.#startedTables;
     this.#endMove();
-    tables.finishRestore();
+    tables.finishRestore(checksPartitions);
     return tables;
   }
 

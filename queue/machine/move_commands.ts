@@ -43,6 +43,13 @@ export function closePartition(tables: ShardTables, partitionId: number): Reply 
   if (partition.identity.movingTo === undefined) {
     return refused("invalidArgument", `Partition ${partitionId} has no pending move`);
   }
+  freeze(tables, partition);
+  return OK;
+}
+
+/** Takes a partition out of the shard's tables, and keeps its state as a departure. */
+export function freeze(tables: ShardTables, partition: Partition): void {
+  const { id: partitionId } = partition.identity;
   const otherParts = [...relatedParts(tables, partition)];
   for (const consumer of partition.consumers) {
     tables.sessions.get(consumer.sessionId)!.removeConsumer(consumer);
@@ -61,7 +68,6 @@ export function closePartition(tables: ShardTables, partitionId: number): Reply 
     calendarAheadMs,
     ...copiesRecords && { copiesRecords },
   });
-  return OK;
 }
 
 /**
@@ -284,13 +290,11 @@ function activate(tables: ShardTables, arrival: Arrival, calendarAheadMs: number
   partition.arrive(tables.nowMs, datesLaterMs);
   tables.arrivals.delete(arrival.partitionId);
   tables.departures.remove(arrival.partitionId);
-  tables.partitions.put(partition);
-  tables.watchChanges(partition);
-  tables.touch(partition);
+  tables.activate(partition);
 }
 
 /** Imports a snapshot part of `relatedParts` into the table that it belongs to. */
-function unpack(tables: ShardTables, part: SnapshotPart): void {
+export function unpack(tables: ShardTables, part: SnapshotPart): void {
   switch (part.kind) {
     case "sessions":
       for (const session of part.sessions) {

@@ -12,7 +12,6 @@ import {
   publishRejection,
   withOverflow,
 } from "./admission.ts";
-import { cancelJob } from "./cancel_commands.ts";
 import {
   type CommandMeta,
   type CommandOf,
@@ -42,6 +41,7 @@ import {
   ackRejection,
   announceJobSettings,
   arrivingCustomIds,
+  cancelJob,
   customIdsRejection,
   resultsToRecord,
 } from "./job_commands.ts";

@@ -36,6 +36,7 @@ import { Partition } from "../partition/partition.ts";
 import { PartitionTable } from "../partition/partition_table.ts";
 import { PublisherTable } from "../sessions/publisher_table.ts";
 import { partitionNotFound, refused, type Reply } from "../format/replies.ts";
+import { Quarantine } from "../tables/quarantine.ts";
 import { RedriveTable } from "../tables/redrive_table.ts";
 import { ScheduleTable } from "../tables/schedule_table.ts";
 import { SessionTable } from "../sessions/session_table.ts";
@@ -105,6 +106,8 @@ export class ShardTables {
   );
   /** The partitions that are leaving for other shards, and those that have left. */
   readonly departures: Departures;
+  /** Its partitions are among the departures. */
+  readonly quarantine: Quarantine = new Quarantine();
   /** The partitions that are moving here, by id, in start order. */
   readonly arrivals = new Map<number, Arrival>();
   readonly memory: MemoryLedger = new MemoryLedger(this);
@@ -127,6 +130,8 @@ export class ShardTables {
   sinceSlice: number | undefined;
   /** The partition that is being processed, or 0. Not replicated: it only locates an exception. */
   activePartitionId = 0;
+  /** The shards that get no new partitions in the current command. */
+  avoidedShards: readonly number[] | undefined;
 
   readonly #watch = new DeadlineWatch((id) => this.partitions.findBusy(id));
   readonly #touched: Partition[] = [];
@@ -288,34 +293,11 @@ export class ShardTables {
     this.retired.set(partitionId, { partitionId, queueId, queueName });
   }
 
-  /** See {@linkcode ShardMachine.dropPartition}. */
-  dropPartition(partition: Partition): void {
-    const { identity, nextOffset } = partition;
-    const { ready, delayed, leased, purged, dead, expired, dropped, repeated } = partition.stats();
-    const header = partition.view().capture().next().value as PartitionPart;
-    const { bytesPublished, redelivered, delivered = 0, skipped, gaps } = header;
-    const { drainTo, inheritedFrom } = header;
-    const marks = this.transferMarks.of(identity.id);
-    for (const consumer of partition.consumers) {
-      this.sessions.get(consumer.sessionId)!.removeConsumer(consumer);
-    }
-    this.removePartition(partition);
-    this.partitions.putIdle({
-      kind: "partition",
-      ...identity,
-      ...{ nextOffset, freshOffset: nextOffset, bytesPublished, redelivered, delivered },
-      ...{ purged: purged + ready + delayed + leased, dead, expired, dropped, repeated },
-      ...(skipped !== undefined && { skipped }),
-      ...(gaps !== undefined && { gaps }),
-      ...(drainTo !== undefined && { drainTo }),
-      ...(inheritedFrom !== undefined && { inheritedFrom }),
-    });
-    // Without the marks, a retried transfer would be stored a second time.
-    for (const { sourceShard, id } of marks) this.transferMarks.set(identity.id, sourceShard, id);
-    const empty = this.partition(identity.id)!;
-    this.watchChanges(empty);
-    this.touch(empty);
-    this.dispatch();
+  /** Adds a partition that was built outside the table. */
+  activate(partition: Partition): void {
+    this.partitions.put(partition);
+    this.watchChanges(partition);
+    this.touch(partition);
   }
 
   /** Copies the state that is not about queues. The tables must be empty. */
@@ -446,6 +428,7 @@ export class ShardTables {
       ...(this.sinceSlice === undefined ? {} : { sinceSlice: this.sinceSlice }),
       ...(this.retired.size === 0 ? {} : { retired: [...this.retired.values()] }),
       ...(this.throttles.size === 0 ? {} : { throttles: [...this.throttles.values()] }),
+      ...(this.quarantine.isEmpty ? {} : { quarantine: this.quarantine.capture() }),
     };
     return new MachineCapture([
       [head],
@@ -476,6 +459,7 @@ export class ShardTables {
     this.terms.restore(part.terms ?? []);
     for (const one of part.retired ?? []) this.retired.set(one.partitionId, one);
     for (const one of part.throttles ?? []) this.throttles.set(one.partitionId, one);
+    if (part.quarantine !== undefined) this.quarantine.restore(part.quarantine);
     this.tombstones.restore(part);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);
@@ -484,12 +468,12 @@ export class ShardTables {
   }
 
   /** Finishes restoring a snapshot. */
-  finishRestore(): void {
+  finishRestore(checksPartitions: boolean): void {
     for (const partition of this.partitions.busy) {
       this.#watchOrQuiesce(partition);
       this.watchChanges(partition);
     }
-    this.checkInvariants(RESTORE_CHECKED_BYTES_MAX);
+    this.checkInvariants(checksPartitions ? RESTORE_CHECKED_BYTES_MAX : 0);
   }
 
   /**
@@ -515,6 +499,9 @@ export class ShardTables {
     this.departures.checkInvariants((id) => this.partitions.has(id));
     for (const id of this.arrivals.keys()) {
       invariant(!this.partitions.has(id), "An arriving partition is not active yet");
+    }
+    for (const id of this.quarantine.partitions.keys()) {
+      invariant(this.departures.find(id) !== undefined, "A quarantined partition is frozen");
     }
     for (const id of this.throttles.keys()) {
       invariant(this.partitions.has(id), "Only an active partition is throttled");

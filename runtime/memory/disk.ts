@@ -62,6 +62,11 @@ class SystemError extends Error {
   }
 }
 
+function checkSectors({ badOffset }: FileNode, position: number, length: number): void {
+  if (badOffset < position || badOffset >= position + length) return;
+  throw new SystemError("EIO", "Input/output error");
+}
+
 /** A disk in memory. */
 export class SimulatedDisk implements FileSystem {
   readonly #options: Required<SimulatedDiskOptions>;
@@ -124,6 +129,11 @@ export class SimulatedDisk implements FileSystem {
     const node = this.#file(path);
     if (offset >= node.size) throw new RangeError(`Cannot flip a bit past the end of ${path}`);
     node.write(Uint8Array.of(node.bytes[offset]! ^ 1 << bit), offset);
+  }
+
+  /** Makes reads of a byte fail, until it is overwritten. */
+  breakSector(path: string, offset: number): void {
+    this.#file(path).badOffset = offset;
   }
 
   /**
@@ -235,6 +245,7 @@ export class SimulatedDisk implements FileSystem {
   readFile(path: string): Uint8Array {
     this.#check();
     const node = this.#file(path);
+    checkSectors(node, 0, node.size);
     return node.bytes.slice(0, node.size);
   }
 
@@ -292,6 +303,7 @@ export class SimulatedDisk implements FileSystem {
       lost: false,
     });
     node.write(bytes.subarray(0, length), position);
+    if (node.badOffset >= position && node.badOffset < position + length) node.badOffset = -1;
     this.#state.usedBytes += node.size - sizeBefore;
     this.#state.counts.writes++;
     this.#state.counts.bytesWritten += length;
@@ -303,6 +315,7 @@ export class SimulatedDisk implements FileSystem {
     this.#check(position);
     const bytes = node.bytes.subarray(position, Math.min(node.size, position + buffer.length));
     if (position >= node.size) return 0;
+    checkSectors(node, position, bytes.length);
     buffer.set(bytes);
     return bytes.length;
   }
@@ -320,6 +333,7 @@ export class SimulatedDisk implements FileSystem {
     });
     this.#state.usedBytes += size - node.size;
     node.resize(size);
+    if (node.badOffset >= size) node.badOffset = -1;
   }
 
   /** Syncs a file; for {@linkcode SimulatedFile}. */

@@ -55,6 +55,8 @@ function isZero(bytes: Uint8Array): boolean {
 export class FileNode {
   bytes = new Uint8Array(0);
   size = 0;
+  /** A byte that cannot be read, or -1. */
+  badOffset = -1;
   /**
    * Set while all bytes are zero, as in a journal that is being preallocated. They are then neither
    * written nor copied, so that the system does not have to back them with memory.

@@ -8,9 +8,11 @@
 
 import type { Configuration, HardState, NodeId } from "../../raft/state/types.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system.ts";
+import { checkLog, checkSnapshot, extentOf, type LogExtent } from "../shard/consistency.ts";
+import { readMeta, saltOf } from "../shard/data_dir.ts";
 import { readHardState } from "../shard/hard_state.ts";
-import { readLog } from "../log/log_recovery.ts";
+import { readLog, type RecoveredLog } from "../log/log_recovery.ts";
 import { type TornTail, walkLog } from "../log/log_walk.ts";
 import { RecordEntry } from "../files/record.ts";
 import { logDirectoryOf, readShardFile } from "../shard/shard_file.ts";
@@ -64,6 +66,7 @@ export function inspectShard(
     undefined,
     0,
     coveredIndex,
+    snapshot?.neededIndex,
   );
   return {
     hardState: hardState && {
@@ -85,6 +88,51 @@ export function inspectShard(
     terms: [...terms],
     tornTails,
   };
+}
+
+/**
+ * Reads a shard as a start would, and returns the corruption that would stop it, if any.
+ *
+ * @throws {CorruptFileError} when the hard state or `configuration` is corrupt.
+ */
+export function findFatalDamage(
+  files: FileSystem,
+  directory: string,
+): CorruptFileError | CorruptRecordError | undefined {
+  const hardState = readHardState(files, directory);
+  const logDirectory = logDirectoryOf(files, directory);
+  const snapshots = findSnapshots(files, logDirectory, undefined);
+  const { index, neededIndex } = snapshots.newest ?? {};
+  try {
+    const salt = saltFor(files, directory);
+    const log = readLog(files, logDirectory, undefined, salt, index, neededIndex);
+    const extent = extentOf(recoveredExtent(log), log.archive);
+    checkSnapshot(extent, snapshots, logDirectory);
+    if (hardState !== undefined) checkLog(extent, hardState, directory);
+    return undefined;
+  } catch (error) {
+    if (error instanceof CorruptRecordError || error instanceof CorruptFileError) return error;
+    throw error;
+  }
+}
+
+function recoveredExtent({ segments, terms }: RecoveredLog): Omit<LogExtent, "reachIndex"> {
+  const firstIndex = segments[0]?.firstIndex ?? 1;
+  return {
+    firstIndex,
+    lastIndex: segments.at(-1)?.lastIndex ?? 0,
+    term: (index) =>
+      index < firstIndex ? segments[0]?.header.previousTerm ?? 0 : terms.termAt(index),
+  };
+}
+
+/** The salt of the node that a shard's directory belongs to, for segments whose header is corrupt. */
+function saltFor(files: FileSystem, directory: string): number {
+  try {
+    return saltOf(readMeta(files, parentPath(directory))!);
+  } catch {
+    return 0;
+  }
 }
 
 export interface FoundState {
@@ -128,14 +176,21 @@ export function* readShardRecords(
   onDamage?: (error: CorruptRecordError | CorruptFileError) => void,
 ): Generator<LocatedEntry, void> {
   const logDirectory = logDirectoryOf(files, directory);
-  const options = { shard: undefined, salt: 0, coveredIndex, skipsCorruption: !!onDamage };
+  const salt = saltFor(files, directory);
+  const snapshots = onDamage && findSnapshots(files, logDirectory, undefined);
+  for (const path of snapshots?.damaged ?? []) {
+    onDamage!(new CorruptFileError(path, "it cannot be read"));
+  }
+  const neededIndex = snapshots && (snapshots.newest?.neededIndex ?? 1);
+  const skipsCorruption = onDamage !== undefined;
+  const options = { shard: undefined, salt, coveredIndex, neededIndex, skipsCorruption };
   for (const found of walkLog(files, logDirectory, options)) {
     if (found.kind === "records") {
       const { path, chunk: { bytes, position, offsets } } = found;
       for (const offset of offsets) {
         yield { path, offset: position + offset, entry: new RecordEntry(bytes, offset) };
       }
-    } else if (found.kind === "damage" && !found.isReadable) {
+    } else if (found.kind === "damage" && (!found.isReadable || skipsCorruption)) {
       const { error } = found;
       if (onDamage && (error instanceof CorruptRecordError || error instanceof CorruptFileError)) {
         onDamage(error);

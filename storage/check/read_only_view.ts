@@ -153,8 +153,9 @@ export class ReadOnlyView implements FileSystem, Disposable {
     if (journals.length === 0 || !files.exists(joinPath(directory, "meta"))) return found;
     try {
       const salt = saltOf(readMeta(files, directory)!);
+      const onDamage = (error: CorruptFileError) => this.journalDamage = error;
       for (const { name } of journals) {
-        for (const [log, writes] of readJournal(files, joinPath(directory, name), salt)) {
+        for (const [log, writes] of readJournal(files, joinPath(directory, name), salt, onDamage)) {
           found.set(joinPath(directory, log), writes);
         }
       }

@@ -88,7 +88,7 @@ export function verifyDataDirectory(
   for (const { name, isDirectory } of files.list(directory)) {
     const isKnown = isDirectory
       ? shardNumber(name) !== undefined || allowedDirectories.has(name) ||
-        /^skipped-\d+-\d+$/.test(name)
+        /^(skipped-\d+-\d+|damaged)$/.test(name)
       : directoryNames.has(name);
     if (isKnown) continue;
     const path = joinPath(directory, name);

@@ -16,7 +16,7 @@
 import { crc32c } from "./crc32c.ts";
 import { CorruptFileError, UnsupportedFormatError } from "./errors.ts";
 import { type FileSystem, parentPath, writeAll } from "../../runtime/file_system.ts";
-import { storageError } from "./failures.ts";
+import { asCorruption, storageError } from "./failures.ts";
 
 /**
  * Atomically replaces a file. Resolves when it is durable.
@@ -64,7 +64,12 @@ export function readCheckedFile(
   versionMax: number,
 ): unknown {
   if (!files.exists(path)) return undefined;
-  const bytes = files.readFile(path);
+  let bytes: Uint8Array;
+  try {
+    bytes = files.readFile(path);
+  } catch (error) {
+    throw asCorruption(path, error);
+  }
   const lineEnd = bytes.indexOf(10);
   const line = new TextDecoder().decode(bytes.subarray(0, Math.max(0, lineEnd)));
   const [name, foundKind, version, crc] = line.split(" ");
@@ -79,6 +84,16 @@ export function readCheckedFile(
     throw new UnsupportedFormatError(path, Number(version), versionMax);
   }
   return JSON.parse(new TextDecoder().decode(body));
+}
+
+/** Whether a file exists, and can be read. */
+export function isIntact(read: () => unknown): boolean {
+  try {
+    return read() !== undefined;
+  } catch (error) {
+    if (error instanceof CorruptFileError) return false;
+    throw error;
+  }
 }
 
 function startOf(kind: string, version: string): string {

@@ -4,13 +4,17 @@
  * @module
  */
 
-import { DiskFullError, StorageFailedError } from "./errors.ts";
+import { CorruptFileError, DiskFullError, StorageFailedError } from "./errors.ts";
 import {
   errorCode,
   type FileHandle,
   type FileSystem,
   parentPath,
+  readFull,
 } from "../../runtime/file_system.ts";
+
+/** The unit in which the page cache reads, and so fails. */
+const sectorBytes = 4096;
 
 /**
  * Makes a synchronous file system call. `operation` and `path` go into the error message.
@@ -57,6 +61,49 @@ export function storageError(operation: string, path: string, error: unknown): S
   const code = errorCode(error);
   const full = code === "ENOSPC" || code === "EDQUOT";
   return new (full ? DiskFullError : StorageFailedError)(operation, path, error);
+}
+
+/** Whether a file is missing, or has a bad sector. Like corruption, that is repaired by replacing it. */
+export function isUnreadable(error: unknown): error is StorageFailedError {
+  if (!(error instanceof StorageFailedError)) return false;
+  const code = errorCode(error.cause);
+  return ["open", "read"].includes(error.operation) && (code === "EIO" || code === "ENOENT");
+}
+
+/** Converts a bad sector in a file to the error of a wrong checksum. Returns other errors unchanged. */
+export function asCorruption(path: string, error: unknown): unknown {
+  const isBad = errorCode(error instanceof StorageFailedError ? error.cause : error) === "EIO";
+  return isBad ? new CorruptFileError(path, "the disk cannot read it") : error;
+}
+
+/**
+ * Reads a whole file, with zeros in place of bad sectors. A missing file is empty. Use it only where
+ * a checksum rejects the zeros, because they can look like the end of the data.
+ *
+ * @throws {StorageFailedError} when the file system fails otherwise.
+ */
+export function readIntactParts(files: FileSystem, path: string): Uint8Array {
+  if (!files.exists(path)) return new Uint8Array();
+  const file = attempt("open", path, () => files.open(path, { read: true }));
+  try {
+    const bytes = new Uint8Array(file.size());
+    for (let at = 0; at < bytes.length; at += sectorBytes) {
+      try {
+        readFull(file, bytes.subarray(at, at + sectorBytes), at);
+      } catch (error) {
+        const isBad = asCorruption(path, error) instanceof CorruptFileError;
+        if (!isBad) throw storageError("read", path, error);
+      }
+    }
+    return bytes;
+  } finally {
+    file.close();
+  }
+}
+
+/** Deletes a file, unless it is already gone. */
+export function removeIfPresent(files: FileSystem, path: string): void {
+  if (files.exists(path)) attempt("remove", path, () => files.remove(path));
 }
 
 /** Wraps file system errors in a {@linkcode StorageFailedError}. Returns other errors unchanged. */

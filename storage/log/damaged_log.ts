@@ -7,7 +7,8 @@
  */
 
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import { attempt, syncDirectory } from "../files/failures.ts";
+import { CorruptFileError } from "../files/errors.ts";
+import { asCorruption, attempt, syncDirectory } from "../files/failures.ts";
 import { readU32, RecordEntry } from "../files/record.ts";
 import { type Pause, UnfinishedFile } from "../files/unfinished_file.ts";
 import { RecordIndex } from "../segments/record_index.ts";
@@ -63,11 +64,16 @@ export class SurveyedSegment {
    * @param salt The node's salt, in case the header is corrupt.
    * @throws {StorageFailedError} when the file system fails.
    */
-  constructor(files: FileSystem, file: SegmentFile, salt: number) {
+  constructor(
+    files: FileSystem,
+    file: SegmentFile,
+    salt: number,
+    bytes: Uint8Array = attempt("read", file.path, () => files.readFile(file.path)),
+  ) {
     const { path, firstIndex, next } = file;
     this.file = file;
     this.#files = files;
-    const bytes = this.#bytes = attempt("read", path, () => files.readFile(path));
+    this.#bytes = bytes;
     this.#header = decodeSegmentHeader(bytes.subarray(0, segmentHeaderBytes), path);
     // If a corrupt header misleads, fewer records are readable.
     const sparse = this.#sparse = readU32(bytes, 8) === sparseVersion;
@@ -149,14 +155,18 @@ export class SurveyedSegment {
 
   /**
    * Describes a closed segment as part of the archive, where the terms of its entries are not
-   * needed. Returns `undefined` if the next segment's header is corrupt too.
+   * needed. Returns `undefined` if all later headers are corrupt too.
    */
   archived(): ArchivedSegment | undefined {
     const { path, firstIndex } = this.file;
     const next = this.file.next!;
-    // Before a sparse segment, Raft never uses this term, so an upper bound is enough.
-    const lastTerm = this.#lastTerm ??
-      decodeSparseHeader(headerOf(this.#files, next), next.path)?.lastTerm;
+    // Before a sparse or corrupt segment, Raft never uses this term, so an upper bound is enough.
+    let lastTerm = this.#lastTerm;
+    for (let later = this.file.next; lastTerm === undefined && later; later = later.next) {
+      const header = headerOf(this.#files, later);
+      lastTerm = decodeSegmentHeader(header, later.path)?.previousTerm ??
+        decodeSparseHeader(header, later.path)?.lastTerm;
+    }
     if (lastTerm === undefined) return undefined;
     const places = new RecordIndex();
     places.note(firstIndex, segmentHeaderBytes);
@@ -207,6 +217,9 @@ function headerOf(files: FileSystem, { path }: SegmentFile): Uint8Array {
     const file = files.open(path, { read: true });
     try {
       return readHeaderBytes(file);
+    } catch (error) {
+      if (!(asCorruption(path, error) instanceof CorruptFileError)) throw error;
+      return new Uint8Array(segmentHeaderBytes);
     } finally {
       file.close();
     }

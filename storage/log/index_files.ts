@@ -6,7 +6,7 @@
 
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { DiskFullError } from "../files/errors.ts";
-import { attempt } from "../files/failures.ts";
+import { attempt, isUnreadable, removeIfPresent } from "../files/failures.ts";
 import { indexPathOf, isIndexName, writeSegmentIndex } from "../segments/segment_index.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import type { SegmentedLog } from "./segmented_log.ts";
@@ -44,6 +44,8 @@ export class IndexFiles {
       try {
         writeSegmentIndex(this.#files, segment, this.#log.termRuns(segment));
       } catch (error) {
+        // The segment gets an index once it is repaired.
+        if (isUnreadable(error)) continue;
         if (!(error instanceof DiskFullError)) throw error;
         return this.#remove(path);
       }
@@ -65,7 +67,7 @@ export class IndexFiles {
   }
 
   #remove(path: string): void {
-    if (this.#files.exists(path)) attempt("remove", path, () => this.#files.remove(path));
+    removeIfPresent(this.#files, path);
     this.#known!.delete(path);
   }
 }

@@ -21,13 +21,26 @@
  * @module
  */
 
-import { type FileHandle, type FileSystem, joinPath, writeAll } from "../../runtime/file_system.ts";
+import {
+  type FileHandle,
+  type FileSystem,
+  joinPath,
+  readFull,
+  writeAll,
+} from "../../runtime/file_system.ts";
 import { afterSends } from "../../runtime/soon.ts";
 import { DiskFullError } from "../files/errors.ts";
-import { attempt, attemptAsync, openEmpty, syncDirectory } from "../files/failures.ts";
+import {
+  attempt,
+  attemptAsync,
+  isUnreadable,
+  openEmpty,
+  syncDirectory,
+} from "../files/failures.ts";
 import {
   encodeJournalHeader,
   encodeRound,
+  hasJournalHeader,
   journalHeaderBytes,
   type JournalWrite,
   roundBytesOf,
@@ -91,6 +104,10 @@ export class Journal implements SharedSync {
   #emptying: Promise<void> = Promise.resolve();
   #buffer: Uint8Array = new Uint8Array(roundHeaderBytes);
   #failure: unknown;
+  /** Set if the next round must replace the file. */
+  #isDamaged = false;
+  /** The last round, while no other is needed. */
+  #scrubbedNumber = 0;
 
   /**
    * @param directory The data directory.
@@ -151,6 +168,42 @@ export class Journal implements SharedSync {
   }
 
   /**
+   * Makes a restart independent of the rounds written so far, which is cheaper than verifying them.
+   * Replaces the file if it is missing or its header is damaged, and returns its path in that case.
+   *
+   * @throws {StorageFailedError} when the file system fails, now or before.
+   */
+  async scrub(): Promise<string[]> {
+    if (this.#file === undefined || this.#ending !== undefined) return [];
+    const isDamaged = this.#isDamaged = !this.#hasHeader();
+    if (!isDamaged) {
+      if (this.#number === this.#scrubbedNumber) return [];
+      const begin = this.#number + 1;
+      await (this.#emptying = this.#emptying.then(() => this.#empty(begin)));
+      if (this.#file === undefined || this.#ending !== undefined) return [];
+    }
+    // A round without writes records which rounds are obsolete.
+    const sync = () => Promise.resolve();
+    await this.#join({ path: this.#path, position: 0, parts: [], sync, syncAlone: sync });
+    if (this.#number === this.#oldest) this.#scrubbedNumber = this.#number;
+    return isDamaged ? [this.#path] : [];
+  }
+
+  #hasHeader(): boolean {
+    const header = new Uint8Array(journalHeaderBytes);
+    let file: FileHandle | undefined;
+    try {
+      file = attempt("open", this.#path, () => this.#files.open(this.#path, { read: true }));
+      attempt("read", this.#path, () => readFull(file!, header, 0));
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+    } finally {
+      file?.close();
+    }
+    return hasJournalHeader(header, this.#path);
+  }
+
+  /**
    * Syncs all logs and deletes the journal. Afterward each log is synced separately.
    *
    * @throws {StorageFailedError} when the file system fails, now or before.
@@ -207,6 +260,7 @@ export class Journal implements SharedSync {
 
   async #perform(round: readonly PendingWrite[]): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
+    if (this.#isDamaged) await this.#discard();
     const isAlone = round.length === 1 && round[0]!.parts.length > 0;
     if (isAlone || !await this.#write(round)) {
       await Promise.all(round.map(({ syncAlone }) => syncAlone()));
@@ -266,7 +320,7 @@ export class Journal implements SharedSync {
   /** Syncs the logs, which makes all rounds before `begin` obsolete. */
   async #empty(begin: number): Promise<void> {
     await this.#syncLogs();
-    this.#oldest = begin;
+    this.#oldest = Math.max(this.#oldest, begin);
   }
 
   /**
@@ -303,6 +357,7 @@ export class Journal implements SharedSync {
     await this.#syncLogs();
     this.#file?.close();
     this.#file = undefined;
+    this.#isDamaged = false;
     if (this.#files.exists(this.#path)) {
       attempt("remove", this.#path, () => this.#files.remove(this.#path));
       await syncDirectory(this.#files, this.#directory);

@@ -4,9 +4,15 @@
  * @module
  */
 
-import { type FileSystem, joinPath, writeAll } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, parentPath, writeAll } from "../../runtime/file_system.ts";
 import { CorruptFileError } from "../files/errors.ts";
-import { attempt, attemptAsync, syncDirectory } from "../files/failures.ts";
+import {
+  asCorruption,
+  attempt,
+  attemptAsync,
+  readIntactParts,
+  syncDirectory,
+} from "../files/failures.ts";
 import {
   decodeRound,
   hasJournalHeader,
@@ -16,6 +22,7 @@ import {
   type PlacedRound,
 } from "./journal_format.ts";
 import { recordAlignment } from "../files/record.ts";
+import { decodeSegmentHeader, segmentHeaderBytes } from "../segments/segment.ts";
 
 /** The writes to replay, in order, by file path relative to the data directory. */
 export type JournalContents = ReadonlyMap<string, readonly JournalWrite[]>;
@@ -29,6 +36,7 @@ export function isJournal(name: string): boolean {
  * Replays all journals of a data directory, after which they may be deleted. An interrupted replay
  * is repeated at the next start.
  *
+ * @param salvages Whether to replay the intact rounds of a corrupt journal.
  * @throws {CorruptFileError} when a journal is corrupt. Nothing is modified in that case.
  * @throws {StorageFailedError} when the file system fails.
  */
@@ -36,9 +44,13 @@ export async function replayJournals(
   files: FileSystem,
   directory: string,
   salt: number,
+  salvages = false,
 ): Promise<void> {
   const journals = files.list(directory).map(({ name }) => name).filter(isJournal);
-  const contents = journals.map((name) => readJournal(files, joinPath(directory, name), salt));
+  const onDamage = salvages ? () => {} : undefined;
+  const contents = journals.map((name) =>
+    readJournal(files, joinPath(directory, name), salt, onDamage)
+  );
   for (const [name, writes] of contents.flatMap((one) => [...one])) {
     await replayWrites(files, joinPath(directory, name), writes);
   }
@@ -64,15 +76,33 @@ const attemptsMax = 5;
 /**
  * Returns the writes that a journal would replay, by log file.
  *
+ * @param onDamage Receives corruption instead, and the intact rounds are returned.
  * @throws {CorruptFileError} when it is corrupt.
  * @throws {UnsupportedFormatError} when a newer version wrote it.
  */
-export function readJournal(files: FileSystem, path: string, salt: number): JournalContents {
+export function readJournal(
+  files: FileSystem,
+  path: string,
+  salt: number,
+  onDamage?: (error: CorruptFileError) => void,
+): JournalContents {
   for (let attempt = 1;; attempt++) {
     try {
       return contentsOf(readRounds(files, path, salt));
     } catch (error) {
-      if (!(error instanceof CorruptFileError) || attempt === attemptsMax) throw error;
+      if (!(error instanceof CorruptFileError)) throw error;
+      if (attempt < attemptsMax) continue;
+      if (onDamage === undefined) throw error;
+      onDamage(error);
+      const rounds = neededRounds(readIntactParts(files, path), salt);
+      const contents = contentsOf(rounds.filter((round) => typeof round !== "number"));
+      // A lost round may have released a file, which compaction has replaced since.
+      const isAppendable = (name: string): boolean => {
+        const segment = joinPath(parentPath(path), name);
+        const header = readIntactParts(files, segment).subarray(0, segmentHeaderBytes);
+        return decodeSegmentHeader(header, segment) !== undefined;
+      };
+      return new Map([...contents].filter(([name]) => isAppendable(name)));
     }
   }
 }
@@ -90,10 +120,24 @@ function contentsOf(rounds: readonly JournalRound[]): JournalContents {
 
 /** Reads the rounds that are still needed, oldest first. See {@linkcode readJournal}. */
 export function readRounds(files: FileSystem, path: string, salt: number): PlacedRound[] {
-  const bytes = attempt("read", path, () => files.readFile(path));
+  let bytes: Uint8Array;
+  try {
+    bytes = attempt("read", path, () => files.readFile(path));
+  } catch (error) {
+    throw asCorruption(path, error);
+  }
   if (!hasJournalHeader(bytes, path)) {
     throw new CorruptFileError(path, "the header is corrupt");
   }
+  return neededRounds(bytes, salt).map((round) => {
+    // A gap cannot be a torn write: each round is written after the previous one is durable.
+    if (typeof round === "number") throw new CorruptFileError(path, `round ${round} is corrupt`);
+    return round;
+  });
+}
+
+/** The rounds that are still needed, with only the number of each corrupt one. */
+function neededRounds(bytes: Uint8Array, salt: number): (PlacedRound | number)[] {
   const rounds = new Map<number, PlacedRound>();
   let newest: PlacedRound | undefined;
   for (let at = journalHeaderBytes; at < bytes.length;) {
@@ -105,12 +149,10 @@ export function readRounds(files: FileSystem, path: string, salt: number): Place
   }
   if (newest === undefined) return [];
   const { oldest, number } = newest;
-  return Array.from({ length: number - oldest + 1 }, (_, i) => {
-    const round = rounds.get(oldest + i);
-    // A gap cannot be a torn write: each round is written after the previous one is durable.
-    if (round === undefined) throw new CorruptFileError(path, `round ${oldest + i} is corrupt`);
-    return round;
-  });
+  return Array.from(
+    { length: number - oldest + 1 },
+    (_, i) => rounds.get(oldest + i) ?? oldest + i,
+  );
 }
 
 /** Replays writes into a log file. Skips a missing file, which was deleted as obsolete. */

@@ -19,7 +19,7 @@ import {
   type RecordEntry,
   verbatimRun,
 } from "../files/record.ts";
-import { Segment, segmentName } from "../segments/segment.ts";
+import { Segment, segmentHeaderBytes, segmentName } from "../segments/segment.ts";
 import type { Plan } from "./segment_writer.ts";
 
 /**
@@ -159,9 +159,15 @@ export class LogPlanner {
     return segment;
   }
 
-  /** Closes the newest segment, which must not be empty, by adding an empty one. */
+  /** Continues the log in a new file. An empty segment has no successor, and is written again. */
   roll(): void {
-    this.addSegment(this.#contents.lastIndex + 1, this.#contents.lastTerm);
+    const segment = this.#contents.newestSegment;
+    if (segment === undefined || segment.lastIndex >= segment.firstIndex) {
+      this.addSegment(this.#contents.lastIndex + 1, this.#contents.lastTerm);
+    } else {
+      segment.bytes = segmentHeaderBytes;
+      this.#plan.steps.push({ kind: "create", segment, overwrites: true });
+    }
     this.#unmarked = false;
   }
 

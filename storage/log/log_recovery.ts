@@ -5,13 +5,19 @@
  */
 
 import { EntryKind } from "../../raft/state/types.ts";
-import { type FileHandle, type FileSystem, readFull, writeAll } from "../../runtime/file_system.ts";
+import {
+  type FileHandle,
+  type FileSystem,
+  joinPath,
+  readFull,
+  writeAll,
+} from "../../runtime/file_system.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
-import { storageError } from "../files/failures.ts";
+import { readIntactParts, storageError } from "../files/failures.ts";
 import { readU32, readU64, recordBytes } from "../files/record.ts";
 import { IndexSet } from "../segments/index_set.ts";
 import type { RecordIndex } from "../segments/record_index.ts";
-import { Segment, segmentHeaderBytes } from "../segments/segment.ts";
+import { Segment, segmentHeaderBytes, segmentName } from "../segments/segment.ts";
 import type { SegmentIndex } from "../segments/segment_index.ts";
 import type { SegmentChunk } from "../segments/segment_reader.ts";
 import { type ArchivedSegment, archivedSegment } from "../segments/sparse_segment.ts";
@@ -159,31 +165,40 @@ export function readLog(
   shard: number | undefined,
   salt: number,
   coveredIndex = 0,
+  neededIndex?: number,
 ): RecoveredLog {
   const log = new RecoveredLog();
-  for (const found of walkLog(files, directory, { shard, salt, coveredIndex })) {
+  for (const found of walkLog(files, directory, { shard, salt, coveredIndex, neededIndex })) {
     if (found.kind !== "damage") {
       log.add(found);
       continue;
     }
-    const { error, isReadable } = found;
+    const { error, isReadable, missingIndex } = found;
     const isCorrupt = error instanceof CorruptRecordError || error instanceof CorruptFileError;
-    if (!isCorrupt || isReadable) throw error;
-    const file = segmentFiles(files, directory).find(({ path }) => path === error.path);
+    if (!isCorrupt || isReadable && missingIndex === undefined) throw error;
+    const named = segmentFiles(files, directory).find(({ path }) => path === error.path);
+    // A missing segment is treated like an empty one.
+    const file = missingIndex === undefined ? named : {
+      path: joinPath(directory, segmentName(missingIndex)),
+      firstIndex: missingIndex,
+      next: named,
+    };
     const segment = file && isCovered(file, coveredIndex) &&
-      new SurveyedSegment(files, file, salt).archived();
+      new SurveyedSegment(files, file, salt, readIntactParts(files, file.path)).archived();
     if (!segment) throw error;
+    const reason = missingIndex === undefined ? error.reason : "the file is missing";
     log.addDamaged(
       segment,
       error instanceof CorruptRecordError
         ? error
-        : new CorruptRecordError(error.path, 0, segment.firstIndex, error.reason),
+        : new CorruptRecordError(segment.path, 0, segment.firstIndex, reason),
     );
   }
   // The newest file is about to be deleted, so its predecessor is appended to and must be scanned.
   const newest = log.segments.at(-1);
   const isUnscanned = newest !== undefined && log.unscanned.has(newest.places);
-  return isUnscanned ? readLog(files, directory, shard, salt, newest.firstIndex - 1) : log;
+  if (!isUnscanned) return log;
+  return readLog(files, directory, shard, salt, newest.firstIndex - 1, neededIndex);
 }
 
 /**

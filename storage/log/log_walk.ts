@@ -20,7 +20,7 @@ import {
   CorruptRecordError,
   DataDirectoryMismatchError,
 } from "../files/errors.ts";
-import { attempt } from "../files/failures.ts";
+import { asCorruption, attempt } from "../files/failures.ts";
 import {
   markKind,
   readU32,
@@ -80,6 +80,8 @@ export interface Damage {
    */
   readonly isReadable: boolean;
   readonly isNewest: boolean;
+  /** If entries are missing before the segment that the error names: the first of them. */
+  readonly missingIndex?: number;
 }
 
 /** An event of the walk. Events come in log order. */
@@ -108,6 +110,8 @@ export interface WalkOptions {
   readonly skipsCorruption?: boolean;
   /** The snapshot's index. Closed segments up to it are not read if they have an index file. */
   readonly coveredIndex?: number;
+  /** The log must begin at this index or earlier. */
+  readonly neededIndex?: number | undefined;
 }
 
 /** The segment being scanned. */
@@ -149,7 +153,10 @@ export function* walkLog(
   // `undefined` before the first segment, and after corruption that makes the end unknown.
   let end: LogEnd | undefined;
   const lastSparse = [...sparse.keys()].at(-1) ?? "";
-  const { coveredIndex = 0 } = options;
+  const { coveredIndex = 0, neededIndex = Infinity } = options;
+  if (names.length > 0 && segmentFirstIndex(names[0]!)! > neededIndex) {
+    end = { lastIndex: neededIndex - 1, lastTerm: 0 };
+  }
   for (const name of names) {
     const path = joinPath(directory, name);
     const file = files.open(path, { read: true });
@@ -157,6 +164,13 @@ export function* walkLog(
     const firstIndex = segmentFirstIndex(name)!;
     const header = sparse.get(name);
     try {
+      if (end !== undefined && end.lastIndex + 1 < firstIndex) {
+        const missingIndex = end.lastIndex + 1;
+        const reason = `it should begin at index ${missingIndex}: a segment is missing`;
+        const error = new CorruptFileError(path, reason, firstIndex);
+        end = undefined;
+        yield { kind: "damage", error, isReadable: true, isNewest, missingIndex };
+      }
       const isCovered = !isNewest && firstIndex <= coveredIndex;
       const index = isCovered ? readSegmentIndex(files, path, file) : undefined;
       // Raft needs the terms of a segment that is not archived.
@@ -168,7 +182,7 @@ export function* walkLog(
         : yield* walkSparse(segment, header, end, options);
     } catch (error) {
       end = undefined;
-      yield { kind: "damage", error, isReadable: false, isNewest };
+      yield { kind: "damage", error: asCorruption(path, error), isReadable: false, isNewest };
     } finally {
       file.close();
     }
@@ -228,6 +242,10 @@ function readSparseHeader(files: FileSystem, path: string): SparseHeader | undef
   const file = attempt("open", path, () => files.open(path, { read: true }));
   try {
     return decodeSparseHeader(readHeaderBytes(file), path);
+  } catch (error) {
+    // The walk reads the header again, and reports it.
+    if (asCorruption(path, error) === error) throw error;
+    return undefined;
   } finally {
     file.close();
   }
@@ -242,7 +260,11 @@ function* walkSegment(
   const header = decodeSegmentHeader(readHeaderBytes(file), path);
   if (header === undefined) {
     if (!isNewest || wasDurable(readToEnd(file, segmentHeaderBytes), firstIndex, options.salt)) {
-      throw new CorruptFileError(path, "the header is corrupt", firstIndex);
+      const error = new CorruptFileError(path, "the header is corrupt", firstIndex);
+      if (!options.skipsCorruption) throw error;
+      yield { kind: "damage", error, isReadable: false, isNewest };
+      const assumed = { shard: 0, firstIndex, previousTerm: 0, salt: options.salt };
+      return yield* walkRecords(segment, assumed, options);
     }
     const reason = "the header was not written";
     const tail = { path, offset: 0, bytes: file.size(), index: firstIndex, reason };

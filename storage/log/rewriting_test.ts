@@ -299,7 +299,8 @@ Deno.test("any changed or missing byte in a sparse segment is corruption", async
     file.close();
   }
   rig.disk.remove(path);
-  await assertRejects(() => rig.open(live), CorruptFileError, "a segment is missing");
+  await rig.open(live);
+  assertEquals(rig.store.damage.map(({ reason }) => reason), ["the file is missing"]);
 });
 
 Deno.test("a missing live entry is reported at startup", async () => {

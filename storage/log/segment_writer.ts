@@ -32,6 +32,7 @@ import {
   attempt,
   attemptAsync,
   openEmpty,
+  removeIfPresent,
   storageError,
   syncDirectory,
 } from "../files/failures.ts";
@@ -55,6 +56,8 @@ export interface CreateStep {
   readonly segment: Segment;
   /** The records directly after the header, which have no mark. Set when the plan executes. */
   firstGroup?: RecordGroup;
+  /** Set if the segment is empty, and may have a damaged file. */
+  readonly overwrites?: true;
 }
 
 /** Writes consecutive records. */
@@ -127,7 +130,7 @@ export class SegmentWriter {
           if (this.#trim()) unsynced = true;
           if (unsynced) await this.#sync();
           await this.release();
-          await this.#create(step.segment, step.firstGroup!);
+          await this.#create(step);
           unsynced = true;
           break;
         case "write": {
@@ -179,25 +182,26 @@ export class SegmentWriter {
     this.#segment = undefined;
   }
 
-  async #create(segment: Segment, firstGroup: RecordGroup): Promise<void> {
+  async #create({ segment, firstGroup, overwrites }: CreateStep): Promise<void> {
     this.close();
     // A recycled file needs a first group, to distinguish its records from the stale ones.
-    const spare = firstGroup.bytes === 0 ? undefined : this.#spares.take();
-    if (spare === undefined) await this.#createFile(segment);
-    else await this.#reuse(spare, segment, firstGroup);
+    const spare = firstGroup!.bytes === 0 ? undefined : this.#spares.take();
+    if (spare === undefined) await this.#createFile(segment, overwrites === true);
+    else await this.#reuse(spare, segment, firstGroup!);
     await syncDirectory(this.#files, this.#directory);
   }
 
-  async #createFile(segment: Segment): Promise<void> {
-    const path = segment.path;
+  async #createFile(segment: Segment, overwrites: boolean): Promise<void> {
+    const { path, header: { firstGroup: _, ...header } } = segment;
     await this.#retryWhenFull(() => {
-      this.#file = attempt("create", path, () => {
-        return this.#files.open(path, { write: true, createNew: true });
-      });
+      this.#file = overwrites
+        ? openEmpty(this.#files, path)
+        : attempt("create", path, () => this.#files.open(path, { write: true, createNew: true }));
     });
     this.#segment = segment;
+    segment.isReused = false;
     this.#end = this.#reservedEnd = 0;
-    await this.#write(segment, encodeSegmentHeader(segment.header), 0);
+    await this.#write(segment, encodeSegmentHeader(header), 0);
   }
 
   /**
@@ -272,7 +276,7 @@ export class SegmentWriter {
     await this.release();
     if (removed.length > 0) this.close();
     for (const { path } of removed) {
-      attempt("remove", path, () => this.#files.remove(path));
+      removeIfPresent(this.#files, path);
       await syncDirectory(this.#files, this.#directory);
     }
     if (segment === undefined) return;

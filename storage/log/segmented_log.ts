@@ -84,7 +84,7 @@ export class SegmentedLog {
   /**
    * Opens the log in a directory and truncates a torn tail. Without segments, the log is empty.
    * Closed segments up to `coveredIndex`, the snapshot's index, are not read if they have an index
-   * file.
+   * file. `neededIndex` is the first entry that the snapshot needs.
    *
    * @throws {CorruptRecordError} when a record is corrupt.
    * @throws {CorruptFileError} when a segment is missing or its header is corrupt.
@@ -95,9 +95,17 @@ export class SegmentedLog {
     directory: string,
     options: SegmentedLogOptions,
     coveredIndex = 0,
+    neededIndex?: number,
   ): Promise<SegmentedLog> {
     const complete = resolveLogOptions(options);
-    const recovered = readLog(files, directory, options.shard, complete.salt, coveredIndex);
+    const recovered = readLog(
+      files,
+      directory,
+      options.shard,
+      complete.salt,
+      coveredIndex,
+      neededIndex,
+    );
     await repairLog(files, directory, recovered);
     const log = new SegmentedLog(files, directory, complete, recovered);
     try {
@@ -202,6 +210,11 @@ export class SegmentedLog {
     const isNewestOnDisk = this.#created === this.#contents.newestSegment;
     const last = Math.min(lastIndex, this.#durableIndex - (isNewestOnDisk ? 0 : 1));
     return this.segments.slice(0, -1).filter((segment) => segment.lastIndex <= last);
+  }
+
+  /** The path of the newest segment, if its file has been created. */
+  get activePath(): string | undefined {
+    return this.#created === this.#contents.newestSegment ? this.#created?.path : undefined;
   }
 
   /** See {@linkcode LogPlanner.roll}. */

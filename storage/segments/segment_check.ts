@@ -1,13 +1,13 @@
 /**
- * Verifies a closed segment in small steps. No file stays open between them, so the caller may
+ * Verifies a segment in small steps. No file stays open between them, so the caller may
  * pause for any time, and must stop once the segment is rewritten or deleted.
  *
  * @module
  */
 
-import { errorCode, type FileSystem } from "../../runtime/file_system.ts";
-import { CorruptRecordError, StorageFailedError } from "../files/errors.ts";
-import { attempt } from "../files/failures.ts";
+import type { FileSystem } from "../../runtime/file_system.ts";
+import { CorruptRecordError } from "../files/errors.ts";
+import { attempt, isUnreadable } from "../files/failures.ts";
 import { RecordEntry } from "../files/record.ts";
 import { borrowFile } from "./open_segments.ts";
 import { readHeaderBytes, segmentHeaderBytes, segmentVersionOf } from "./segment.ts";
@@ -20,12 +20,14 @@ const chunkBytes = 256 * 1024;
 /**
  * Yields the number of bytes verified in each step.
  *
- * @throws {CorruptRecordError} when the segment is corrupt, or the disk cannot read it.
+ * @param lastIndex For a segment that may still change: the last entry that is final.
+ * @throws {CorruptRecordError} when the segment is corrupt or missing, or the disk cannot read it.
  * @throws {StorageFailedError} when the file system fails otherwise.
  */
 export function* checkSegment(
   files: FileSystem,
   segment: ArchivedSegment,
+  lastIndex = Infinity,
 ): Generator<number, void> {
   const { path, salt, sparse, bytes: size } = segment;
   const place = { position: segmentHeaderBytes, nextIndex: segment.firstIndex, previousTerm: 0 };
@@ -35,7 +37,7 @@ export function* checkSegment(
     try {
       return attempt("read", path, work);
     } catch (error) {
-      throw isUnreadable(error) ? corrupt("the disk cannot read it") : error;
+      throw isUnreadable(error) ? corrupt(`it cannot be read (${error.message})`) : error;
     }
   };
   const header = read(() => readHeaderBytes(borrowFile(files, segment)));
@@ -44,7 +46,7 @@ export function* checkSegment(
   }
   const spare = new Uint8Array(Math.min(chunkBytes, size));
   let records = 0;
-  for (;;) {
+  while (place.nextIndex <= lastIndex) {
     const options = { ...place, salt, size, chunkBytes, sparse, spare };
     const next = read(() => readSegment(borrowFile(files, segment), options).next());
     if (next.done) {
@@ -62,10 +64,4 @@ export function* checkSegment(
     place.previousTerm = last.term;
     yield verifiedBytes;
   }
-}
-
-/** Whether a read failed on a bad sector. Like corruption, it is repaired by replacing the file. */
-export function isUnreadable(error: unknown): error is StorageFailedError {
-  return error instanceof StorageFailedError && error.operation === "read" &&
-    errorCode(error.cause) === "EIO";
 }

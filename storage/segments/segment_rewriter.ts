@@ -8,12 +8,11 @@
  */
 
 import { CorruptRecordError, DiskFullError } from "../files/errors.ts";
-import { attempt } from "../files/failures.ts";
+import { attempt, isUnreadable } from "../files/failures.ts";
 import type { FileHandle, FileSystem } from "../../runtime/file_system.ts";
 import type { IndexSet } from "./index_set.ts";
 import { encodeRecords, readU32, readU64, recordBytes, type RecordEntry } from "../files/record.ts";
 import type { RecordRange } from "./record_index.ts";
-import { isUnreadable } from "./segment_check.ts";
 import { readSegment, type SegmentChunk } from "./segment_reader.ts";
 import { type ArchivedSegment, SparseSegmentWriter } from "./sparse_segment.ts";
 
@@ -99,13 +98,16 @@ async function copy(
   fetch: FetchEntries | undefined,
 ): Promise<boolean> {
   const { path, lastIndex, bytes } = source;
-  const file = attempt("open", path, () => files.open(path, { read: true }));
+  // A repair treats a missing file like an empty one.
+  const file = fetch === undefined || files.exists(path)
+    ? attempt("open", path, () => files.open(path, { read: true }))
+    : undefined;
   try {
     for (const range of source.places.ranges(lastIndex, bytes)) {
       const expected = live.countIn(range.nextIndex, range.endIndex);
       if (expected === 0) continue;
       let found = 0;
-      for (const chunk of readRange(file, source, range, fetch !== undefined)) {
+      for (const chunk of file ? readRange(file, source, range, fetch !== undefined) : []) {
         const before = writer.records;
         writer.write(compact(chunk.bytes, chunk.offsets, live));
         found += writer.records - before;
@@ -144,7 +146,7 @@ async function copy(
     }
     return true;
   } finally {
-    file.close();
+    file?.close();
   }
 }
 

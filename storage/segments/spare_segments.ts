@@ -12,7 +12,7 @@
  * @module
  */
 
-import { attempt } from "../files/failures.ts";
+import { attempt, removeIfPresent } from "../files/failures.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { SegmentedLogOptions } from "./log_options.ts";
 
@@ -56,6 +56,7 @@ export class SpareSegments {
 
   /** Takes a spare file, if there is one. */
   take(): string | undefined {
+    this.#paths = this.#paths.filter((path) => this.#files.exists(path));
     return this.#paths.shift();
   }
 
@@ -65,9 +66,7 @@ export class SpareSegments {
    * @throws {StorageFailedError} when the file system fails.
    */
   removeAll(): void {
-    for (const path of this.#paths.splice(0)) {
-      attempt("remove", path, () => this.#files.remove(path));
-    }
+    for (const path of this.#paths.splice(0)) removeIfPresent(this.#files, path);
   }
 
   #needsSpare(): boolean {

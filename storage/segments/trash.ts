@@ -14,7 +14,7 @@
  */
 
 import { DiskFullError } from "../files/errors.ts";
-import { attempt, attemptAsync, syncDirectory } from "../files/failures.ts";
+import { attempt, attemptAsync, removeIfPresent, syncDirectory } from "../files/failures.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { SpareSegments } from "./spare_segments.ts";
 
@@ -82,8 +82,9 @@ export class Trash {
     return this.#emptied.catch(() => {});
   }
 
-  /** Returns the new path, or `undefined` if the file had to be deleted instead. */
+  /** Returns the new path, or `undefined` if the file is missing or had to be deleted instead. */
   #rename(path: string): string | undefined {
+    if (!this.#files.exists(path)) return undefined;
     const discarded = `${path}.trash`;
     try {
       attempt("rename", path, () => this.#files.rename(path, discarded));
@@ -97,9 +98,9 @@ export class Trash {
   }
 
   async #free(path: string, spares: SpareSegments | undefined): Promise<void> {
-    if (this.#isStopped || spares?.keep(path)) return;
+    if (this.#isStopped || !this.#files.exists(path) || spares?.keep(path)) return;
     await this.#shorten(path);
-    if (!this.#isStopped) attempt("remove", path, () => this.#files.remove(path));
+    if (!this.#isStopped) removeIfPresent(this.#files, path);
   }
 
   /** Truncates a file until it is small enough to delete in one step. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
+import { isIntact, readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
 import { crc32c } from "../files/crc32c.ts";
 import {
   CorruptFileError,
@@ -164,6 +164,12 @@ export interface DataDirectoryOptions {
    * @default {false}
    */
   readonly allowsRemoved?: boolean;
+  /**
+   * Replays the intact rounds of a corrupt journal, for a recovery. Logs may then be incomplete.
+   *
+   * @default {false}
+   */
+  readonly salvagesJournals?: boolean;
 }
 
 /** A data directory, locked for this process. */
@@ -398,6 +404,17 @@ export class DataDirectory {
     if (names.some((name) => facts[name] !== (this.#meta[name] ?? false))) await this.#write(facts);
   }
 
+  /**
+   * Writes the meta file again if it is damaged or missing, and returns its path in that case.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async restoreMeta(): Promise<string[]> {
+    if (isIntact(() => readMeta(this.#files, this.path))) return [];
+    await this.#write({});
+    return [joinPath(this.path, "meta")];
+  }
+
   /** Updates the meta file. Updates are serialized. */
   #write(change: Partial<DataDirectoryMeta>): Promise<void> {
     this.#writing = this.#writing.then(async () => {
@@ -522,7 +539,9 @@ async function openJournals(
 ): Promise<Pick<FoundMeta, "damage">> {
   const replaceable = meta.members === undefined ? options.replaceable : hasCopies(meta);
   try {
-    if (damage === undefined) await replayJournals(files, path, saltOf(meta));
+    if (damage === undefined) {
+      await replayJournals(files, path, saltOf(meta), options.salvagesJournals);
+    }
   } catch (error) {
     if (!(error instanceof CorruptFileError) || !replaceable) throw error;
     await setAllAside(files, path);

@@ -39,7 +39,14 @@ import {
   writeAll,
 } from "../../runtime/file_system.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../files/record.ts";
-import { attempt, attemptAsync, storageError } from "../files/failures.ts";
+import {
+  asCorruption,
+  attempt,
+  attemptAsync,
+  openEmpty,
+  storageError,
+  syncDirectory,
+} from "../files/failures.ts";
 import { type DiskFullHandler, failWhenFull } from "../segments/log_options.ts";
 
 export const hardStateNames = ["hard-state-a", "hard-state-b"] as const;
@@ -61,7 +68,7 @@ export interface Slot extends HardState {
 export class HardStateFiles {
   readonly #directory: string;
   readonly #shard: number;
-  readonly #handles: readonly FileHandle[];
+  readonly #handles: FileHandle[];
   readonly #whenFull: DiskFullHandler;
   #generation: number;
   #current: HardState;
@@ -74,7 +81,7 @@ export class HardStateFiles {
   private constructor(
     directory: string,
     shard: number,
-    handles: readonly FileHandle[],
+    handles: FileHandle[],
     whenFull: DiskFullHandler,
     generation: number,
     current: HardState,
@@ -136,6 +143,7 @@ export class HardStateFiles {
     try {
       // Allocate both slots now, so that an election cannot fail for lack of disk space.
       if (found === undefined) state.#write(new Uint8Array(slotDistance + slotBytes), 0);
+      else state.#write(new Uint8Array(slotDistance - slotBytes), slotBytes);
       // Rewrite the current slot in both files. This repairs a torn or corrupt slot, and persists
       // one that was only in the page cache. The previous generation is untouched.
       state.#writeSlot(state.current);
@@ -194,15 +202,48 @@ export class HardStateFiles {
     this.#current = state;
   }
 
+  /**
+   * Replaces the copies that are damaged or missing, and returns their paths. Nothing else may write
+   * meanwhile.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async restore(files: FileSystem): Promise<string[]> {
+    const restored: string[] = [];
+    for (const [i, name] of hardStateNames.entries()) {
+      const path = joinPath(this.#directory, name);
+      if (hasGeneration(files, path, this.#generation)) continue;
+      const bytes = new Uint8Array(slotDistance + slotBytes);
+      bytes.set(this.#slotOf(this.#current, this.#generation), this.#generation % 2 * slotDistance);
+      const file = openEmpty(files, `${path}.new`);
+      try {
+        attempt("write", path, () => writeAll(file, bytes, 0));
+        await attemptAsync("sync", path, () => file.syncData());
+        attempt("rename", path, () => files.rename(`${path}.new`, path));
+      } catch (error) {
+        file.close();
+        throw error;
+      }
+      this.#handles.splice(i, 1, file)[0]!.close();
+      this.#writtenCommit = this.#current.commit;
+      await syncDirectory(files, this.#directory);
+      restored.push(path);
+    }
+    return restored;
+  }
+
   close(): void {
     for (const handle of this.#handles) handle.close();
   }
 
   /** Writes the slot of a generation in both files. */
   #writeSlot(state: HardState, generation = this.#generation): void {
-    const slot = encodeSlot({ ...state, generation, shard: this.#shard, floor: this.#floor });
-    this.#write(slot, generation % 2 * slotDistance);
+    this.#write(this.#slotOf(state, generation), generation % 2 * slotDistance);
     this.#writtenCommit = state.commit;
+  }
+
+  #slotOf(state: HardState, generation: number): Uint8Array {
+    return encodeSlot({ ...state, generation, shard: this.#shard, floor: this.#floor });
   }
 
   #write(bytes: Uint8Array, position: number): void {
@@ -255,13 +296,16 @@ function hasGeneration(files: FileSystem, path: string, generation: number): boo
     readSlots(readSlotBytes(files, path), path).some((slot) => slot.generation === generation);
 }
 
-/** Reads a whole file, padded with zeros if it is too short. */
+/** Reads a whole file, padded with zeros if it is too short. A bad sector reads as garbage. */
 function readSlotBytes(files: FileSystem, path: string): Uint8Array {
   const file = files.open(path, { read: true });
+  const bytes = new Uint8Array(slotDistance + slotBytes);
   try {
-    const bytes = new Uint8Array(slotDistance + slotBytes);
     readFull(file, bytes, 0);
     return bytes;
+  } catch (error) {
+    if (!(asCorruption(path, error) instanceof CorruptFileError)) throw error;
+    return bytes.fill(0xff);
   } finally {
     file.close();
   }

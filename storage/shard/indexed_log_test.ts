@@ -3,7 +3,7 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { entriesFrom, entryAt, newDisk, plain, soloConfiguration } from "../_testing.ts";
 import { verifyLog } from "../check/verify_log.ts";
-import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
+import { CorruptRecordError } from "../files/errors.ts";
 import { decodeRecords, encodeRecords } from "../files/record.ts";
 import { IndexSet } from "../segments/index_set.ts";
 import { indexPathOf } from "../segments/segment_index.ts";
@@ -128,8 +128,8 @@ Deno.test("a corrupt, truncated or stale index file is ignored, and written agai
 Deno.test("a missing segment is reported at startup although its neighbors are not read", async () => {
   const rig = await Rig.create();
   const { path } = rig.store.coveredSegments[2]!;
-  const restart = () => rig.restart(() => rig.disk.remove(path));
-  await assertRejects(restart, CorruptFileError, "a segment is missing");
+  await rig.restart(() => rig.disk.remove(path));
+  assertEquals(rig.store.damage.map((error) => error.path), [path]);
 });
 
 Deno.test("any flipped bit in a covered segment is found after startup, and repaired", async () => {

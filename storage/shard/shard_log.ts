@@ -34,11 +34,11 @@ export interface PinnedSnapshot {
   readonly stale: boolean;
   read(position: number, length: number): Uint8Array;
   /**
-   * Verifies the whole snapshot, unless it is released meanwhile.
+   * Verifies the whole snapshot, unless it is released meanwhile. Yields the bytes of each step.
    *
    * @throws {CorruptFileError} when it is corrupt.
    */
-  check(pause: Pause): Promise<void>;
+  check(): Generator<number, void>;
   release(): void;
 }
 
@@ -124,8 +124,7 @@ export class ShardLog {
   }
 
   #reader(snapshot: StoredSnapshot): SnapshotFileReader {
-    const path = joinPath(this.directory, snapshotName(snapshot.index));
-    return new SnapshotFileReader(this.#files, path, snapshot);
+    return new SnapshotFileReader(this.#files, this.snapshotPath!, snapshot);
   }
 
   /**
@@ -140,8 +139,8 @@ export class ShardLog {
     invariant(this.#writer === undefined, "only one snapshot may be written at a time");
     invariant(this.log.term(index) === term, "a snapshot must match an entry of the log");
     invariant(
-      index > (this.#snapshot?.index ?? 0),
-      "a snapshot must be newer than the previous one",
+      index >= (this.#snapshot?.index ?? 1),
+      "a snapshot must not be older than the previous one",
     );
     invariant(
       neededIndex >= this.compactor.firstIndex && neededIndex <= index + 1,
@@ -248,14 +247,24 @@ export class ShardLog {
     return !this.#isEnded && this.compactor.has(segment);
   }
 
-  /** Verifies a closed segment in steps (`segment_check.ts`), for as long as it is in use. */
-  *check(segment: ArchivedSegment): Generator<number, void> {
-    const steps = checkSegment(this.#files, segment);
-    while (this.has(segment)) {
-      const step = steps.next();
-      if (step.done) return;
-      yield step.value;
+  /** Verifies a segment in steps (`segment_check.ts`), for as long as it is in use. */
+  check(segment: ArchivedSegment, lastIndex?: number): Generator<number, void> {
+    return stepsWhile(checkSegment(this.#files, segment, lastIndex), () => this.has(segment));
+  }
+
+  /** Verifies the newest snapshot in steps, for as long as it is the newest. */
+  *checkSnapshot(): Generator<number, void> {
+    const pin = this.pinSnapshot();
+    if (pin === undefined) return;
+    try {
+      yield* stepsWhile(pin.check(), () => this.#snapshot === pin.stored);
+    } finally {
+      pin.release();
     }
+  }
+
+  get snapshotPath(): string | undefined {
+    return this.#snapshot && joinPath(this.directory, snapshotName(this.#snapshot.index));
   }
 
   /** Updates the index files in steps. No compaction may run between them. */
@@ -305,10 +314,7 @@ export class ShardLog {
         return isOver();
       },
       read: (position, length) => reader.read(position, length),
-      check: async (pause) => {
-        const steps = reader.check();
-        while (this.#pins.has(pin) && !steps.next().done) await pause();
-      },
+      check: () => stepsWhile(reader.check(), () => this.#pins.has(pin)),
       release: () => {
         if (this.#pins.delete(pin)) reader.close();
       },
@@ -352,5 +358,13 @@ export class ShardLog {
     this.#writer?.abandon();
     this.#writer = undefined;
     for (const pin of this.#pins) pin.release();
+  }
+}
+
+function* stepsWhile(steps: Iterator<number>, isWanted: () => boolean): Generator<number, void> {
+  while (isWanted()) {
+    const { done, value } = steps.next();
+    if (done) return;
+    yield value;
   }
 }

@@ -21,7 +21,8 @@ import { checkLog, checkSnapshot, extentOf } from "./consistency.ts";
 import { CorruptFileError, type CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { afterSends } from "../../runtime/soon.ts";
-import { HardStateFiles, readHardState } from "./hard_state.ts";
+import { isIntact } from "../files/checked_file.ts";
+import { HardStateFiles, hardStateNames, readHardState } from "./hard_state.ts";
 import { IncidentFile } from "./incident_file.ts";
 import { invariant } from "../files/invariant.ts";
 import type { IndexSet } from "../segments/index_set.ts";
@@ -72,6 +73,8 @@ interface Group {
   hardState: HardState | undefined;
   /** Logs that are being replaced by one from another node. */
   readonly replaced: ShardLog[];
+  /** Set if the small files are checked. Receives the paths of those that were written again. */
+  restored?: string[];
   readonly promise: Promise<void>;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
@@ -112,8 +115,8 @@ export class ShardStore implements LogStorage {
   #reclaiming: Promise<void> = Promise.resolve();
   #failure: unknown;
   #closed = false;
-  /** Called when {@linkcode entries} fails. Returns whether the error is repairable corruption. */
-  onDamage: (error: unknown) => boolean = () => false;
+  /** Called when {@linkcode entries} fails from an index. Returns whether the error is repairable. */
+  onDamage: (error: unknown, index: number) => boolean = () => false;
 
   private constructor(
     files: FileSystem,
@@ -215,7 +218,8 @@ export class ShardStore implements LogStorage {
       };
       const logDirectory = joinPath(directory, shardFile.log ?? "");
       const snapshots = findSnapshots(files, logDirectory, options.shard);
-      log = await SegmentedLog.open(files, logDirectory, logOptions, snapshots.newest?.index);
+      const { index, neededIndex } = snapshots.newest ?? {};
+      log = await SegmentedLog.open(files, logDirectory, logOptions, index, neededIndex);
       const extent = extentOf(log, log.archive);
       checkSnapshot(extent, snapshots, logDirectory);
       checkLog(extent, hardStateFiles.current, directory);
@@ -357,7 +361,7 @@ export class ShardStore implements LogStorage {
     try {
       return this.#current.log.entries(low, high, bytesMax);
     } catch (error) {
-      if (this.onDamage(error)) return [];
+      if (this.onDamage(error, low)) return [];
       throw error;
     }
   }
@@ -445,8 +449,90 @@ export class ShardStore implements LogStorage {
    * @throws {StorageFailedError} when the file system fails: the process must end.
    */
   rollIfDead(bytesMin: number): Promise<void> | undefined {
-    if (this.#failure !== undefined || this.#closed || this.#installing > 0) return undefined;
+    if (!this.#isWritable) return undefined;
     return this.#current.rollIfDead(bytesMin) ? this.#joinGroup().promise : undefined;
+  }
+
+  /**
+   * Continues the log in a new file, because the newest one is damaged.
+   *
+   * @throws {StorageFailedError} when the file system fails: the process must end.
+   */
+  async roll(): Promise<void> {
+    if (!this.#isWritable) return;
+    this.#current.log.roll();
+    await this.#joinGroup().promise;
+  }
+
+  get #isWritable(): boolean {
+    return this.#failure === undefined && !this.#closed && this.#installing === 0;
+  }
+
+  /**
+   * Checks that the file that is being appended to still exists. Writes to a deleted file succeed.
+   *
+   * @throws {CorruptFileError} when it is missing. The error names the directory if that is empty.
+   */
+  checkPresence(): void {
+    const { activePath } = this;
+    if (!this.#isWritable || activePath === undefined || this.#files.exists(activePath)) return;
+    const remains = ["configuration", ...hardStateNames]
+      .some((name) => this.#files.exists(joinPath(this.#directory, name)));
+    throw remains
+      ? new CorruptFileError(activePath, "it is missing")
+      : new CorruptFileError(this.#directory, "it was deleted while the node was running");
+  }
+
+  /** The path of the newest segment, if its file has been created. */
+  get activePath(): string | undefined {
+    return this.#installing > 0 ? undefined : this.#current.log.activePath;
+  }
+
+  /** The closed segments whose files are missing. */
+  get missingSegments(): ArchivedSegment[] {
+    const segments = this.#isWritable ? this.#current.compactor.closedSegments(Infinity) : [];
+    return segments.filter(({ path }) => !this.#files.exists(path));
+  }
+
+  /**
+   * Writes the hard state and `configuration` again if they are damaged or missing. Returns the
+   * paths of those files.
+   *
+   * @throws {StorageFailedError} when the file system fails: the process must end.
+   */
+  async restoreSmallFiles(): Promise<string[]> {
+    if (!this.#isWritable) return [];
+    const group = this.#joinGroup();
+    const restored = group.restored ??= [];
+    await group.promise;
+    return restored;
+  }
+
+  async #restoreSmallFiles(restored: string[], shardFile: ShardFile): Promise<void> {
+    const [files, directory] = [this.#files, this.#directory];
+    try {
+      restored.push(...await this.#hardStateFiles.restore(files));
+      if (isIntact(() => readShardFile(files, directory))) return;
+      await writeShardFile(files, directory, shardFile);
+      restored.push(joinPath(directory, "configuration"));
+    } catch (error) {
+      // The next check tries again.
+      if (!(error instanceof DiskFullError)) throw error;
+    }
+  }
+
+  get snapshotPath(): string | undefined {
+    return this.#current.snapshotPath;
+  }
+
+  /**
+   * Verifies the newest snapshot, and yields the bytes of each step. Ends early if it is replaced.
+   *
+   * @throws {CorruptFileError} when it is corrupt.
+   * @throws {StorageFailedError} when the file system fails, or the file is missing.
+   */
+  checkSnapshot(): Generator<number, void> {
+    return this.#current.checkSnapshot();
   }
 
   /**
@@ -455,6 +541,11 @@ export class ShardStore implements LogStorage {
    */
   get coveredSegments(): ArchivedSegment[] {
     return this.#current.coveredSegments;
+  }
+
+  /** Whether a segment is among {@linkcode coveredSegments}. */
+  isCovered({ places }: ArchivedSegment): boolean {
+    return this.coveredSegments.some((segment) => segment.places === places);
   }
 
   /** Whether a segment has been neither deleted nor rewritten. */
@@ -478,14 +569,15 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Verifies a covered segment, and yields the bytes of each step. Ends early if the segment is
-   * deleted or rewritten.
+   * Verifies a segment, and yields the bytes of each step. Ends early if the segment is deleted or
+   * rewritten.
    *
+   * @param lastIndex Unless the segment is covered: its last entry that is committed and durable.
    * @throws {CorruptRecordError} when it is corrupt.
    * @throws {StorageFailedError} when the file system fails.
    */
-  checkSegment(segment: ArchivedSegment): Generator<number, void> {
-    return this.#current.check(segment);
+  checkSegment(segment: ArchivedSegment, lastIndex?: number): Generator<number, void> {
+    return this.#current.check(segment, lastIndex);
   }
 
   /**
@@ -614,7 +706,7 @@ export class ShardStore implements LogStorage {
    * @throws {StorageFailedError} when the file system fails.
    */
   noteCommit(commit: number, floor: CommitPoint): void {
-    if (this.#closed || this.#failure !== undefined || this.#installing > 0) return;
+    if (!this.#isWritable || this.#inFlight?.restored !== undefined) return;
     if ((this.#inFlight?.hardState ?? this.#waiting?.hardState) !== undefined) return;
     this.#hardStateFiles.writeAhead(Math.min(commit, this.durableIndex), floor);
   }
@@ -689,6 +781,7 @@ export class ShardStore implements LogStorage {
         if (group.hardState !== undefined) await this.#writeHardState(group.hardState);
         if (group.replaced.length > 0) await this.#replace(group, shardFile, log);
         await log.perform(plan);
+        if (group.restored !== undefined) await this.#restoreSmallFiles(group.restored, shardFile);
         group.resolve();
       } catch (error) {
         this.#fail(group, error);

@@ -208,7 +208,7 @@ Deno.test("a pinned snapshot can still be verified after a newer one replaces it
   const [name] = rig.names().filter((name) => name.endsWith(".snap"));
   await rig.snapshot(store, 40);
   assertEquals(rig.names().includes(name!), false);
-  await rig.clock.run(pin.check(pause));
+  Array.from(pin.check());
   pin.release();
 });
 
@@ -402,15 +402,15 @@ Deno.test("ShardStore.open() ignores a corrupt snapshot if the log suffices", as
   assert(error.path.endsWith("30.snap"), error.message);
 });
 
-Deno.test("ShardStore.open() fails if the log lacks entries that the snapshot needs", async () => {
+Deno.test("ShardStore.open() reports damage if the log lacks entries that the snapshot needs", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   await rig.snapshot(store, 30, 20);
   await rig.clock.run(store.compact(30));
   await rig.clock.run(store.close());
   rig.disk.remove(`${directory}/${rig.names()[0]}`);
-  const error = await assertRejects(() => rig.open(), CorruptFileError);
-  assert(error.message.includes("a segment is missing"), error.message);
+  const { damage } = await rig.open();
+  assertEquals(damage.map(({ reason }) => reason), ["the file is missing"]);
 });
 
 Deno.test("ShardStore stages each received log in its own directory", async () => {

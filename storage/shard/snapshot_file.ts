@@ -26,7 +26,7 @@ import type { Configuration, SnapshotMetadata } from "../../raft/state/types.ts"
 import { isConfiguration } from "./configuration.ts";
 import { crc32c } from "../files/crc32c.ts";
 import { CorruptFileError } from "../files/errors.ts";
-import { attempt, syncDirectory } from "../files/failures.ts";
+import { asCorruption, attempt, syncDirectory } from "../files/failures.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
 import { type FileHandle, type FileSystem, joinPath, readFull } from "../../runtime/file_system.ts";
 import { invariant } from "../files/invariant.ts";
@@ -155,8 +155,8 @@ export class SnapshotFileReader {
     this.#path = path;
     this.#file = attempt("open", this.#path, () => files.open(this.#path, { read: true }));
     this.#file.share();
-    const header = readPiece(this.#file, path, 0, fileHeaderBytes);
-    this.#start = fileHeaderBytes + readU32(header, 52);
+    // The header may be corrupt, which `check()` reports.
+    this.#start = Math.max(0, this.#file.size() - stored.bytes);
     this.#bytes = stored.bytes;
   }
 
@@ -171,11 +171,11 @@ export class SnapshotFileReader {
   }
 
   /**
-   * Verifies the whole file, yielding after each chunk.
+   * Verifies the whole file, and yields the size of each chunk.
    *
    * @throws {CorruptFileError} when it is corrupt.
    */
-  check(): Generator<void, StoredSnapshot> {
+  check(): Generator<number, StoredSnapshot> {
     return checkSnapshot(this.#file, this.#path, undefined);
   }
 
@@ -221,7 +221,7 @@ function* checkSnapshot(
   file: FileHandle,
   path: string,
   shard: number | undefined,
-): Generator<void, StoredSnapshot> {
+): Generator<number, StoredSnapshot> {
   const header = readPiece(file, path, 0, fileHeaderBytes);
   if (fileVersion(header, magic, snapshotVersion, path) === undefined) {
     throw new CorruptFileError(path, "the header is corrupt");
@@ -243,8 +243,9 @@ function* checkSnapshot(
   }
   let crc = 0;
   for (let at = start; at < start + bytes; at += chunkBytes) {
-    crc = crc32c(readPiece(file, path, at, Math.min(chunkBytes, start + bytes - at)), crc);
-    yield;
+    const piece = readPiece(file, path, at, Math.min(chunkBytes, start + bytes - at));
+    crc = crc32c(piece, crc);
+    yield piece.length;
   }
   if (crc !== readU32(header, 48)) {
     throw new CorruptFileError(path, "the state has a wrong checksum");
@@ -262,7 +263,11 @@ function* checkSnapshot(
 /** Reads up to `length` bytes. */
 function readPiece(file: FileHandle, path: string, position: number, length: number): Uint8Array {
   const piece = new Uint8Array(length);
-  return piece.subarray(0, attempt("read", path, () => readFull(file, piece, position)));
+  try {
+    return piece.subarray(0, attempt("read", path, () => readFull(file, piece, position)));
+  } catch (error) {
+    throw asCorruption(path, error);
+  }
 }
 
 function encodeHeader(

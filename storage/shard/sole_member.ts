@@ -28,7 +28,12 @@ import { syncDirectory } from "../files/failures.ts";
 import { encodeRecords, RecordEntry } from "../files/record.ts";
 import { UnfinishedFile } from "../files/unfinished_file.ts";
 import { walkLog } from "../log/log_walk.ts";
-import { encodeSegmentHeader, segmentHeaderBytes, segmentName } from "../segments/segment.ts";
+import {
+  encodeSegmentHeader,
+  segmentFirstIndex,
+  segmentHeaderBytes,
+  segmentName,
+} from "../segments/segment.ts";
 import { readHardState } from "./hard_state.ts";
 import { findSnapshots } from "./snapshot_files.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
@@ -73,28 +78,37 @@ export async function makeSoleMember(
 export function findLogEnd(
   files: FileSystem,
   directory: string,
+  salt: number,
 ): Pick<LastState, "index" | "term"> {
   const logDirectory = logDirectoryOf(files, directory);
   const { newest } = findSnapshots(files, logDirectory, undefined);
-  const end = { index: readHardState(files, directory)?.commit ?? 0, term: 0 };
+  const { commit = 0, term = 0 } = readHardState(files, directory) ?? {};
+  const end = { index: commit, term: 0 };
   const note = (index: number, term = 0): void => {
     end.index = Math.max(end.index, index);
     end.term = Math.max(end.term, term);
   };
   note(newest?.index ?? 0, newest?.term);
+  for (const { name } of files.list(logDirectory)) note((segmentFirstIndex(name) ?? 1) - 1);
   const coveredIndex = newest?.index ?? 0;
-  const options = { shard: undefined, salt: 0, skipsCorruption: true, coveredIndex };
+  const options = { shard: undefined, salt, skipsCorruption: true, coveredIndex };
   for (const found of walkLog(files, logDirectory, options)) {
     if (found.kind === "segment") {
       note(found.header.firstIndex - 1, found.header.previousTerm);
     } else if (found.kind === "records") {
       const { index, term } = new RecordEntry(found.chunk.bytes, found.chunk.offsets.at(-1)!);
       note(index, term);
-    } else if (found.kind === "damage" && found.error instanceof CorruptRecordError) {
-      note(found.error.index);
+    } else if (found.kind === "sparse") {
+      note(found.segment.lastIndex, found.segment.lastTerm);
+    } else if (found.kind === "damage") {
+      const { error } = found;
+      if (error instanceof CorruptRecordError || error instanceof CorruptFileError) {
+        note(error.index ?? 0);
+      }
     }
   }
-  return end;
+  // With no readable entry left, the current term is the only one that is known.
+  return { ...end, term: end.term || term };
 }
 
 async function addSegment(

@@ -5,16 +5,18 @@
  */
 
 import { type Command, ShardMachine } from "../../queue/mod.ts";
+import { ShardTables } from "../../queue/machine/shard_tables.ts";
 import { Partition } from "../../queue/partition/partition.ts";
 
-/** Makes matching commands throw, after they have changed the state. */
+/** Makes matching commands throw after their handler has run, unless a quarantine rejects them. */
 export function plantCommandBug(
   matches: (command: Command, machine: ShardMachine) => boolean,
 ): Disposable {
   const { apply } = ShardMachine.prototype;
   ShardMachine.prototype.apply = function (meta, command, hasClients) {
     const reply = apply.call(this, meta, command, hasClients);
-    if (matches(command, this)) throw new Error("planted bug");
+    const isRejected = reply.kind === "refused" && reply.reason === "shardHalted";
+    if (!isRejected && matches(command, this)) throw new Error("planted bug");
     return reply;
   };
   return { [Symbol.dispose]: () => void (ShardMachine.prototype.apply = apply) };
@@ -34,4 +36,36 @@ export function plantDeadlineBug(queue: string): Disposable {
     return advanceTime.apply(this, parameters);
   };
   return { [Symbol.dispose]: () => void (Partition.prototype.advanceTime = advanceTime) };
+}
+
+/** Makes matching commands miscount a partition's messages, which its next publish detects. */
+export function plantMiscount(
+  partitionId: number,
+  matches: (command: Command, index: number) => boolean,
+  runsHandler = true,
+): Disposable {
+  const { apply } = ShardMachine.prototype;
+  const { dispatch } = ShardTables.prototype;
+  let miscounts = false;
+  ShardTables.prototype.dispatch = function () {
+    const partition = miscounts && this.partition(partitionId);
+    if (partition) partition.lifecycle.purged += 1_000;
+    miscounts = false;
+    dispatch.call(this);
+  };
+  ShardMachine.prototype.apply = function (meta, command, hasClients) {
+    const isDetected = command.kind === "publish" && command.partitionId === partitionId &&
+      this.isActive(partitionId) && this.stats(partitionId)!.acked < 0;
+    miscounts = !isDetected && matches(command, meta.index);
+    const applied = miscounts && !runsHandler ? { kind: "tick" } as const : command;
+    const reply = apply.call(this, meta, applied, hasClients);
+    if (isDetected) throw new Error("planted check");
+    return reply;
+  };
+  return {
+    [Symbol.dispose]() {
+      ShardMachine.prototype.apply = apply;
+      ShardTables.prototype.dispatch = dispatch;
+    },
+  };
 }

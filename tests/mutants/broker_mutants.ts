@@ -23,7 +23,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     breaks: "the log has no command that a node of the previous release cannot apply",
     edits: [{
       file: "broker/shard/shard.ts",
-      find: 'hasFeature(this.#machine.level, "settleGroups"),',
+      find: 'hasFeature(level, "settleGroups"),',
       replace: "true,",
     }],
     foundBy: {

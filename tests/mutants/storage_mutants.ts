@@ -26,8 +26,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     breaks: "the name of a new segment survives a power cut",
     edits: [{
       file: "storage/log/segment_writer.ts",
-      find: "segment, firstGroup);\n    await syncDirectory(this.#files, this.#directory);",
-      replace: "segment, firstGroup);",
+      find: "segment, firstGroup!);\n    await syncDirectory(this.#files, this.#directory);",
+      replace: "segment, firstGroup!);",
     }],
     foundBy: "cluster",
     needs: ["shortLog"],
@@ -84,8 +84,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     breaks: "the journal keeps writes that are durable nowhere else",
     edits: [{
       file: "storage/log/journal.ts",
-      find: "    await this.#syncLogs();\n    this.#oldest = begin;",
-      replace: "    this.#oldest = begin;",
+      find: "    await this.#syncLogs();\n    this.#oldest = Math",
+      replace: "    this.#oldest = Math",
     }],
     foundBy: JOURNAL_TEST,
     why: FEW_JOURNALS,

@@ -34,8 +34,10 @@ export const SLOW_TESTS: readonly string[] = [
   "tests/packaging/public_types_test.ts",
   "tests/packaging/systemd_test.ts",
   // These start many threads, or restart whole clusters on real disks.
+  "broker/recovery/every_command_test.ts",
   "broker/recovery/recover_node_test.ts",
   "cli/commands/cluster/cluster_recover_test.ts",
+  "tests/cluster/file_damage_test.ts",
   "tests/cluster/nodes_test.ts",
   "tests/cluster/threads_test.ts",
   "tests/cluster/upgrade_test.ts",

@@ -272,6 +272,7 @@ const commands: EncodableCommand[] = [
   },
   { kind: "deletePolicy", name: "shop" },
   { kind: "removeProducers", user: "shop" },
+  { kind: "liftQuarantine", drop: 7 },
   { kind: "deleteTopic", topic: "t", ifUnused: true, force: false },
   {
     kind: "subscribe",

@@ -349,6 +349,7 @@ const requests: ClientRequest[] = [
   },
   { kind: "listConnections", nodeId: 2, limit: 10, after: "2-0-a-1", user: "ann", search: "x" },
   { kind: "removeProducers", user: "ann" },
+  { kind: "liftQuarantine", drop: 3 },
   { kind: "closeConnection", id: "2-0-a-1" },
   {
     kind: "setPolicyWithQuotas",
@@ -791,7 +792,7 @@ Deno.test("every reply round-trips through encodeReply() and decodeReply()", () 
 });
 
 Deno.test("decodeRequest() returns undefined for the types of a later version", () => {
-  for (const type of [0, 9, 99, 128, 200, 255]) {
+  for (const type of [0, 99, 128, 200, 255]) {
     assertEquals(decodeRequest(type, encodeCbor({})), undefined);
   }
 });

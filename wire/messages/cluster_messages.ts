@@ -186,6 +186,20 @@ export interface ShardStatus {
   readonly failedEntry?: FailedEntry;
   /** Whether the shard has no quorum because replicas are halted. Since 0.5.0. */
   readonly isHalted?: boolean;
+  /** The partitions that `flowmq log skip` has frozen, if any. Since 0.6.0. */
+  readonly quarantined?: readonly QuarantinedPartition[];
+  /** The kinds of the commands that it has paused, if any. Since 0.6.0. */
+  readonly pausedCommands?: readonly string[];
+}
+
+/** A partition that is frozen because of a bug. It can be read, but not changed. */
+export interface QuarantinedPartition {
+  /** The partition id. */
+  readonly partitionId: number;
+  /** Set if its state is inconsistent, so that it can only be exported and dropped. */
+  readonly isDamaged?: boolean;
+  /** Its queue; absent if the user cannot see it. */
+  readonly queue?: string;
 }
 
 /** A log entry that made the state machine throw an exception. */
@@ -399,6 +413,8 @@ const shardStatus: Reader<ShardStatus> = record({
   "incidents?": [incident],
   "failedEntry?": record({ index: uint, term: uint, command: text, "partitionId?": uint }),
   "isHalted?": boolean,
+  "quarantined?": [record({ partitionId: uint, "isDamaged?": boolean, "queue?": text })],
+  "pausedCommands?": [text],
 });
 
 export const metadata: Reader<ClusterMetadata> = record({
@@ -523,6 +539,8 @@ export const clusterRequests = {
    * `--hold-upgrade`. Nodes listed in `lost` are not waited for.
    */
   finishUpgrade: [8, { "lost?": [uint] }, "done", { needs: "members" }],
+  /** Ends a shard's quarantine. With `drop`, only replaces that partition with an empty one. */
+  liftQuarantine: [9, { "drop?": uint }, "done", { needs: "quarantine" }],
 } as const;
 
 export const clusterReplies = {

@@ -356,6 +356,8 @@ export const inspectRequests = {
       "fromMs?": uint,
       /** Only messages published before this time. */
       "toMs?": uint,
+      /** Lists the messages that no node can read in `corrupt`, instead of failing. Since 0.6.0. */
+      "skipsCorrupt?": boolean,
     },
     "peekReply",
     "reads",
@@ -372,6 +374,8 @@ export const inspectRequests = {
 
 export const inspectReplies = {
   peekReply: [178, {
+    /** The offsets of the messages that were skipped as corrupt, if any. */
+    "corrupt?": [uint],
     /** The leader's time. */
     nowMs: uint,
     messages: [peekedRecord],

@@ -25,6 +25,7 @@ const attemptsMax = 3;
 
 interface BackupJob {
   readonly queues: readonly string[];
+  readonly neededShards?: ReadonlySet<number>;
   readonly timeoutMs: number;
 }
 
@@ -91,7 +92,7 @@ export const backup = clusterCommand({
     const startMs = performance.now();
     const notes: string[] = [];
     const written = await withCluster(async (client) => {
-      const job = { queues: await selectQueues(client, queues, notes), timeoutMs: timeout };
+      const job = { ...await selectQueues(client, queues, notes), timeoutMs: timeout };
       const { level, ...written } = isPiped
         ? await write(client, job, terminal, stdout).catch(failOnClosedPipe)
         : await writeFile(client, job, terminal, path!);
@@ -150,8 +151,8 @@ async function selectQueues(
   client: Client,
   patterns: readonly string[],
   notes: string[],
-): Promise<readonly string[]> {
-  if (patterns.length === 0) return patterns;
+): Promise<Omit<BackupJob, "timeoutMs">> {
+  if (patterns.length === 0) return { queues: patterns };
   const { queueSelector, unmatchedPatterns } = await import(
     "../../../broker/backup/queue_selection.ts"
   );
@@ -173,7 +174,11 @@ async function selectQueues(
     if (restoration === undefined) continue;
     notes.push(`queue ${JSON.stringify(name)} is being restored, so the backup may not include it`);
   }
-  return [...patterns, ...chosen.map(({ name }) => name).filter((name) => !isNamed(name))];
+  const places = chosen.flatMap(({ partitions }) => partitions);
+  return {
+    queues: [...patterns, ...chosen.map(({ name }) => name).filter((name) => !isNamed(name))],
+    neededShards: new Set(places.flatMap(({ shard, movingTo = shard }) => [shard, movingTo])),
+  };
 }
 
 /** Writes the backup to a file. If the source node fails, starts over with another node. */
@@ -196,14 +201,19 @@ async function writeFile(
 
 async function write(
   client: Client,
-  { queues, timeoutMs }: BackupJob,
+  job: BackupJob,
   { stderr, interrupted: signal }: Terminal,
   output: Output,
 ): Promise<BackupSummary> {
   // Imported lazily: it pulls in much of the broker, which other commands do not need.
   const { writeBackup } = await import("../../backup/write_backup.ts");
   using progress = new ProgressLine(stderr);
-  const capture = await ClusterCapture.take(coreOf(client), { queues, timeoutMs, signal });
+  const capture = await ClusterCapture.take(coreOf(client), { ...job, signal });
+  for (const id of capture.haltedShards) {
+    stderr.line(
+      `warning: shard ${id} is halted, so the backup lacks any messages in transit from it`,
+    );
+  }
   const { takenMs, heldMs, shardCount: shards, messageCount: messages } = capture;
   let bytes = 0;
   const sink = async (piece: Uint8Array) => {
@@ -211,7 +221,7 @@ async function write(
     await output.write(piece);
     bytes += piece.length;
   };
-  await writeBackup(capture, queues, sink, (shard, { entriesLeft }) => {
+  await writeBackup(capture, job.queues, sink, (shard, { entriesLeft }) => {
     progress.update(() => `${progressOf(shard, shards, entriesLeft)}, ${formatBytes(bytes)}`);
   });
   return {

@@ -60,7 +60,8 @@ export const clusterRecover = defineCommand({
     "nothing. With --lost, it recovers the nodes on this machine, which must be stopped. " +
     "Each shard continues from the survivor with the most recent log, including all its " +
     "entries. Data that only the lost nodes had is lost, and cannot be identified.",
-    "It also recovers a single node that does not start because a log record is corrupt.",
+    "It also recovers a single node that does not start because a segment or the journal is " +
+    "corrupt or missing. The damaged files are kept in DIR/damaged.",
     "If the command is interrupted, run it again. It fails if a node listed in --lost is " +
     "reachable.",
   ],
@@ -93,7 +94,7 @@ export const clusterRecover = defineCommand({
       }
       const holders = new Map<string, number | undefined>();
       const here = positionals.map((path) => {
-        using view = parts.openDataView(resolve(path));
+        using view = parts.openDataView(resolve(path), { salvagesJournal: true });
         holders.set(view.directory, view.holder);
         return parts.inspectSurvivor(view.files, view.directory);
       });
@@ -313,8 +314,9 @@ function checkLost(
 
 function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
   return {
-    survivors: Array.from(texts, ([{ node, directory, shards, orphans }, text]) => {
-      return { node, directory, text, shards, ...(orphans && { orphans }) };
+    survivors: Array.from(texts, ([{ node, directory, shards, orphans, unapplied }, text]) => {
+      const losses = { ...(orphans && { orphans }), ...(unapplied && { unapplied }) };
+      return { node, directory, text, shards, ...losses };
     }),
     sources: plan.sources,
     leftOut: plan.leftOut.map(idOf),
@@ -345,10 +347,12 @@ function table({ texts, plan }: Recovery): string[] {
 }
 
 function corruptSources(survivors: Iterable<Survivor>, { sources }: RecoveryPlan) {
-  return [...survivors].flatMap(({ node, directory, shards }) =>
-    shards.flatMap(({ shard, atMs, corruption }) =>
-      corruption && sources[shard] === node ? [{ node, directory, shard, atMs, ...corruption }] : []
-    )
+  return [...survivors].flatMap(({ node, directory, shards, unapplied = [] }) =>
+    shards.flatMap(({ shard, atMs, corruption }) => {
+      if (corruption === undefined || sources[shard] !== node) return [];
+      const queues = unapplied.filter((one) => one.shard === shard);
+      return [{ node, directory, shard, atMs, queues, ...corruption }];
+    })
   );
 }
 
@@ -358,16 +362,28 @@ function corruptionLines(
   isDone: boolean,
 ): string[] {
   return corruptSources(texts.keys(), plan).flatMap(
-    ({ node, directory, shard, atMs, file, discarded }) => {
+    ({ node, directory, shard, atMs, queues, file, discarded }) => {
       const problem = `Warning: shard ${shard} is corrupt on node ${node}, in ${file}.`;
+      if (discarded === undefined && /journal-\d+$/.test(file)) {
+        return `${problem} After a crash of the process, nothing is lost. After a power cut, changes after ${
+          formatTimestamp(atMs)
+        } may be.`;
+      }
       if (discarded === undefined) {
         return `${problem} Only messages in corrupt records are lost: flowmq cluster status lists them after the start.`;
       }
       const loss =
         `entries ${discarded.first} to ${discarded.last}: every publish, ack and other ` +
         `change in this shard after ${formatTimestamp(atMs)}.`;
-      return isDone ? `${problem} The recovery discarded ${loss}` : [
+      const counts = [
+        ...queues.length > 0 ? ["The readable ones among them published:"] : [],
+        ...queues.map(({ queue, messages }) =>
+          `     ${JSON.stringify(queue)}: ${formatMany(messages, "message")}`
+        ),
+      ];
+      return isDone ? [`${problem} The recovery discarded ${loss}`, ...counts] : [
         `${problem} A recovery discards ${loss}`,
+        ...counts,
         ...texts.size + plan.leftOut.length > 1
           ? ["If another node has an intact copy, start all nodes instead: they repair each other."]
           : [],

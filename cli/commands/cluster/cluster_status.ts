@@ -272,6 +272,7 @@ const HEADLINES: readonly [Finding["kind"], string][] = [
   ["corruptSegment", "corrupt log"],
   ["memoryFull", "memory full"],
   ["jobRecordsFull", "job record memory full"],
+  ["quarantined", "quarantine in effect"],
   ["blocked", "some clients blocked"],
 ];
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withPermission } from "../../../client/internal.ts";
+import { coreOf, peekQueue, withPermission } from "../../../client/internal.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { exportedLine } from "../../messages/exported_message.ts";
@@ -12,7 +12,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatBytes, formatMany } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
-import type { Queue } from "../../../mod.ts";
+import type { Client } from "../../../mod.ts";
 import { JobBatchHeader } from "../../../queue/format/job_batch.ts";
 import { safeLine } from "../../terminal/safe_text.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
@@ -33,7 +33,7 @@ export const exportQueue = clusterCommand({
     "import and flowmq pub --from-json read this format.",
     "The queue is not changed, and leased messages are included. Messages that are published " +
     "or acked during the export may be missing. For a consistent snapshot, pause the queue " +
-    "or use flowmq backup.",
+    "or use flowmq backup. Corrupt messages are listed on stderr, and the exit code is then 1.",
   ],
   positionals: [
     queueArgument,
@@ -60,35 +60,40 @@ export const exportQueue = clusterCommand({
       );
       const clockOffsetMs = partition!.nowMs - Date.now();
       if (path === undefined) {
-        return await write(queue, clockOffsetMs, terminal, terminal.stdout).catch((error) => {
-          // The rethrown error is not a failure: `flowmq export orders | head` still exits with 0.
-          if (error instanceof Deno.errors.BrokenPipe) {
-            terminal.stderr.line("warning: the export is incomplete: the reader closed the pipe");
-          }
-          throw error;
-        });
+        return await write(client, name!, clockOffsetMs, terminal, terminal.stdout).catch(
+          (error) => {
+            // The rethrown error is not a failure: `flowmq export orders | head` still exits with 0.
+            if (error instanceof Deno.errors.BrokenPipe) {
+              terminal.stderr.line("warning: the export is incomplete: the reader closed the pipe");
+            }
+            throw error;
+          },
+        );
       }
       return await writeNewFile(
         path,
         terminal,
-        (file) => write(queue, clockOffsetMs, terminal, file),
+        (file) => write(client, name!, clockOffsetMs, terminal, file),
       );
     });
-    if (path === undefined) return ExitCode.ok;
-    const { messages, bytes } = written;
+    const { messages, bytes, corrupt } = written;
+    const exitCode = corrupt > 0 ? ExitCode.failed : ExitCode.ok;
+    if (path === undefined) return exitCode;
     return {
-      json: { queue: name, file: path, messages, bytes },
+      exitCode,
+      json: { queue: name, file: path, messages, bytes, ...(corrupt > 0 && { corrupt }) },
       text: `${formatMany(messages, "message")} of queue ${name} in ${path}, ${formatBytes(bytes)}`,
     };
   },
 });
 
 async function write(
-  queue: Queue,
+  client: Client,
+  queue: string,
   clockOffsetMs: number,
   { interrupted, stderr }: Terminal,
   output: Output,
-): Promise<{ readonly messages: number; readonly bytes: number }> {
+): Promise<{ readonly messages: number; readonly bytes: number; readonly corrupt: number }> {
   using progress = new ProgressLine(stderr);
   let messages = 0;
   let bytes = 0;
@@ -101,7 +106,13 @@ async function write(
     await output.write(chunk);
     bytes += chunk.length;
   };
-  for await (const message of queue.peek({ pageSize, signal: interrupted })) {
+  let corrupt = 0;
+  const onCorrupt = (partition: number, offset: number): void => {
+    corrupt++;
+    stderr.line(`corrupt: ${queue}/${partition}/${offset}`);
+  };
+  const options = { pageSize, signal: interrupted, onCorrupt };
+  for await (const message of peekQueue(coreOf(client), queue, options)) {
     const line = exportedLine(message, Date.now() + clockOffsetMs);
     if (line === undefined) {
       expired++;
@@ -123,5 +134,11 @@ async function write(
         "To keep batches, use flowmq backup",
     );
   }
-  return { messages, bytes };
+  if (corrupt > 0) {
+    stderr.line(
+      `the export lacks ${formatMany(corrupt, "message")} that no reachable node can read: see ` +
+        "flowmq cluster status",
+    );
+  }
+  return { messages, bytes, corrupt };
 }

@@ -4,11 +4,14 @@
  * @module
  */
 
+import { coreOf, queueReports } from "../../../client/internal.ts";
 import type { QueueReport } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
 import {
   formatBytes,
   formatCount,
+  formatMany,
   formatMs,
   formatTable,
   oneLine,
@@ -40,17 +43,29 @@ export const queueLs = clusterCommand({
 
   async answer({ flags: { tag } }, withCluster, { stdout }) {
     const tags = Object.fromEntries(tag);
-    const reports = await withCluster((client) => client.queueReports({ tags }));
+    const halted: string[] = [];
+    const reports = await withCluster((client) =>
+      queueReports(coreOf(client), { tags }, (name) => halted.push(name))
+    );
     const none = tag.length > 0
       ? "no queue has these tags"
       : "no queues yet: create one with flowmq queue add or flowmq pub";
     return {
       json: reports.map(queueJson),
       text: reports.length === 0 ? [] : tableOf(reports, stdout.paint),
-      textNotes: [reports.length === 0 ? none : undefined],
+      textNotes: [reports.length + halted.length === 0 ? none : undefined],
+      ...halted.length > 0 && { notes: [haltedNote(halted)], exitCode: ExitCode.unreachable },
     };
   },
 });
+
+const NAMED_MAX = 20;
+
+function haltedNote(queues: readonly string[]): string {
+  const names = queues.toSorted().slice(0, NAMED_MAX).map((name) => JSON.stringify(name));
+  return `the list lacks ${formatMany(queues.length, "queue")} in a halted shard: ` +
+    `${names.join(", ")}${queues.length > NAMED_MAX ? ", …" : ""}. See flowmq cluster status`;
+}
 
 function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
   const hasTransit = reports.some(({ waitingInTransit }) => waitingInTransit !== undefined);

@@ -424,6 +424,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#sessions.attached(entry, command);
       case "detachSession":
         return this.#sessions.detached(command);
+      case "liftQuarantine":
+        throw new Error("No workload repairs a halted shard");
       case "removeProducers":
         throw new Error(
           "No workload removes producers, because the checkers rely on deduplication",

@@ -1,0 +1,73 @@
+/**
+ * What an operator has taken out of service to get past a bug (`docs/design/halted-shards.md`):
+ * frozen partitions, and paused commands. The commands that match either are rejected before any
+ * handler runs, whoever sends them.
+ *
+ * @module
+ */
+
+import { declarationOf } from "../format/command_table.ts";
+import type { Command } from "../format/commands.ts";
+import type {
+  PausedCommand,
+  QuarantinedPartition,
+  QuarantineSnapshot,
+} from "../format/machine_snapshot.ts";
+import { refused, type Reply } from "../format/replies.ts";
+
+/** The first of these that a command has narrows its pause. Without one, its whole kind is paused. */
+const SUBJECT_FIELDS = ["partitionId", "sessionId", "name", "queue", "topic", "clientName"];
+
+const ADVICE = "because of a bug in FlowMQ. For instructions, run: flowmq cluster status";
+
+export class Quarantine {
+  readonly partitions: Map<number, QuarantinedPartition> = new Map();
+  commands: readonly PausedCommand[] = [];
+
+  get isEmpty(): boolean {
+    return this.partitions.size === 0 && this.commands.length === 0;
+  }
+
+  /**
+   * Rejects a skipped command from now on, because its sender would repeat it. Clients may still use
+   * a partition: the bug may need one particular message, and they do not retry after a halt.
+   */
+  pause(command: Command): PausedCommand | undefined {
+    const isFromClient = declarationOf(command.kind).from.every((sender) => sender === "client");
+    if (isFromClient && "partitionId" in command || command.kind === "liftQuarantine") return;
+    const subject = subjectOf(command);
+    const paused = { command: command.kind, ...(subject !== undefined && { subject }) };
+    this.commands = [...this.commands, paused];
+    return paused;
+  }
+
+  /** The response to a command that must not run; `undefined` for any other. */
+  rejection(command: Command): Reply | undefined {
+    if (this.isEmpty) return undefined;
+    const isPaused = this.commands.some(({ command: kind, subject }) =>
+      kind === command.kind && subject === subjectOf(command)
+    );
+    if (isPaused) return refused("shardHalted", `The command ${command.kind} is paused ${ADVICE}`);
+    return "partitionId" in command ? this.rejectionFor(command.partitionId) : undefined;
+  }
+
+  /** The response to any change of a partition, if it is quarantined. */
+  rejectionFor(partitionId: number): Reply | undefined {
+    if (!this.partitions.has(partitionId)) return undefined;
+    return refused("shardHalted", `Partition ${partitionId} is quarantined ${ADVICE}`);
+  }
+
+  capture(): QuarantineSnapshot {
+    return { partitions: [...this.partitions.values()], commands: this.commands };
+  }
+
+  restore({ partitions, commands }: QuarantineSnapshot): void {
+    for (const one of partitions) this.partitions.set(one.partitionId, one);
+    this.commands = commands;
+  }
+}
+
+function subjectOf(command: object): string | number | undefined {
+  const fields = command as Record<string, string | number | undefined>;
+  return SUBJECT_FIELDS.map((name) => fields[name]).find((value) => value !== undefined);
+}
