@@ -97,6 +97,8 @@ export class Cluster {
   #uidMissingSinceMs: number | undefined;
   #incarnation = 1;
   #messageBytesMax = 0;
+  /** Set after a rollback until a publish has failed, so that an idle publisher learns of it too. */
+  unreportedLoss: string | undefined;
   #onReplaced: ((error: FlowMQError) => void) | undefined;
   #refreshing: Promise<void> | undefined;
   /** When the last cluster map arrived, or `sweep()` last requested one. */

@@ -383,11 +383,17 @@ export class Session {
     });
   }
 
+  /** Called when a publish fails because its data is gone. That also reports a rollback. */
+  lossReported(): void {
+    this.#cluster.unreportedLoss = undefined;
+  }
+
   #confirmedEntryLost(): void {
     this.#newestIndex = 0;
-    this.#cluster.resetForNewCluster(
-      `Shard ${this.shard} has lost data that it had confirmed, probably because a disk was rolled back`,
-    );
+    const reason = `Shard ${this.shard} has lost data that it had confirmed, probably because a ` +
+      "disk was rolled back";
+    this.#cluster.unreportedLoss = reason;
+    this.#cluster.resetForNewCluster(reason);
   }
 
   /** Lets the members use the connection until it fails. Always throws. */

@@ -718,6 +718,7 @@ export class PartitionProducer implements SessionMember {
       cause,
       detail,
     });
+    if (inDoubt.length > 0) this.session.lossReported();
     for (const batch of inDoubt) this.#fail(batch, error);
     this.#pump();
   }

@@ -453,6 +453,12 @@ export class Publisher implements ProducerEvents, ClientPart {
   #checkCall(options: PublishOptions): void {
     signalOf(options.signal)?.throwIfAborted();
     if (this.#core.isClosing) throw new ClientClosedError();
+    const { cluster } = this.#core;
+    if (cluster.unreportedLoss !== undefined) {
+      const message = `${cluster.unreportedLoss}. Check recent messages, then retry this publish`;
+      cluster.unreportedLoss = undefined;
+      throw new FlowMQError(message, { code: ErrorCode.partitionNotFound });
+    }
     this.#core.keepAlive.acquire();
     this.#core.parts.wake(this);
   }

@@ -245,6 +245,24 @@ for (const ending of ["the witness returns", "it is recovered"]) {
   });
 }
 
+Deno.test("an idle client fails one publish after a rollback", async () => {
+  const stage = await Stage.start({ nodes: 1 });
+  const [node] = await stage.elected();
+  const client = await stage.connect();
+  await stage.publish(client, "kept", 1);
+  const files = backUp(node);
+  await stage.publish(client, "confirmed");
+  node.restore(files);
+  stage.start(node);
+  await stage.harness.until(
+    () => stage.findings.includes("dataLossReported"),
+  );
+  const failing = client.queue("queue").publish("next").catch((error) => error.message);
+  assertMatch(String(await stage.harness.wait(failing)), /has lost data that it had confirmed/);
+  await stage.publish(client, "later", 1);
+  assertEquals([await stage.countOf("next"), await stage.countOf("later")], [0, 1]);
+});
+
 Deno.test("a client notices that a single node was rolled back, and the node only warns", async () => {
   const stage = await Stage.start({ nodes: 1 });
   const [node] = await stage.elected();
