@@ -28,7 +28,7 @@ import { isJournal } from "../../storage/log/journal_recovery.ts";
 import type { Logger } from "../../broker/common/logger.ts";
 import { hashToken } from "../../wire/mod.ts";
 import { type DiskCounts, SimulatedDisk } from "../../runtime/memory/disk.ts";
-import { type DiskLocation, isDurable, pickDurableByte } from "./world/disk_rot.ts";
+import { damage, type DiskLocation, isDurable, pickDurableByte } from "./world/disk_rot.ts";
 import { BoundsChecker } from "./checkers/bounds_checker.ts";
 import { Network } from "./world/network.ts";
 import { PagedReadChecker } from "./checkers/paged_read_checker.ts";
@@ -391,13 +391,12 @@ export class SimulatedNode {
     this.isForgetful = true;
   }
 
-  /** Flips one synced bit and returns its location, or `undefined` if nothing is synced yet. */
+  /** Damages synced data, and returns how and where, or `undefined` if nothing is synced yet. */
   rot(random: Random): string | undefined {
     const place = pickDurableByte(this.disk, DATA_DIRECTORY, this.id % 2 === 0 ? "b" : "a", random);
     if (place === undefined) return undefined;
-    this.disk.flipBit(place.path, place.offset, random.below(8));
     this.isForgetful = true;
-    return `${place.path} at ${place.offset}`;
+    return `${damage(this.disk, place, random.below(8))} in ${place.path} at ${place.offset}`;
   }
 
   /** Flips a bit in a page that the broker has just read, if one is due. Returns whether it did. */

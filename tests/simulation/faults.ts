@@ -197,7 +197,7 @@ const FAULTS: Record<string, Fault> = {
     if (dies) node.kill();
     const place = node.rot(nemesis.random);
     if (place !== undefined) {
-      nemesis.note(`a bit rots on node ${node.id}: ${place}`, "fault: bit rot");
+      nemesis.note(`node ${node.id} gets ${place}`, "fault: bit rot");
     }
     if (dies) nemesis.later(nemesis.outageMs(), () => node.start());
   },

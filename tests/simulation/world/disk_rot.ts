@@ -16,6 +16,7 @@
 import { joinPath } from "../../../runtime/file_system.ts";
 import { readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
 import { isJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
+import { readIntactParts } from "../../../storage/files/failures.ts";
 import { readLog } from "../../../storage/log/log_recovery.ts";
 import { logDirectoryOf } from "../../../storage/shard/shard_file.ts";
 import type { SimulatedDisk } from "../../../runtime/memory/disk.ts";
@@ -41,6 +42,8 @@ export function pickDurableByte(
   const sizes = durableSizes(disk, directory, copy);
   if (sizes.size === 0) return undefined;
   const [path, bytes] = random.pick([...sizes]);
+  // A damaged segment is listed until it is repaired.
+  if (!disk.exists(path) || bytes === 0 && !path.includes("journal")) return undefined;
   if (isJournal(path.slice(directory.length + 1))) {
     return pickInJournal(disk, directory, path, random);
   }
@@ -48,6 +51,27 @@ export function pickDurableByte(
     return { path, offset: random.below(SLOT_BYTES) + random.pick([0, SLOT_DISTANCE]) };
   }
   return { path, offset: random.below(bytes) };
+}
+
+/** Damages a file in one of eight ways, and describes it. Five of them flip a bit. */
+export function damage(disk: SimulatedDisk, { path, offset }: DiskLocation, way: number): string {
+  // A journal that is deleted or truncated after a power cut looks like one that was never needed.
+  if (way < 5 || path.includes("journal")) {
+    disk.flipBit(path, offset, way);
+    return "a flipped bit";
+  }
+  if (way === 5) {
+    disk.breakSector(path, offset);
+    return "a bad sector";
+  }
+  if (way === 6) {
+    disk.remove(path);
+    return "a deletion";
+  }
+  const file = disk.open(path, { write: true });
+  file.truncateSync(offset);
+  file.close();
+  return "a truncation";
 }
 
 /** Whether a byte of a segment may rot. */
@@ -67,12 +91,18 @@ function durableSizes(
   const sizes = new Map<string, number>();
   // Skip a node that has never been a member: it has no confirmed data to corrupt.
   if (!disk.exists(joinPath(directory, "shard-0", "configuration"))) return sizes;
-  sizes.set(joinPath(directory, "meta"), disk.readFile(joinPath(directory, "meta")).length);
+  addWhole(sizes, disk, joinPath(directory, "meta"));
   for (const { name } of disk.list(directory)) {
     if (/^shard-\d+$/.test(name)) addShard(sizes, disk, joinPath(directory, name), copy);
     if (isJournal(name)) sizes.set(joinPath(directory, name), 0);
   }
   return sizes;
+}
+
+/** Adds a file that is durable as a whole, unless earlier damage has left nothing of it. */
+function addWhole(sizes: Map<string, number>, disk: SimulatedDisk, path: string): void {
+  const { length } = readIntactParts(disk, path);
+  if (length > 0) sizes.set(path, length);
 }
 
 function pickInJournal(
@@ -113,12 +143,12 @@ function addShard(
     }
     for (const { name } of disk.list(log)) {
       const path = joinPath(log, name);
-      if (name.endsWith(".snap")) sizes.set(path, disk.readFile(path).length);
+      if (name.endsWith(".snap")) addWhole(sizes, disk, path);
     }
   } catch {
     // The log is already corrupt, or is being written.
     return;
   }
-  sizes.set(configuration, disk.readFile(configuration).length);
+  addWhole(sizes, disk, configuration);
   sizes.set(hardState, SLOT_DISTANCE + SLOT_BYTES);
 }
