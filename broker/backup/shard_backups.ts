@@ -16,6 +16,7 @@
 import type { TimerId } from "../../runtime/runtime.ts";
 import { asError } from "../../runtime/thrown.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import { NO_COPY } from "../../text/corruption_advice.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import {
@@ -167,7 +168,10 @@ export class ShardBackups {
       if (this.#shard.reportDamage(error)) {
         // The capture pins the log, which would block the repair.
         this.#forget(mark);
-        return `${lost}: its log has a corrupt segment. Retry once it is repaired`;
+        const fix = this.#shard.repair.isBeyondRepair(error)
+          ? `, and ${NO_COPY}: see flowmq cluster status`
+          : ". Retry once it is repaired";
+        return `${lost}: its log has a corrupt segment${fix}`;
       }
       this.#host.fail(asError(error), this.#shard);
     }

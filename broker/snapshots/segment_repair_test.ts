@@ -338,8 +338,11 @@ Deno.test("messages that cannot be read use up no attempts, and reads of them fa
   await withDirectory(async (path) => {
     const backup = flowmq(["backup", `${path}/backup`, "--server", cluster.server()]);
     const { code, stderr } = await cluster.advanceDuring(backup);
-    assert(code !== 0);
-    assertStringIncludes(stderr.join(), "corrupt segment");
+    assert(code !== 0 && code !== 3, "a retry cannot help");
+    assertStringIncludes(
+      stderr.join(),
+      "corrupt segment, and no reachable node has an intact copy",
+    );
   });
   const consumer = jobs.consume();
   const next = consumer.next();

@@ -351,6 +351,17 @@ Deno.test("flowmq queue add and edit warn of more partitions than a rate limit c
   });
 });
 
+Deno.test("flowmq msg rm expands a range of offsets that the shell has not", async () => {
+  await withNode(async (call) => {
+    for (const body of ["a", "b", "c"]) await call(`pub mail ${body}`);
+    assertEquals(
+      (await call("msg rm mail/0/{1..2}")).stdout,
+      "removed mail/0/1\nremoved mail/0/2\n",
+    );
+    assertEquals((await call("msg rm mail/0/{2..1}")).code, ExitCode.usage);
+  });
+});
+
 Deno.test("flowmq msg rm removes a message, and is idempotent", async () => {
   await withNode(async (call) => {
     const pub = await call("pub mail later --delay 1h");

@@ -32,7 +32,7 @@ const msgRm = clusterCommand({
   positionals: [{ ...messageIdArgument, repeats: true }],
   examples: {
     "flowmq msg rm mails/0/17": "Cancel a delayed message.",
-    "flowmq msg rm mails/0/17 mails/0/18": "Remove two messages.",
+    "flowmq msg rm mails/0/17 mails/0/{20..29}": "Remove several messages.",
   },
 
   answer: forEachMessageId(
@@ -82,6 +82,17 @@ export interface ResultDetails {
   readonly fields: object;
 }
 
+/** The most ids in one range. */
+const RANGE_MAX = 1_000_000;
+
+/** Expands `QUEUE/0/{4..9}`, which the status prints, for shells that do not. */
+function expandRange(id: string): string[] {
+  const [, prefix, first, last] = /^(.*\/)\{(\d+)\.\.(\d+)\}$/s.exec(id) ?? [];
+  const length = Number(last) - Number(first) + 1;
+  if (!(length > 0 && length <= RANGE_MAX)) return [id];
+  return Array.from({ length }, (_, at) => `${prefix}${Number(first) + at}`);
+}
+
 /** Applies `change` to each id and prints its result. An error for one message does not stop the others. */
 export function forEachMessageId<Result extends string>(
   verb: string,
@@ -92,7 +103,7 @@ export function forEachMessageId<Result extends string>(
   checkId: (id: string) => string = checkMessageId,
 ): Parameters<typeof clusterCommand>[0]["answer"] {
   return async ({ flags: { json }, positionals }, withCluster, { stdout, stderr }) => {
-    const ids = positionals.map(checkId);
+    const ids = positionals.flatMap(expandRange).map(checkId);
     let firstExitCode: ExitCode = ExitCode.ok;
     await withCluster(async (client) => {
       for (const id of ids) {
