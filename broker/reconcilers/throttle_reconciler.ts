@@ -33,6 +33,9 @@ const RECHECK_MS = 1_000;
 /** More partitions take turns, so that their number does not slow the shard. */
 const RECHECKS_MAX = 1_000;
 
+/** A new leader checks all partitions, and must keep sending heartbeats meanwhile. */
+const CHECKS_PER_TURN = 256;
+
 const PORTION_MIN = 8;
 
 /** The pause after a portion doubles up to this while each one adds memory. */
@@ -116,8 +119,10 @@ export class ThrottleReconciler extends Reconciler<Change> {
     }
     // Timers and the replay of the log add memory faster than the periodic check measures it.
     if (changed.size > 0) this.host.memory.measureState();
+    let checks = 0;
     for (const id of changed) {
       if (this.isBusy(id)) continue;
+      if (++checks > CHECKS_PER_TURN) return this.checkIn(0);
       changed.delete(id);
       const mayEnd = this.#rechecked.delete(id);
       const allowance = this.#allowanceOf(id);

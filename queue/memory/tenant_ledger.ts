@@ -41,6 +41,8 @@ export class TenantLedger {
   readonly #changed = new Set<Owner>();
   /** By tenant: the charge for the messages in transit to its queues. */
   readonly #transfers = new Map<number, number>();
+  /** Blocked lanes can outnumber the cache of `tenants`. */
+  readonly #laneTenants = new WeakMap<object, number | undefined>();
 
   constructor(tenants: Tenants, tables: ChargedTables, bytesOf: (partitionId: number) => number) {
     this.tenants = tenants;
@@ -90,7 +92,10 @@ export class TenantLedger {
     for (const [tenant, bytes] of this.#transfers) this.#uses[tenant]!.bytes -= bytes;
     this.#transfers.clear();
     for (const { target, transfers } of this.#tables.outbox.lanes) {
-      const tenant = this.tenants.of(target.queue);
+      if (!this.#laneTenants.has(target)) {
+        this.#laneTenants.set(target, this.tenants.of(target.queue));
+      }
+      const tenant = this.#laneTenants.get(target);
       if (tenant === undefined) continue;
       const bytes = transfers.size * ROW_BYTES.transfer;
       this.#transfers.set(tenant, (this.#transfers.get(tenant) ?? 0) + bytes);

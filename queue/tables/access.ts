@@ -289,7 +289,9 @@ export class AccessTable {
 
   /** Whether a user may see a queue and its statistics. */
   sees(user: string, queue: string): boolean {
-    return VERBS.some((verb) => this.allows(user, verb, queue));
+    if (isReplyQueue(queue)) return VERBS.some((verb) => this.allows(user, verb, queue));
+    // A listing checks every name once, so the cache would only cost time.
+    return this.#permissions(user).some((one) => VERBS.some((verb) => covers(one, verb, queue)));
   }
 
   /** Adds or replaces a user. */
