@@ -58,6 +58,7 @@ export interface RunningShard extends ReplicaName, LogDates {
   readonly installer: SnapshotSink;
   readonly repair: {
     hasFailedFor(index: number): boolean;
+    isBeyondRepair(error: unknown): boolean;
     readonly isSnapshotDamaged: boolean;
     readonly lostIndexes: ReadonlySet<number>;
   };

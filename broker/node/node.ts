@@ -296,7 +296,11 @@ class Node implements RunningNode {
       ...counters,
       capacityChanged: announce,
       halted: announce,
-      haltedShards: (): number[] => requests.report.haltedShards(),
+      outages: {
+        haltedShards: (): number[] => requests.report.haltedShards(),
+        isQuarantined: (shard: number, id: number): boolean =>
+          requests.report.isQuarantined(shard, id),
+      },
       policiesChanged: (policies) => threads?.setPolicies(policies),
       isBusy: () => !this.#isReady || threads?.list().some((shard) => !shard.isQuiesced) === true,
       otherThreadsBackpressure: () =>

@@ -180,6 +180,14 @@ export class NodeReport {
       .flatMap((shard) => shard !== undefined && this.isHalted(shard) ? shard.id : []);
   }
 
+  isQuarantined(shard: number, id: number): boolean {
+    const replica = this.#shardAt(shard);
+    const all = replica instanceof ShardProxy
+      ? replica.status().quarantined
+      : replica?.machine.quarantine.capture().partitions;
+    return all?.some(({ partitionId }) => partitionId === id) ?? false;
+  }
+
   /** Whether a shard has halted replicas, and too few others are reachable for a quorum. */
   isHalted(shard: Shard | ShardProxy): boolean {
     const { config: { nodeId }, members, thread: { clusterView } } = this.#context;

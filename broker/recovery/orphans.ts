@@ -42,3 +42,16 @@ export function countOrphans(
     counts.set(queueName, (counts.get(queueName) ?? 0) + ready + delayed + leased);
   }
 }
+
+/** The opposite case: the queues that the catalog lists in a shard whose log has lost their creation. */
+export function queuesWithoutPartition(
+  catalog: RolledBackCatalog,
+  machine: ShardMachine,
+): string[] {
+  return catalog.list().filter(({ state, partitions }) =>
+    state === "ready" &&
+    partitions.some(({ id, shard }) =>
+      shard === machine.shard && !machine.identity(id) && machine.locationOf(id) === undefined
+    )
+  ).map(({ name }) => name);
+}

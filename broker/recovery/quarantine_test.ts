@@ -52,6 +52,13 @@ Deno.test("a quarantined partition keeps its data, rejects changes, and resumes 
     await assertQuarantined(stage, queue.publish("x"));
     await assertQuarantined(stage, queue.purge());
     await assertQuarantined(stage, queue.receive());
+    await assertQuarantined(stage, other.deleteQueue(bad.name));
+    await assertQuarantined(stage, other.editQueue(bad.name, { maxDeliveries: 3 }));
+    assertEquals((await queue.schedules.list()).length, 1);
+    assertStringIncludes((await run(stage, "definitions", "export")).stdout, "yearly");
+    assertStringIncludes((await run(stage, "explain", bad.name)).stdout, "is quarantined");
+    const wrongShard = await run(stage, "quarantine", "lift", "--shard=0");
+    assertStringIncludes(wrongShard.stdout, "no quarantine");
     assertEquals(await exported(stage, bad.name), ["secret body", "keyed"]);
     assertStringIncludes((await run(stage, "queue", "ls")).stdout, bad.name);
     const status = await run(stage, "cluster", "status");

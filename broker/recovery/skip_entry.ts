@@ -144,7 +144,8 @@ function earlierResult(
   throw new RecoveryError(
     `This node has already skipped entry ${index} of shard ${shard}, ${
       flags === "" ? "without --drop-partition or --quarantine" : `with ${flags}`
-    }. Use the same flags on every node`,
+    }. Use the same flags on every node. If they were wrong, and only a minority has them, move ` +
+      `shard-${shard} out of this data directory, and repair the other nodes`,
   );
 }
 

@@ -20,7 +20,12 @@ import type { FileSystem } from "../../runtime/file_system.ts";
 import type { FailedEntry } from "../../wire/mod.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { messageRuns } from "./later_entries.ts";
-import { countOrphans, type RolledBackCatalog, rolledBackCatalog } from "./orphans.ts";
+import {
+  countOrphans,
+  queuesWithoutPartition,
+  type RolledBackCatalog,
+  rolledBackCatalog,
+} from "./orphans.ts";
 
 /** A survivor's replica of one shard. */
 export interface SurvivingShard {
@@ -69,6 +74,8 @@ export interface Survivor {
   readonly orphans?: readonly { readonly queue: string; readonly messages: number }[];
   /** The readable messages in discarded entries; absent if there are none. Not encoded either. */
   readonly unapplied?: readonly UnappliedMessages[];
+  /** The queues that have lost a whole partition; absent if there are none. Not encoded either. */
+  readonly brokenQueues?: readonly string[];
 }
 
 export interface UnappliedMessages {
@@ -107,7 +114,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
   // Prefer the member list in shard 0: during a recovery, the meta file's copy is updated before
   // the replicas are.
   const replayed = replayShards(files, directory, meta.members);
-  const { shards, members, workingShards, orphans, unapplied } = replayed;
+  const { shards, members, workingShards, orphans, unapplied, brokenQueues } = replayed;
   const shardCount = Math.max(
     firstShards ?? 0,
     workingShards ?? meta.shards ?? 0,
@@ -124,6 +131,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
     ...(members === undefined ? {} : { members }),
     ...(orphans.length === 0 ? {} : { orphans }),
     ...(unapplied.length === 0 ? {} : { unapplied }),
+    ...(brokenQueues.length === 0 ? {} : { brokenQueues }),
   };
 }
 
@@ -135,6 +143,7 @@ interface ReplayedShards {
   readonly workingShards: number | undefined;
   readonly orphans: NonNullable<Survivor["orphans"]>;
   readonly unapplied: readonly UnappliedMessages[];
+  readonly brokenQueues: readonly string[];
 }
 
 /**
@@ -153,6 +162,8 @@ export function replayShards(
   let catalog: RolledBackCatalog | undefined;
   const counts = new Map<string, number>();
   const unapplied: UnappliedMessages[] = [];
+  let listed: RolledBackCatalog | undefined;
+  const brokenQueues: string[] = [];
   const journal = files instanceof ReadOnlyView ? files.journalDamage?.path : undefined;
   for (const shard of shardsIn(files, directory)) {
     const path = replicaDirectory(files, directory, shard);
@@ -182,6 +193,8 @@ export function replayShards(
     else if (catalog !== undefined) countOrphans(catalog, replay.machine, counts);
     const { machine } = replay;
     const isFatal = file !== undefined;
+    if (shard === 0) listed = machine.catalog;
+    else if (isFatal && listed) brokenQueues.push(...queuesWithoutPartition(listed, machine));
     file ??= replay.damage[0]?.path;
     const { ready, leased, delayed, dead } = machine.liveCounts();
     shards.push({
@@ -201,7 +214,7 @@ export function replayShards(
     queue,
     messages: counts.get(queue)!,
   }));
-  return { shards, members, workingShards, orphans, unapplied };
+  return { shards, members, workingShards, orphans, unapplied, brokenQueues };
 }
 
 /**

@@ -34,7 +34,9 @@ const TEXT_BYTES_MAX = 1 << 20;
  * assertEquals(parseSurvivor(encodeSurvivor(survivor)), survivor);
  * ```
  */
-export function encodeSurvivor({ orphans: _, unapplied: __, ...survivor }: Survivor): string {
+export function encodeSurvivor(
+  { orphans: _, unapplied: __, brokenQueues: ___, ...survivor }: Survivor,
+): string {
   return TEXT_PREFIX + Buffer.from(deflateSync(JSON.stringify(survivor))).toString("base64url");
 }
 

@@ -13,6 +13,7 @@ import {
   queueSettings,
   queueSettingsProblem,
 } from "../../queue/mod.ts";
+import { quarantinedReply } from "../../queue/tables/quarantine.ts";
 import { VERBS } from "../../queue/tables/access.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import type { queueRequests } from "../../wire/messages/queue_messages.ts";
@@ -90,7 +91,9 @@ function proposeCreation(
 
 /** Responds when all partitions have the new settings. */
 function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
-  if (rejectInvalidSettings(call, request.settings)) return;
+  if (rejectInvalidSettings(call, request.settings) || rejectQuarantined(call, request.name)) {
+    return;
+  }
   const { name } = request;
   const current = call.shard.machine.catalog?.find(name)?.settings;
   if (current !== undefined && rejectUnusedMaxResults(call, current, request.settings)) return;
@@ -106,6 +109,7 @@ function editQueue(call: ShardCall, request: RequestOf<"editQueue">): void {
 
 /** Responds once the catalog records the move. The partitions then move one by one, while in use. */
 function moveQueue(call: ShardCall, request: RequestOf<"moveQueue">): void {
+  if (rejectQuarantined(call, request.name)) return;
   call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
     respondWithQueue(call, request.name, false);
   });
@@ -120,6 +124,7 @@ function cancelMove(call: ShardCall, request: RequestOf<"cancelMove">): void {
 }
 
 function deleteQueue(call: ShardCall, request: RequestOf<"deleteQueue">): void {
+  if (rejectQuarantined(call, request.name)) return;
   call.propose(request, (done) => whenReady(call, request.name, () => call.respondDone(done)));
 }
 
@@ -133,6 +138,14 @@ function listQueues(call: ShardCall, { after, withTopics }: RequestOf<"listQueue
     const page = queuePage(queues, after, (name) => call.canSee(name), withTopics);
     call.respond({ kind: "queueList", ...page });
   });
+}
+
+/** Rejects a change that would stop halfway at a quarantined partition. Returns whether it did. */
+function rejectQuarantined(call: ShardCall, name: string): boolean {
+  const { partitions = [] } = call.shard.machine.catalog?.find(name) ?? {};
+  const frozen = partitions.find(({ shard, id }) => call.host.outages?.isQuarantined(shard, id));
+  if (frozen !== undefined) call.rejectWithReply(quarantinedReply(frozen.id));
+  return frozen !== undefined;
 }
 
 /** Rejects settings that are invalid or need a higher feature level. Returns whether it did. */

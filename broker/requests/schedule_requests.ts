@@ -138,7 +138,7 @@ function listSchedules(
     }
     call.respond({
       kind: "scheduleList",
-      schedules: machine.schedules.list(partitionId).map(infoOf),
+      schedules: machine.schedulesOf(partitionId).map(infoOf),
       ...(hasFeature(machine.level, "keyRouting") ? { routesKeys: true } : {}),
     });
   });
@@ -159,7 +159,7 @@ function exportSchedules(call: ShardCall, request: RequestOf<"exportSchedules">)
     // A partition that is frozen for a move has an identity here, but no schedules.
     const present = call.visible([...wanted])
       .filter((id) => machine.identity(id) !== undefined && machine.locationOf(id) !== "closed");
-    const remaining = present.flatMap((id) => machine.schedules.list(id))
+    const remaining = present.flatMap((id) => machine.schedulesOf(id))
       .filter(({ number }) => number > after).sort((a, b) => a.number - b.number);
     let bytes = 0;
     const page = remaining.filter(({ message }, at) =>

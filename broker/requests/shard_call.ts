@@ -49,6 +49,12 @@ import type { Logger } from "../common/logger.ts";
 import type { WhenCollected } from "../common/node_memory.ts";
 import type { Shard } from "../shard/shard.ts";
 
+/** What a bug has made unavailable, according to this node's replicas. */
+export interface Outages {
+  haltedShards(): number[];
+  isQuarantined(shard: number, partitionId: number): boolean;
+}
+
 /** The node services that request handlers need. */
 export interface ServingHost {
   readonly nodeId: NodeId;
@@ -56,8 +62,8 @@ export interface ServingHost {
   isConnected(node: NodeId): boolean;
   /** The number of active shards. */
   shardCount(): number;
-  /** The shards that a bug has made unavailable. Known only in thread 0, which has the catalog. */
-  readonly haltedShards?: (() => number[]) | undefined;
+  /** Known only in thread 0, which has the catalog. */
+  readonly outages?: Outages | undefined;
   readonly clock: Clock;
   readonly log: Logger;
   readonly throttle: LogThrottle;
@@ -330,6 +336,7 @@ export class ShardCall {
 export function placementOf(
   { host, shard }: Pick<ShardCall, "host" | "shard">,
 ): { shardCount: number; avoidedShards?: number[] } {
-  const halted = hasFeature(shard.machine.level, "avoidedShards") && host.haltedShards?.() || [];
+  const halted = hasFeature(shard.machine.level, "avoidedShards") && host.outages?.haltedShards() ||
+    [];
   return { shardCount: host.shardCount(), ...(halted.length > 0 && { avoidedShards: halted }) };
 }

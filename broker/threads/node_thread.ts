@@ -48,6 +48,7 @@ import { AUDITED_KINDS } from "../dispatch/request_table.ts";
 import { PING_INTERVAL_MS } from "../peers/outgoing_stream.ts";
 import { type LocalNodeState, NodeStateAnnouncer } from "../peers/node_state_announcer.ts";
 import type { PeerConnections } from "../peers/peer_network.ts";
+import type { Outages } from "../requests/shard_call.ts";
 import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
@@ -85,8 +86,7 @@ export interface ThreadHost extends
   readonly listen: Address;
   readonly peers: PeerConnections;
   readonly cluster: KnownCluster;
-  /** See `ServingHost.haltedShards`. */
-  readonly haltedShards?: () => number[];
+  readonly outages?: Outages;
   /** The feature level that this node announces. */
   level(): number;
   /** The node state to announce, once the shards may run. */
@@ -259,7 +259,7 @@ export class NodeThread {
       cluster: host.cluster,
       isConnected,
       shardCount,
-      haltedShards: host.haltedShards,
+      outages: host.outages,
       clock,
       log,
       throttle: new LogThrottle(clock),

@@ -129,6 +129,14 @@ function describe({ shard, index }: SkipRequest, result: SkipResult, isDryRun: b
       `"${queue}". It keeps its data, and rejects all changes.`
     ),
   ];
+  const chosen = result.quarantined?.find(({ partitionId }) => partitionId === result.quarantine) ??
+    dropped;
+  if (chosen !== undefined && skipped.queue !== null && chosen.queue !== skipped.queue) {
+    lines.push(
+      `Warning: partition ${chosen.partitionId} is not of the entry's queue. Check that ` +
+        "flowmq cluster status prints this ID.",
+    );
+  }
   if (result.isPaused) {
     lines.push(
       `${isPreview ? "Would pause" : "Paused"} the command ${skipped.command}, which its sender ` +

@@ -197,7 +197,9 @@ function describeStorageError(error: Error): string | undefined {
     return `${lowerFirst(error.message)}; nothing was changed: start the version that wrote it`;
   }
   // Matched by name, because an error from another thread arrives as a plain `Error`.
-  if (error.name === "CorruptRecordError") {
+  const isSalvageable = error.name === "CorruptRecordError" ||
+    error instanceof CorruptFileError && !/(\.snap|meta|configuration)$/.test(error.path);
+  if (isSalvageable) {
     return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a ` +
       "copy, or run flowmq cluster recover on it to keep what is readable";
   }

@@ -478,7 +478,8 @@ export class ShardMachine {
 
   /** Returns the rejection that a publish would get now, so that it can skip the log. */
   earlyRejection(command: PendingPublish): Reply | undefined {
-    return earlyRejection(this.#tables, command);
+    return this.#tables.quarantine.rejectionFor(command.partitionId) ??
+      earlyRejection(this.#tables, command);
   }
 
   /** Whether a publish is no retry of a stored batch. */
@@ -529,6 +530,13 @@ export class ShardMachine {
   /** The schedules of the local partitions. */
   get schedules(): Pick<ScheduleTable, "find" | "list" | "firstDueMs" | "dueBy"> {
     return this.#tables.schedules;
+  }
+
+  /** The schedules of a partition, even if it is quarantined. */
+  schedulesOf(id: number): ReturnType<ScheduleTable["list"]> {
+    if (this.#quarantined(id) === undefined) return this.#tables.schedules.list(id);
+    const { otherParts } = this.#tables.departures.find(id)!;
+    return otherParts.flatMap((part) => part.kind === "schedules" ? part.schedules : []);
   }
 
   /** The running redrives, and the most recently ended ones. */

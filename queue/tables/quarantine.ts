@@ -53,8 +53,7 @@ export class Quarantine {
 
   /** The response to any change of a partition, if it is quarantined. */
   rejectionFor(partitionId: number): Reply | undefined {
-    if (!this.partitions.has(partitionId)) return undefined;
-    return refused("shardHalted", `Partition ${partitionId} is quarantined ${ADVICE}`);
+    return this.partitions.has(partitionId) ? quarantinedReply(partitionId) : undefined;
   }
 
   capture(): QuarantineSnapshot {
@@ -65,6 +64,10 @@ export class Quarantine {
     for (const one of partitions) this.partitions.set(one.partitionId, one);
     this.commands = commands;
   }
+}
+
+export function quarantinedReply(partitionId: number): Reply {
+  return refused("shardHalted", `Partition ${partitionId} is quarantined ${ADVICE}`);
 }
 
 function subjectOf(command: object): string | number | undefined {

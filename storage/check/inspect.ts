@@ -11,7 +11,7 @@ import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
 import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system.ts";
 import { checkLog, checkSnapshot, extentOf, type LogExtent } from "../shard/consistency.ts";
 import { readMeta, saltOf } from "../shard/data_dir.ts";
-import { readHardState } from "../shard/hard_state.ts";
+import { hardStateNames, readHardState, readIntactHardState } from "../shard/hard_state.ts";
 import { readLog, type RecoveredLog } from "../log/log_recovery.ts";
 import { type TornTail, walkLog } from "../log/log_walk.ts";
 import { RecordEntry } from "../files/record.ts";
@@ -93,13 +93,13 @@ export function inspectShard(
 /**
  * Reads a shard as a start would, and returns the corruption that would stop it, if any.
  *
- * @throws {CorruptFileError} when the hard state or `configuration` is corrupt.
+ * @throws {CorruptFileError} when `configuration` is corrupt.
  */
 export function findFatalDamage(
   files: FileSystem,
   directory: string,
 ): CorruptFileError | CorruptRecordError | undefined {
-  const hardState = readHardState(files, directory);
+  const hardState = readIntactHardState(files, directory);
   const logDirectory = logDirectoryOf(files, directory);
   const snapshots = findSnapshots(files, logDirectory, undefined);
   const { index, neededIndex } = snapshots.newest ?? {};
@@ -108,7 +108,10 @@ export function findFatalDamage(
     const log = readLog(files, logDirectory, undefined, salt, index, neededIndex);
     const extent = extentOf(recoveredExtent(log), log.archive);
     checkSnapshot(extent, snapshots, logDirectory);
-    if (hardState !== undefined) checkLog(extent, hardState, directory);
+    if (hardState === undefined) {
+      return new CorruptFileError(joinPath(directory, hardStateNames[0]), "both copies are lost");
+    }
+    checkLog(extent, hardState, directory);
     return undefined;
   } catch (error) {
     if (error instanceof CorruptRecordError || error instanceof CorruptFileError) return error;

@@ -30,6 +30,7 @@
 
 import type { CommitPoint, HardState } from "../../raft/state/types.ts";
 import { CorruptFileError, DataDirectoryMismatchError, DiskFullError } from "../files/errors.ts";
+import { isIntact } from "../files/checked_file.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
 import {
   type FileHandle,
@@ -288,6 +289,12 @@ export function readHardState(files: FileSystem, directory: string): Slot | unde
     );
   }
   return best;
+}
+
+/** Like {@linkcode readHardState}, but returns `undefined` if neither file is readable. */
+export function readIntactHardState(files: FileSystem, directory: string): Slot | undefined {
+  const read = (): Slot | undefined => readHardState(files, directory);
+  return isIntact(read) ? read() : undefined;
 }
 
 /** Whether a file has a readable slot of a generation. */

@@ -24,7 +24,7 @@ import {
   type SnapshotMetadata,
 } from "../../raft/state/types.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
-import { syncDirectory } from "../files/failures.ts";
+import { removeIfPresent, syncDirectory } from "../files/failures.ts";
 import { encodeRecords, RecordEntry } from "../files/record.ts";
 import { UnfinishedFile } from "../files/unfinished_file.ts";
 import { walkLog } from "../log/log_walk.ts";
@@ -34,7 +34,7 @@ import {
   segmentHeaderBytes,
   segmentName,
 } from "../segments/segment.ts";
-import { readHardState } from "./hard_state.ts";
+import { HardStateFiles, hardStateNames, readIntactHardState } from "./hard_state.ts";
 import { findSnapshots } from "./snapshot_files.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { logDirectoryOf, readShardFile, writeShardFile } from "./shard_file.ts";
@@ -72,6 +72,16 @@ export async function makeSoleMember(
   if (corrupt !== undefined) await addSegment(files, logDirectory, shard, corrupt.salt, state);
   const metadata = { ...state, configuration: soleVoter(replica) };
   await writeSnapshot(files, logDirectory, shard, metadata, pieces);
+  if (readIntactHardState(files, directory) !== undefined) return;
+  // No vote is lost: this replica's id is new.
+  for (const name of hardStateNames) removeIfPresent(files, joinPath(directory, name));
+  const hardState = await HardStateFiles.open(files, directory, shard, true);
+  try {
+    await hardState.write({ term: state.term, vote: 0, commit: 0 });
+    await syncDirectory(files, directory);
+  } finally {
+    hardState.close();
+  }
 }
 
 /** The highest index and term of which a corrupt replica has any trace. */
@@ -82,7 +92,7 @@ export function findLogEnd(
 ): Pick<LastState, "index" | "term"> {
   const logDirectory = logDirectoryOf(files, directory);
   const { newest } = findSnapshots(files, logDirectory, undefined);
-  const { commit = 0, term = 0 } = readHardState(files, directory) ?? {};
+  const { commit = 0, term = 0 } = readIntactHardState(files, directory) ?? {};
   const end = { index: commit, term: 0 };
   const note = (index: number, term = 0): void => {
     end.index = Math.max(end.index, index);

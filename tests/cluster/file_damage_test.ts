@@ -143,6 +143,18 @@ class Rig implements AsyncDisposable {
     WAYS[way]!(disk, path, offsetIn(disk, path));
   }
 
+  /** Runs the recovery of a single node, and returns what it found. */
+  async salvage() {
+    const disk = this.cluster.disk(1);
+    const survivor = (() => {
+      using view = new ReadOnlyView(disk, "/data");
+      return inspectSurvivor(view, "/data");
+    })();
+    const runtime = { files: disk, random: Math.random, processId: 1, clock: this.cluster };
+    await recoverNode(runtime, "/data", survivor, planRecovery([survivor]));
+    return survivor;
+  }
+
   async replaceDisk(id: number): Promise<void> {
     await this.cluster.advanceDuring(this.cluster.recreateNode(id));
     this.#watch(id);
@@ -265,12 +277,7 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       const indexes = readShardRecords(disk, SHARD)
         .flatMap(({ entry }) => entry.data.length > 500 ? [entry.index] : []).toArray();
       rig.damage(1, kind, way);
-      const survivor = (() => {
-        using view = new ReadOnlyView(disk, "/data");
-        return inspectSurvivor(view, "/data");
-      })();
-      const runtime = { files: disk, random: Math.random, processId: 1, clock: rig.cluster };
-      await recoverNode(runtime, "/data", survivor, planRecovery([survivor]));
+      const survivor = await rig.salvage();
       await rig.start(1);
       await rig.cluster.advance(3 * SCRUB_MS);
 
@@ -295,4 +302,35 @@ Deno.test("a node whose directory was emptied confirms no more messages", async 
   assertEquals(await cluster.advanceDuring(outcome), "failed");
   assert(rig.hasFailed);
   await client.close({ timeoutMs: 0 });
+});
+
+for (const way of Object.keys(WAYS)) {
+  Deno.test(`a stopped single node loses nothing: ${way} in both hard states`, async () => {
+    await using rig = await Rig.start(1);
+    const disk = rig.cluster.disk(1);
+    await rig.stop(1);
+    for (const path of ["a", "b"].map((copy) => `${SHARD}/hard-state-${copy}`)) {
+      if (way === "flipped bit") disk.flipBit(path, 4_096 + 20, 2);
+      WAYS[way]!(disk, path, 20);
+    }
+    await rig.salvage();
+    await rig.start(1);
+    assertEquals((await rig.read()).texts, rig.published);
+  });
+}
+
+Deno.test("a recovery names the queues whose creation it discards", async () => {
+  await using rig = await Rig.start(1);
+  const disk = rig.cluster.disk(1);
+  const newest = () => filesIn(disk, "/data/shard-1").findLast((path) => path.endsWith(".seg"))!;
+  const before = newest();
+  {
+    await using client = await rig.cluster.connect();
+    const other = client.queue(QUEUES.find((name) => name !== rig.queue)!);
+    while (newest() === before) await other.publish("x".repeat(500));
+    await client.createQueue("late", { partitions: 2 });
+  }
+  await rig.stop(1);
+  disk.remove(newest());
+  assertEquals((await rig.salvage()).brokenQueues, ["late"]);
 });

@@ -314,10 +314,17 @@ function checkLost(
 
 function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
   return {
-    survivors: Array.from(texts, ([{ node, directory, shards, orphans, unapplied }, text]) => {
-      const losses = { ...(orphans && { orphans }), ...(unapplied && { unapplied }) };
-      return { node, directory, text, shards, ...losses };
-    }),
+    survivors: Array.from(
+      texts,
+      ([{ node, directory, shards, orphans, unapplied, brokenQueues }, text]) => {
+        const losses = {
+          ...(orphans && { orphans }),
+          ...(unapplied && { unapplied }),
+          ...(brokenQueues && { brokenQueues }),
+        };
+        return { node, directory, text, shards, ...losses };
+      },
+    ),
     sources: plan.sources,
     leftOut: plan.leftOut.map(idOf),
     answering,
@@ -342,6 +349,7 @@ function table({ texts, plan }: Recovery): string[] {
     ...failedEntryLines({ texts, plan }, false),
     ...corruptionLines({ texts, plan }, false),
     ...rollbackLines({ texts, plan }, false),
+    ...brokenQueueLines({ texts, plan }),
     ...longerLogLines({ texts, plan }),
   ];
 }
@@ -374,7 +382,9 @@ function corruptionLines(
       }
       const loss =
         `entries ${discarded.first} to ${discarded.last}: every publish, ack and other ` +
-        `change in this shard after ${formatTimestamp(atMs)}.`;
+        `change in this shard after ${
+          formatTimestamp(atMs)
+        }. A truncated or missing file may have had more.`;
       const counts = [
         ...queues.length > 0 ? ["The readable ones among them published:"] : [],
         ...queues.map(({ queue, messages }) =>
@@ -391,6 +401,15 @@ function corruptionLines(
         `     flowmq log dump ${shellWord(directory)} --json > dump.jsonl`,
       ];
     },
+  );
+}
+
+function brokenQueueLines({ texts, plan }: Pick<Recovery, "texts" | "plan">): string[] {
+  // With several sources, another node may have the partitions.
+  const source = [...texts.keys()].find(({ node }) => plan.sources.every((one) => one === node));
+  return [...new Set(source?.brokenQueues)].map((queue) =>
+    `Warning: queue ${JSON.stringify(queue)} has lost a partition with all its messages. After ` +
+    "the start, delete the queue and create it again."
   );
 }
 

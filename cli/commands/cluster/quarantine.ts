@@ -35,9 +35,15 @@ const lift = clusterCommand({
 
   async answer({ flags: { shard } }, withCluster) {
     if (shard === undefined) throw new UsageError("--shard is required: see flowmq cluster status");
-    await withCluster((client) => send(client, shard, {}));
-    const text = `shard ${shard} has resumed its paused commands and intact partitions. ` +
-      "flowmq cluster status lists any damaged ones";
+    const before = await withCluster(async (client) => {
+      const { shards } = await client.cluster.nodeStatus();
+      await send(client, shard, {});
+      return shards[shard];
+    });
+    const text = before?.quarantined || before?.pausedCommands
+      ? `shard ${shard} has resumed its paused commands and intact partitions. ` +
+        "flowmq cluster status lists any damaged ones"
+      : `shard ${shard} has no quarantine`;
     return { json: { shard }, text };
   },
 });

@@ -9,6 +9,7 @@ import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { exportedLine } from "../../messages/exported_message.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
+import { CommandError } from "../../terminal/failures.ts";
 import { formatBytes, formatMany } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
@@ -58,7 +59,13 @@ export const exportQueue = clusterCommand({
       const [partition] = await queue.activity({ signal: terminal.interrupted }).catch((error) =>
         Promise.reject(withPermission(error, "export", "consume", name!))
       );
-      const clockOffsetMs = partition!.nowMs - Date.now();
+      if (partition === undefined) {
+        throw new CommandError(
+          `queue "${name}" has lost its partitions in a recovery: delete it, and create it again`,
+          ExitCode.notFound,
+        );
+      }
+      const clockOffsetMs = partition.nowMs - Date.now();
       if (path === undefined) {
         return await write(client, name!, clockOffsetMs, terminal, terminal.stdout).catch(
           (error) => {
