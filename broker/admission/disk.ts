@@ -5,7 +5,14 @@
  */
 
 import { DISK_SHARES } from "../common/disk_shares.ts";
-import { type Check, excessVerdict, listOf, queueOf, STILL_CONSUMED } from "./context.ts";
+import {
+  type Check,
+  excessVerdict,
+  listOf,
+  queueOf,
+  STILL_CONSUMED,
+  subjectOf,
+} from "./context.ts";
 
 /** Refuses if no majority can write without using its reserve. */
 export const lowDisk: Check = (context, demand) => {
@@ -37,6 +44,12 @@ export const disk: Check = (context, demand, shares) => {
   }
   return excess && excessVerdict(context, {
     ...excess,
+    words: excess.waitsFor === undefined ? undefined : [
+      `${
+        subjectOf(excess.use.name)
+      } has reached its share of the disks: with its messages in transit, it keeps`,
+      `Consume or purge ${JSON.stringify(excess.waitsFor)}, which they wait for`,
+    ],
     resource: "disk",
     shares: DISK_SHARES * shares,
     partitions: machine.identity(partitionId)!.settings.partitions,

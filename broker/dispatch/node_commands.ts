@@ -49,7 +49,10 @@ export function proposeForNode(
     return link.send(encodeCommandReply(frame.correlationId, { refused }));
   }
   const demand = demandOfNode(command, shard.machine);
-  const rejection = demand && rejectionOf(shard, demand);
+  // Otherwise every retry would write its messages to the log, even on a low disk.
+  const isFull = command.kind === "transfer" && shard.hasBegunTerm &&
+    shard.machine.earlyTransferRejection(command);
+  const rejection = isFull ? responseOf(isFull) : demand && rejectionOf(shard, demand);
   if (rejection !== undefined) {
     if (command.kind === "transfer") {
       shard.transit.noteRejected(command.partitionId, command.sourceShard);

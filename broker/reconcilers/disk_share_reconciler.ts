@@ -29,6 +29,7 @@ import { headroom, Quotas, type Stated, type Usage } from "../common/shares.ts";
 import { Slices } from "../common/slices.ts";
 import { gatherLiveSet, liveBytesIn } from "../snapshots/live_set.ts";
 import { Reconciler } from "./reconciler.ts";
+import { measureTransit, type TransitBytes } from "./transit_bytes.ts";
 
 /** A task measures the partitions that are close to their share, or all of them. */
 type Round = "large" | "all";
@@ -69,7 +70,9 @@ export class DiskShareReconciler extends Reconciler<Round> {
   protected override readonly failureMessage = "Failed to measure disk usage; retrying";
   /** By partition. */
   readonly #measurements = new Map<number, Measurement>();
-  /** The sums of the measurements, by index in `#tenants`. */
+  /** By the queue that is charged. */
+  #transit: ReadonlyMap<string, TransitBytes> = new Map();
+  /** The sums of both, by index in `#tenants`. */
   readonly #byTenant = new Map<number, { bytes: number; partitions: number }>();
   #tenants: Tenants | undefined;
   readonly #pending = new Counts<number>();
@@ -104,6 +107,8 @@ export class DiskShareReconciler extends Reconciler<Round> {
     const atMs = this.host.clock.monotonic();
     if (this.#report === undefined || atMs - this.#report.atMs >= RANKING_CACHE_MS) {
       const uses = Array.from(this.#measurements, ([id, last]) => this.#describe(id, last));
+      // Only the target's purge frees them.
+      for (const { target, bytes } of this.#transit.values()) uses.push({ name: target, bytes });
       const largestQueues = largestOwners(uses, this.host.memory.tenants, SMALL_DISK_BYTES);
       const isAnyWaiting = this.#isTight &&
         uses.some(({ name, bytes }) => bytes > 0 && this.#headroom(name, bytes, 0, 1) <= 0);
@@ -131,17 +136,22 @@ export class DiskShareReconciler extends Reconciler<Round> {
    * Set if a partition has reached that many shares.
    *
    * @param memoryBytes Given if only this memory grows, which takes disk space in snapshots.
+   * @returns With `waitsFor` if most of its use is in transit to that queue.
    */
   excess(
     id: number,
     addedBytes: number,
     shares: number,
     memoryBytes?: number,
-  ): { readonly usage: Usage; readonly use: QueueMemory } | undefined {
+  ): { readonly usage: Usage; readonly use: QueueMemory; readonly waitsFor?: string } | undefined {
     const { tenants } = this.host.memory;
     const measurement = this.#refresh(id);
     if (measurement === undefined) return undefined;
-    const { name, bytes } = measurement;
+    const { name } = measurement;
+    // Messages that wait for this very queue must not keep each other out.
+    const transit = this.#transit.get(name);
+    const sentBytes = transit === undefined || transit.target === name ? 0 : transit.bytes;
+    const bytes = measurement.bytes + sentBytes;
     const tenant = tenants.of(name);
     const isNegligible = memoryBytes !== undefined &&
       (!this.#isTight || memoryBytes <= this.#smallBytes(tenant));
@@ -155,6 +165,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     return {
       usage: this.usageOf(tenant, bytes)!,
       use: this.#describe(id, measurement),
+      ...(sentBytes > measurement.bytes && { waitsFor: transit!.target }),
     };
   }
 
@@ -256,6 +267,12 @@ export class DiskShareReconciler extends Reconciler<Round> {
       if (this.#pending.of(id) > 0) this.#refresh(id);
       await slices.step();
     }
+    // In every round, or what has left a partition for the outbox would be free meanwhile.
+    const transit = await measureTransit(this.shard, slices);
+    if (!this.isActive || this.#shares === undefined) return;
+    for (const one of this.#transit.values()) this.#count(one, -1);
+    for (const one of transit.values()) this.#count(one, 1);
+    this.#transit = transit;
     if (round === "all") this.#report = undefined;
     const { factor, msMin } = PAUSES[round];
     this.#nextAtMs[round] = startMs + Math.max(msMin, factor * (clock.monotonic() - startMs));
@@ -283,6 +300,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     this.#nextAtMs.all = 0;
     this.#report = undefined;
     this.#measurements.clear();
+    this.#transit = new Map();
     this.#byTenant.clear();
     this.#due.clear();
   }
@@ -293,7 +311,9 @@ export class DiskShareReconciler extends Reconciler<Round> {
     if (tenants !== this.#tenants) {
       this.#tenants = tenants;
       this.#byTenant.clear();
-      for (const measurement of this.#measurements.values()) this.#count(measurement, 1);
+      for (const one of [...this.#measurements.values(), ...this.#transit.values()]) {
+        this.#count(one, 1);
+      }
     }
     return this.#byTenant;
   }
@@ -305,7 +325,7 @@ export class DiskShareReconciler extends Reconciler<Round> {
     else this.#measurements.set(id, measurement);
   }
 
-  #count(measurement: Measurement | undefined, sign: 1 | -1): void {
+  #count(measurement: Pick<Measurement, "name" | "bytes"> | undefined, sign: 1 | -1): void {
     if (measurement === undefined || measurement.bytes === 0) return;
     const tenant = this.#tenants?.of(measurement.name);
     if (tenant === undefined) return;

@@ -49,6 +49,7 @@ import {
   answerRequest,
   divertDeadLetters,
   earlyAckRejection,
+  earlyTransferRejection,
   purgeIncoming,
   rerouteTransfers,
   settleAndPublish,
@@ -480,6 +481,11 @@ export class ShardMachine {
   earlyRejection(command: PendingPublish): Reply | undefined {
     return this.#tables.quarantine.rejectionFor(command.partitionId) ??
       earlyRejection(this.#tables, command);
+  }
+
+  /** The same for a transfer. */
+  earlyTransferRejection(command: CommandOf<"transfer">): Reply | undefined {
+    return earlyTransferRejection(this.#tables, command);
   }
 
   /** Whether a publish is no retry of a stored batch. */

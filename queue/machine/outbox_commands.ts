@@ -236,6 +236,19 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
   return { kind: "transferred", takenId: lastId, firstOffset };
 }
 
+/** The rejection that a transfer to a full partition would get now. */
+export function earlyTransferRejection(
+  tables: ShardTables,
+  given: TransferCommand,
+): Reply | undefined {
+  const partition = tables.partitions.findBusy(given.partitionId);
+  if (!partition?.isFull) return undefined;
+  const { partitionId, sourceShard, firstId, count, keys } = withScopedKeys(given, tables.level);
+  const isNew = firstId > tables.transferMarks.get(partitionId, sourceShard);
+  if (!isNew || hasMovedKey(tables, partition, count, keys)) return undefined;
+  return queueFull(partition.identity);
+}
+
 /** A returning message skips `feeds`, but a topic has no other place for it than its subscribers. */
 function returningLabels({ returning, keys }: TransferCommand): NewBatch["labels"] {
   return {

@@ -177,6 +177,34 @@ Deno.test("dead-letter queues are not created above a maximum, and their message
   for (const name of names) assertEquals((await client.queue(`${name}.dead`).info()).ready, 1);
 });
 
+Deno.test("the batches that waiting dead letters keep count toward a maximum of disk space", async () => {
+  await using cluster = await TestCluster.start(1);
+  cluster.ignoreStalls();
+  await using client = await cluster.connect();
+  await client.policies.set("shop", { pattern: "shop.*", maxDiskBytes: 8 * MIB });
+  await client.createQueue("shop.a.dead", { maxMessages: 1 });
+  await client.createQueue("shop.a", { deadLetterExpired: true });
+  await cluster.advance(1_000);
+  const queue = client.queue("shop.a");
+  let batches = 0;
+  const { message } = await fill(cluster, async () => {
+    assert(++batches < 35, "the maximum does not hold");
+    const batch = [{ body: new Uint8Array(300_000) }, { body: "expires", ttlMs: 50 }];
+    await queue.publishBatch(batch, { timeoutMs: 500 });
+    const { leaseId } = (await queue.receive())[0]!;
+    await queue.settle([{ leaseId, operation: "ack" }]);
+    await cluster.sleep(300);
+  });
+  assert(batches > 20, `${batches}`);
+  assertStringIncludes(message, 'Consume or purge "shop.a.dead"');
+  const written = () => cluster.nodes.get(1)!.status().shards[0]!.lastIndex;
+  const before = written();
+  await cluster.advance(20_000);
+  assert(written() < before + 3, "rejected transfers are written to the log");
+  await client.queue("shop.a.dead").purge();
+  await cluster.advanceDuring(queue.publish(new Uint8Array(300_000)));
+});
+
 Deno.test("a batch that is estimated above a small quota is stored", async () => {
   await using cluster = await TestCluster.start(1, SETTINGS);
   await using client = await cluster.connect();
