@@ -75,6 +75,24 @@ Deno.test("a quarantined partition keeps its data, rejects changes, and resumes 
   for (const { machine } of stage.replicas.values()) machine.checkInvariants();
 });
 
+Deno.test("a replica whose snapshot of a repair is lost is rebuilt, and does not replay the entry", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster, bad } = stage;
+  {
+    using _ = plantCommandBug(purges(bad.name));
+    await stage.purge();
+    await stage.quarantine();
+  }
+  await run(stage, "quarantine", "lift", "--shard=1");
+  await cluster.stopNode(1);
+  const disk = cluster.disk(1);
+  for (const { name } of disk.list("/data/shard-1")) {
+    if (name.endsWith(".snap")) disk.remove(`/data/shard-1/${name}`);
+  }
+  await cluster.startNode(1);
+  assertEquals((await stage.recovered()).ready, 2);
+});
+
 Deno.test("a publisher whose batch halted the shard continues after the quarantine", async () => {
   await using stage = await Stage.start(1);
   const { cluster, bad } = stage;

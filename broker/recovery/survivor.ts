@@ -172,7 +172,12 @@ export function replayShards(
     const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
     let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
     const lost = new Map<string | number, number>();
-    const names = new Map<number, string>();
+    // The entry that created a partition may be lost too.
+    const names = new Map(
+      listed?.list().flatMap(({ name, partitions }) =>
+        partitions.map(({ id }) => [id, name] as const)
+      ),
+    );
     const nameOf = (id: number) => replay.machine.identity(id)?.queueName ?? names.get(id);
     for (const { entry, command } of replay.entries()) {
       if (command?.kind === "createPartition") names.set(command.partitionId, command.queueName);

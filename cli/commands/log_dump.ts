@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { RolledBackCatalog } from "../../broker/recovery/orphans.ts";
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
 import type { DataView } from "../node/data_view.ts";
@@ -91,11 +90,11 @@ async function dump(
   if (!json) await out.line(paint.dim(titles));
   let isKnown = queue === undefined;
   const damage: Error[] = files.journalDamage === undefined ? [] : [files.journalDamage];
-  let catalog: RolledBackCatalog | undefined;
+  let previous: InstanceType<typeof LoggedMessages> | undefined;
   try {
     for (const shard of shards) {
       const path = replicaDirectory(files, directory, shard);
-      const messages = new LoggedMessages(files, path, shard, catalog);
+      const messages = new LoggedMessages(files, path, shard, previous);
       for (const message of messages.read(queue)) {
         const width = isTerminal ? columns : Infinity;
         await out.line(json ? jsonLine(message, shard) : textLine(message, width));
@@ -104,7 +103,7 @@ async function dump(
         terminal.stderr.line(`Warning: ${replayFailureText(messages.failure)}`);
       }
       damage.push(...messages.damage);
-      catalog = messages.catalog;
+      previous = messages;
       isKnown ||= messages.queues.has(queue!);
     }
     for (const { message } of damage.slice(1)) terminal.stderr.line(`Warning: ${message}`);

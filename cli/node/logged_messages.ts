@@ -92,10 +92,12 @@ export class LoggedMessages {
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #shard: number;
-  readonly #names = new Map<number, PartitionName>();
+  readonly #names: Map<number, PartitionName>;
 
-  constructor(files: FileSystem, directory: string, shard: number, catalog?: RolledBackCatalog) {
-    this.catalog = catalog;
+  /** @param previous The shard that was read before, which knows the catalog. */
+  constructor(files: FileSystem, directory: string, shard: number, previous?: LoggedMessages) {
+    this.catalog = previous?.catalog;
+    this.#names = previous ? previous.#names : new Map();
     this.#files = files;
     this.#directory = directory;
     this.#shard = shard;
@@ -117,6 +119,10 @@ export class LoggedMessages {
     const fatal = first.damage.length === 0 && findFatalDamage(this.#files, this.#directory);
     this.damage = fatal ? [fatal] : first.damage;
     if (this.#shard === 0) this.catalog = rolledBackCatalog(first);
+    // Another shard may have lost the entry that names a partition.
+    for (const { name: queue, partitions } of first.machine.catalog?.list() ?? []) {
+      for (const { id, number } of partitions) this.#names.set(id, { queue, partition: number });
+    }
     const replay = this.#replay(first.failure?.entry.index);
     this.#recordNames(replay.machine);
     const before = new SnapshotBatches(replay.machine);

@@ -9,7 +9,13 @@
 import type { Configuration, HardState, NodeId } from "../../raft/state/types.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
 import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system.ts";
-import { checkLog, checkSnapshot, extentOf, type LogExtent } from "../shard/consistency.ts";
+import {
+  checkLog,
+  checkRepair,
+  checkSnapshot,
+  extentOf,
+  type LogExtent,
+} from "../shard/consistency.ts";
 import { readMeta, saltOf } from "../shard/data_dir.ts";
 import { hardStateNames, readHardState, readIntactHardState } from "../shard/hard_state.ts";
 import { readLog, type RecoveredLog } from "../log/log_recovery.ts";
@@ -93,7 +99,7 @@ export function inspectShard(
 /**
  * Reads a shard as a start would, and returns the corruption that would stop it, if any.
  *
- * @throws {CorruptFileError} when `configuration` is corrupt.
+ * @throws {CorruptFileError} when `configuration`, or the snapshot of a repair, is corrupt.
  */
 export function findFatalDamage(
   files: FileSystem,
@@ -102,6 +108,7 @@ export function findFatalDamage(
   const hardState = readIntactHardState(files, directory);
   const logDirectory = logDirectoryOf(files, directory);
   const snapshots = findSnapshots(files, logDirectory, undefined);
+  checkRepair(snapshots, logDirectory, readShardFile(files, directory)?.repairedIndex);
   const { index, neededIndex } = snapshots.newest ?? {};
   try {
     const salt = saltFor(files, directory);

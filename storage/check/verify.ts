@@ -8,7 +8,7 @@
  * @module
  */
 
-import { checkLog, checkSnapshot } from "../shard/consistency.ts";
+import { checkLog, checkRepair, checkSnapshot } from "../shard/consistency.ts";
 import {
   allowedDirectories,
   type DataDirectoryMeta,
@@ -162,6 +162,7 @@ class ShardVerifier {
     // Skip this check if all snapshots are corrupt, which has already been reported.
     if (snapshots.newest !== undefined || snapshots.damaged.length === 0) {
       guard(this.#findings, () => checkSnapshot(extent, snapshots, logDirectory));
+      guard(this.#findings, () => checkRepair(snapshots, logDirectory, shardFile?.repairedIndex));
     }
     for (const index of snapshots.live?.from(0) ?? []) {
       const isPresent = index < extent.firstIndex ? archived.has(index) : index <= extent.lastIndex;

@@ -8,6 +8,7 @@ import type { HardState } from "../../raft/state/types.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { joinPath } from "../../runtime/file_system.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
+import { snapshotName } from "./snapshot_file.ts";
 import type { FoundSnapshots } from "./snapshot_files.ts";
 
 /** The index range of a log. */
@@ -73,6 +74,23 @@ export function checkSnapshot(
       `the log has term ${log.term(index)} at ${index}, but its snapshot has term ${term}`,
     );
   }
+}
+
+/**
+ * Checks that the state includes the last offline repair, which the log alone does not reproduce.
+ *
+ * @throws {CorruptFileError} when its snapshot is damaged or missing.
+ */
+export function checkRepair(
+  { newest, damaged }: FoundSnapshots,
+  directory: string,
+  repairedIndex = 0,
+): void {
+  if ((newest?.index ?? 0) >= repairedIndex) return;
+  throw new CorruptFileError(
+    damaged[0] ?? joinPath(directory, snapshotName(repairedIndex)),
+    `no readable snapshot includes the repair at entry ${repairedIndex}`,
+  );
 }
 
 /**

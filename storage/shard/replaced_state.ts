@@ -57,7 +57,11 @@ export async function finishRenaming(files: FileSystem, directory: string): Prom
   // The snapshot's name may not be durable yet.
   await syncDirectory(files, logDirectory);
   if (files.exists(joinPath(logDirectory, snapshotName(index)))) {
-    await writeShardFile(files, directory, { ...readShardFile(files, directory)!, replica });
+    await writeShardFile(files, directory, {
+      ...readShardFile(files, directory)!,
+      replica,
+      repairedIndex: index,
+    });
   }
   attempt("remove", path, () => files.remove(path));
   await syncDirectory(files, directory);

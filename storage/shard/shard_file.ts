@@ -27,6 +27,8 @@ export interface ShardFile {
   readonly configuration: Configuration;
   /** The log's subdirectory, or `undefined` for the shard's own directory. */
   readonly log: string | undefined;
+  /** Where an offline repair has replaced the state. A replay from before it would undo the repair. */
+  readonly repairedIndex?: number;
 }
 
 /**
@@ -39,7 +41,11 @@ export function readShardFile(files: FileSystem, directory: string): ShardFile |
   const value = readCheckedFile(files, path, "configuration", configurationVersion);
   if (value === undefined) return undefined;
   if (!isConfiguration(value)) throw new CorruptFileError(path, "it has no valid configuration");
-  const { log, replica } = value as { log?: unknown; replica?: unknown };
+  const { log, replica, repairedIndex } = value as {
+    log?: unknown;
+    replica?: unknown;
+    repairedIndex?: number;
+  };
   if (!Number.isSafeInteger(replica) || replica as number <= 0) {
     throw new CorruptFileError(path, "it has no valid replica id");
   }
@@ -51,15 +57,20 @@ export function readShardFile(files: FileSystem, directory: string): ShardFile |
   }
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = value;
   const configuration = { voters, votersOutgoing, learners, learnersNext, autoLeave };
-  return { replica: replica as NodeId, configuration, log };
+  return {
+    replica: replica as NodeId,
+    configuration,
+    log,
+    ...(repairedIndex && { repairedIndex }),
+  };
 }
 
 export function writeShardFile(
   files: FileSystem,
   directory: string,
-  { replica, configuration, log }: ShardFile,
+  { replica, configuration, log, repairedIndex }: ShardFile,
 ): Promise<void> {
-  const content = { ...configuration, replica, ...(log !== undefined && { log }) };
+  const content = { ...configuration, replica, ...(log !== undefined && { log }), repairedIndex };
   const path = joinPath(directory, "configuration");
   return writeCheckedFile(files, path, "configuration", configurationVersion, content);
 }

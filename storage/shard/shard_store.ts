@@ -17,7 +17,7 @@ import type {
   NodeId,
   Snapshot,
 } from "../../raft/state/types.ts";
-import { checkLog, checkSnapshot, extentOf } from "./consistency.ts";
+import { checkLog, checkRepair, checkSnapshot, extentOf } from "./consistency.ts";
 import { CorruptFileError, type CorruptRecordError, DiskFullError } from "../files/errors.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { afterSends } from "../../runtime/soon.ts";
@@ -218,6 +218,7 @@ export class ShardStore implements LogStorage {
       };
       const logDirectory = joinPath(directory, shardFile.log ?? "");
       const snapshots = findSnapshots(files, logDirectory, options.shard);
+      checkRepair(snapshots, logDirectory, known?.repairedIndex);
       const { index, neededIndex } = snapshots.newest ?? {};
       log = await SegmentedLog.open(files, logDirectory, logOptions, index, neededIndex);
       const extent = extentOf(log, log.archive);

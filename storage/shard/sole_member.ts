@@ -72,6 +72,7 @@ export async function makeSoleMember(
   if (corrupt !== undefined) await addSegment(files, logDirectory, shard, corrupt.salt, state);
   const metadata = { ...state, configuration: soleVoter(replica) };
   await writeSnapshot(files, logDirectory, shard, metadata, pieces);
+  await writeShardFile(files, directory, { ...shardFile, replica, repairedIndex: state.index });
   if (readIntactHardState(files, directory) !== undefined) return;
   // No vote is lost: this replica's id is new.
   for (const name of hardStateNames) removeIfPresent(files, joinPath(directory, name));
