@@ -48,7 +48,7 @@ export const disk: Check = (context, demand, shares) => {
       `${
         subjectOf(excess.use.name)
       } has reached its share of the disks: with its messages in transit, it keeps`,
-      `Consume or purge ${JSON.stringify(excess.waitsFor)}, which they wait for`,
+      `They wait for ${JSON.stringify(excess.waitsFor)}: consume, purge or create it`,
     ],
     resource: "disk",
     shares: DISK_SHARES * shares,

@@ -196,7 +196,7 @@ Deno.test("the batches that waiting dead letters keep count toward a maximum of 
     await cluster.sleep(300);
   });
   assert(batches > 20, `${batches}`);
-  assertStringIncludes(message, 'Consume or purge "shop.a.dead"');
+  assertStringIncludes(message, 'wait for "shop.a.dead"');
   const written = () => cluster.nodes.get(1)!.status().shards[0]!.lastIndex;
   const before = written();
   await cluster.advance(20_000);
