@@ -80,6 +80,7 @@ export type { Finding } from "./check/findings.ts";
 export {
   findFatalDamage,
   inspectShard,
+  lacksRepair,
   type LocatedEntry,
   readShardRecords,
   readShardSnapshot,

@@ -99,6 +99,12 @@ export function machineAfterLoss(
       take({ ...part, queues });
     } else if (part.kind === "partition" && offsetFloor !== undefined && !part.isTopic) {
       take({ ...part, ...skippedTo(part, offsetFloor) });
+    } else if (part.kind === "carried" && part.part.kind === "partition") {
+      // The lost nodes may have lifted a quarantine, and used the partition's next offsets.
+      const { part: frozen } = part;
+      const skips = offsetFloor !== undefined && !frozen.isTopic &&
+        machine.quarantine.rejectionFor(frozen.id);
+      take(skips ? { ...part, part: { ...frozen, ...skippedTo(frozen, offsetFloor) } } : part);
     } else if (part.kind === "end") {
       take({ ...part, parts: count });
     } else if (part.kind !== "outbox") {

@@ -35,7 +35,7 @@ export function countOrphans(
   machine: ShardMachine,
   counts: Map<string, number>,
 ): void {
-  for (const view of machine.partitions()) {
+  for (const view of machine.readablePartitions()) {
     if (!isOrphan(catalog, machine.shard, view.identity)) continue;
     const { queueName } = view.identity;
     const { ready, delayed, leased } = view.stats();

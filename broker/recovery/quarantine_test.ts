@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
+import { LoggedMessages } from "../../cli/node/logged_messages.ts";
 import { FlowMQError } from "../../mod.ts";
 import {
   plantCommandBug,
@@ -12,7 +13,9 @@ import {
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import { Stage } from "../../tests/cluster/halted_stage.ts";
-import { RecoveryError } from "./survivor.ts";
+import { recoverNode } from "./recover_node.ts";
+import { planRecovery } from "./recovery_plan.ts";
+import { inspectSurvivor, RecoveryError } from "./survivor.ts";
 
 function run({ cluster }: Stage, ...words: string[]) {
   return cluster.advanceDuring(flowmq([...words, "-s", cluster.server()]));
@@ -53,6 +56,8 @@ Deno.test("a quarantined partition keeps its data, rejects changes, and resumes 
     await assertQuarantined(stage, queue.purge());
     await assertQuarantined(stage, queue.receive());
     await assertQuarantined(stage, other.deleteQueue(bad.name));
+    const dump = new LoggedMessages(cluster.disk(1), "/data/shard-1", 1).read(bad.name);
+    assertEquals(Array.from(dump, ({ fate }) => fate), ["ready", "ready"]);
     await assertQuarantined(stage, other.editQueue(bad.name, { maxDeliveries: 3 }));
     assertEquals((await queue.schedules.list()).length, 1);
     assertStringIncludes((await run(stage, "definitions", "export")).stdout, "yearly");
@@ -89,8 +94,30 @@ Deno.test("a replica whose snapshot of a repair is lost is rebuilt, and does not
   for (const { name } of disk.list("/data/shard-1")) {
     if (name.endsWith(".snap")) disk.remove(`/data/shard-1/${name}`);
   }
+  assertEquals(inspectSurvivor(disk, "/data").shards.map(({ shard }) => shard), [0]);
   await cluster.startNode(1);
   assertEquals((await stage.recovered()).ready, 2);
+});
+
+Deno.test("a recovery counts the messages of a quarantined partition, and reuses none of its ids", async () => {
+  await using stage = await Stage.start(3);
+  const { cluster, bad } = stage;
+  using _ = plantCommandBug(purges(bad.name));
+  await stage.purge();
+  await stage.quarantine();
+  await stage.client.close();
+  for (const node of [1, 2, 3]) await cluster.stopNode(node);
+  const files = cluster.disk(1);
+  const survivor = inspectSurvivor(files, "/data");
+  assertEquals(survivor.shards[1]!.messages, 1);
+  const runtime = { files, random: Math.random, processId: 1, clock: cluster };
+  await recoverNode(runtime, "/data", survivor, planRecovery([survivor]));
+  await cluster.startNode(1);
+  await using client = await cluster.connect(1);
+  const lift = flowmq(["quarantine", "lift", "--shard=1", "-s", cluster.server(1)]);
+  assertEquals((await cluster.advanceDuring(lift)).code, 0);
+  assert((await client.queue(bad.name).publish("new")).offset > 1_000_000);
+  assertEquals((await client.queue(bad.name).info()).ready, 2);
 });
 
 Deno.test("a publisher whose batch halted the shard continues after the quarantine", async () => {

@@ -9,6 +9,7 @@ import type { MemberList } from "../../queue/mod.ts";
 import {
   findFatalDamage,
   findLogEnd,
+  lacksRepair,
   readMeta,
   ReadOnlyView,
   readShardFile,
@@ -168,6 +169,8 @@ export function replayShards(
   for (const shard of shardsIn(files, directory)) {
     const path = replicaDirectory(files, directory, shard);
     if (readShardFile(files, path) === undefined) continue;
+    // Its log would undo the repair, so another survivor must supply the shard.
+    if (lacksRepair(files, path)) continue;
     let file = findFatalDamage(files, path)?.path ?? journal;
     const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
     let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
@@ -201,13 +204,16 @@ export function replayShards(
     if (shard === 0) listed = machine.catalog;
     else if (isFatal && listed) brokenQueues.push(...queuesWithoutPartition(listed, machine));
     file ??= replay.damage[0]?.path;
-    const { ready, leased, delayed, dead } = machine.liveCounts();
+    const stats = machine.readablePartitions().map((view) => view.stats());
     shards.push({
       shard,
       term,
       index,
       atMs: machine.timestampMs + machine.calendarAheadMs,
-      messages: ready + leased + delayed + dead,
+      messages: stats.reduce(
+        (sum, { ready, leased, delayed }) => sum + ready + leased + delayed,
+        0,
+      ),
       ...(replay.failure && { failedEntry: replay.failure.entry }),
       ...(file && { corruption: { file, isFatal, ...(discarded && { discarded }) } }),
     });

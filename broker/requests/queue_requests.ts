@@ -141,7 +141,7 @@ function listQueues(call: ShardCall, { after, withTopics }: RequestOf<"listQueue
 }
 
 /** Rejects a change that would stop halfway at a quarantined partition. Returns whether it did. */
-function rejectQuarantined(call: ShardCall, name: string): boolean {
+export function rejectQuarantined(call: ShardCall, name: string): boolean {
   const { partitions = [] } = call.shard.machine.catalog?.find(name) ?? {};
   const frozen = partitions.find(({ shard, id }) => call.host.outages?.isQuarantined(shard, id));
   if (frozen !== undefined) call.rejectWithReply(quarantinedReply(frozen.id));

@@ -30,6 +30,7 @@ import { firstIds } from "../restore/first_ids.ts";
 import { batchLinksOf } from "../restore/running_batches.ts";
 import { changeUsers } from "./access_requests.ts";
 import type { Declarations } from "./declaration.ts";
+import { rejectQuarantined } from "./queue_requests.ts";
 import { featureLevelMessage, rejectUnsupported, type ShardCall } from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
@@ -150,6 +151,7 @@ function restoreQueue(
     readonly usedIds?: UsedIds;
   },
 ): void {
+  if (rejectQuarantined(call, request.name)) return;
   const shardCount = call.host.shardCount();
   const { shard } = call;
   const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));

@@ -149,9 +149,7 @@ export class LoggedMessages {
 
   /** Records the names of the partitions in the snapshot. */
   #recordNames(machine: ShardMachine): void {
-    const frozen = machine.quarantine.capture().partitions
-      .map(({ partitionId }) => machine.partition(partitionId)!);
-    for (const { identity: { id, queueName, number } } of [...machine.partitions(), ...frozen]) {
+    for (const { identity: { id, queueName, number } } of machine.readablePartitions()) {
       this.#names.set(id, { queue: queueName, partition: number });
     }
   }
@@ -273,7 +271,7 @@ class SnapshotBatches {
 
   constructor(machine: ShardMachine) {
     this.#walks = new Map(
-      machine.partitions().map((partition) => [
+      machine.readablePartitions().map((partition) => [
         partition.identity.id,
         partition.capture().flatMap((part) => part.kind === "batches" ? batchesIn(part) : []),
       ]),

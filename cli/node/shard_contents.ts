@@ -54,7 +54,7 @@ export function shardContents(files: FileSystem, directory: string, shard: numbe
   const replay = new LogReplay(files, directory, shard);
   const machine = replay.finish();
   const counts = countRecords(files, directory, liveSetOf(machine));
-  const stats = [...machine.partitions().map((partition) => partition.stats())];
+  const stats = machine.readablePartitions().map((partition) => partition.stats());
   return {
     ...summary,
     shard,

@@ -386,8 +386,9 @@ export class ShardMachine {
 
   /** An offset above that of every message that this shard has had, as far as it remembers. */
   get highestOffset(): number {
-    const { catalog, partitions, tombstones } = this.#tables;
+    const { catalog, partitions, tombstones, quarantine } = this.#tables;
     return Math.max(
+      ...quarantine.partitions.keys().map((id) => this.#quarantined(id)!.nextOffset),
       catalog?.floors.highest ?? 0,
       partitions.highestOffset,
       tombstones.highestOffset,
@@ -435,6 +436,12 @@ export class ShardMachine {
   /** All local partitions, in creation order. */
   partitions(): IteratorObject<PartitionView, undefined> {
     return this.#tables.partitions.all().map((partition) => partition.view());
+  }
+
+  /** The same, followed by the quarantined ones. */
+  readablePartitions(): PartitionView[] {
+    const frozen = this.#tables.quarantine.partitions.keys().map((id) => this.partition(id)!);
+    return [...this.partitions(), ...frozen];
   }
 
   /** Counts live messages and consumers. The cost is linear in the partitions that have any. */

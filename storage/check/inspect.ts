@@ -126,6 +126,14 @@ export function findFatalDamage(
   }
 }
 
+/** Whether the snapshot of an offline repair is damaged or missing, and no later one replaces it. */
+export function lacksRepair(files: FileSystem, directory: string): boolean {
+  const { repairedIndex = 0 } = readShardFile(files, directory) ?? {};
+  if (repairedIndex === 0) return false;
+  const { newest } = findSnapshots(files, logDirectoryOf(files, directory), undefined);
+  return (newest?.index ?? 0) < repairedIndex;
+}
+
 function recoveredExtent({ segments, terms }: RecoveredLog): Omit<LogExtent, "reachIndex"> {
   const firstIndex = segments[0]?.firstIndex ?? 1;
   return {

@@ -604,6 +604,7 @@ function result(recovery: Recovery): CommandOutput {
     ...failedEntryLines(recovery, true),
     ...corruptionLines(recovery, true),
     ...rollbackLines(recovery, true),
+    ...brokenQueueLines(recovery),
   );
   if (recovery.elsewhere.length > 0) {
     const planId = plan.members.uid.slice(-8);
