@@ -1,7 +1,7 @@
 /**
  * What an operator has taken out of service to get past a bug (`docs/design/halted-shards.md`):
  * frozen partitions, and paused commands. The commands that match either are rejected before any
- * handler runs, whoever sends them.
+ * handler runs, regardless of their sender.
  *
  * @module
  */
