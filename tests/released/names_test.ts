@@ -177,6 +177,8 @@ const neverVariables = [
   "post",
   "jobTimeout",
   "dropPartition",
+  "quarantine",
+  "partitionId",
   "discardCorrupt",
   "prune",
   "deleteMessages",
