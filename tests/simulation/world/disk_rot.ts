@@ -55,6 +55,8 @@ export function pickDurableByte(
 
 /** Damages a file in one of eight ways, and describes it. Five of them flip a bit. */
 export function damage(disk: SimulatedDisk, { path, offset }: DiskLocation, way: number): string {
+  // An earlier truncation may have removed the byte.
+  if (offset >= readIntactParts(disk, path).length) return "no further damage";
   // A journal that is deleted or truncated after a power cut looks like one that was never needed.
   if (way < 5 || path.includes("journal")) {
     disk.flipBit(path, offset, way);
