@@ -9,6 +9,8 @@ import { isDeadLetterQueue } from "../queue/format/queue_name.ts";
 import type { PartitionCounts, QueueSettings } from "../wire/mod.ts";
 
 /**
+ * - `halted`: a bug has halted one of its shards, so its counts are outdated or missing;
+ * - `quarantined`: a bug has frozen one of its partitions;
  * - `paused`: the queue is paused;
  * - `noConsumer`: messages are ready, and the queue has no consumer;
  * - `stalled`: messages are ready and the queue has consumers, but it has made no progress for a long time;
@@ -30,6 +32,8 @@ export const QUEUE_CONDITIONS = [
   "delayed",
   "deadLetters",
   "empty",
+  "halted",
+  "quarantined",
 ] as const;
 
 /** See {@link QUEUE_CONDITIONS}. */
@@ -42,7 +46,11 @@ export interface QueueFacts extends Pick<PartitionCounts, "ready" | "leased" | "
   readonly settings: QueueSettings;
   /** Whether it is an ordinary queue that only collects the dead letters of others. */
   readonly collectsDeadLetters?: boolean;
-  readonly partitions: readonly Pick<PartitionCounts, "consumers" | "receivers" | "progressAtMs">[];
+  readonly partitions: readonly Pick<
+    PartitionCounts,
+    "consumers" | "receivers" | "progressAtMs" | "isQuarantined"
+  >[];
+  readonly isHalted?: boolean;
 }
 
 /**
@@ -62,6 +70,10 @@ export function consumersOf({ partitions }: Pick<QueueFacts, "partitions">): num
   );
 }
 
+export function isQuarantined({ partitions }: Pick<QueueFacts, "partitions">): boolean {
+  return partitions.some((one) => one.isQuarantined);
+}
+
 /**
  * Classifies a queue.
  *
@@ -73,6 +85,8 @@ export function conditionOf(
   nowMs: number,
 ): QueueCondition {
   const { name, paused, ready, leased, delayed, settings } = queue;
+  if (queue.isHalted) return "halted";
+  if (isQuarantined(queue)) return "quarantined";
   if (paused) return "paused";
   if (ready > 0 && consumersOf(queue) === 0) {
     return queue.collectsDeadLetters || isDeadLetterQueue(name, settings)
@@ -126,6 +140,6 @@ export function isFull({ settings, partitions }: {
 export function needsAttention(
   { condition, ready }: { readonly condition: QueueCondition; readonly ready: number },
 ): boolean {
-  return condition === "noConsumer" || condition === "stalled" ||
+  return ["noConsumer", "stalled", "halted", "quarantined"].includes(condition) ||
     condition === "paused" && ready > 0;
 }

@@ -26,6 +26,11 @@ import {
   StateCapture,
 } from "./state_capture.ts";
 
+interface ReadFailure {
+  readonly code: "overloaded" | "messageCorrupt";
+  readonly message: string;
+}
+
 /** A leader ends its hold after this time, even if the backup client has not released it. */
 const HOLD_MS_MAX = 2_000;
 
@@ -148,14 +153,15 @@ export class ShardBackups {
     reading.done(reading.capture);
   }
 
-  /** Reads the next piece of a capture. Returns an error message if the capture is gone. */
+  /** Reads the next piece of a capture. Returns a failure if the capture is gone. */
   async read(
     mark: number,
     kind: CapturedKind,
     mayReadKeys: boolean,
-  ): Promise<CapturePiece | string> {
+  ): Promise<CapturePiece | ReadFailure> {
     const { capture, scope } = this.#captures.get(mark) ?? {};
-    const lost = `Node ${this.#host.nodeId} aborted the backup`;
+    const aborted = `Node ${this.#host.nodeId} aborted the backup`;
+    const lost = { code: "overloaded", message: aborted } as const;
     if (capture === undefined || scope?.withKeys && !mayReadKeys) return lost;
     try {
       const piece = await capture.read(kind);
@@ -168,10 +174,13 @@ export class ShardBackups {
       if (this.#shard.reportDamage(error)) {
         // The capture pins the log, which would block the repair.
         this.#forget(mark);
-        const fix = this.#shard.repair.isBeyondRepair(error)
-          ? `, and ${NO_COPY}: see flowmq cluster status`
-          : ". Retry once it is repaired";
-        return `${lost}: its log has a corrupt segment${fix}`;
+        const problem = `${aborted}: its log has a corrupt segment`;
+        return this.#shard.repair.isBeyondRepair(error)
+          ? {
+            code: "messageCorrupt",
+            message: `${problem}, and ${NO_COPY}: see flowmq cluster status`,
+          }
+          : { code: "overloaded", message: `${problem}. Retry once it is repaired` };
       }
       this.#host.fail(asError(error), this.#shard);
     }

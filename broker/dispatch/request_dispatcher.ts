@@ -134,14 +134,14 @@ export class RequestDispatcher {
   }
 }
 
-/** Rejects a change of a quarantined partition before any handler reads its state. */
+/** Rejects a request for a quarantined partition before any handler reads its state. */
 function rejectQuarantined(
   link: ClientLink,
   frame: Frame,
   { machine, hasBegunTerm }: Shard,
   request: ClientRequest,
 ): boolean {
-  if (!hasBegunTerm || !("command" in request) && isReadOnly(request.kind)) return false;
+  if (!hasBegunTerm || REQUESTS[request.kind].readsQuarantined) return false;
   const rejection = machine.quarantine.rejectionFor(partitionOf(request) ?? 0);
   if (rejection !== undefined) rejectWithReply(link, frame, rejection);
   return rejection !== undefined;

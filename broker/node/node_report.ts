@@ -18,7 +18,7 @@ import { advertisesDialedAddress } from "../connections/advertise.ts";
 import type { PeerNetwork } from "../peers/peer_network.ts";
 import { isServed } from "../shard/readiness.ts";
 import type { Shard } from "../shard/shard.ts";
-import { statusOf, UNOPENED } from "../shard/shard_status.ts";
+import { quarantineOf, statusOf, UNOPENED } from "../shard/shard_status.ts";
 import type { NodeThread } from "../threads/node_thread.ts";
 import { ShardProxy, type ShardThreads } from "../threads/shard_threads.ts";
 
@@ -182,10 +182,12 @@ export class NodeReport {
 
   isQuarantined(shard: number, id: number): boolean {
     const replica = this.#shardAt(shard);
-    const all = replica instanceof ShardProxy
-      ? replica.status().quarantined
-      : replica?.machine.quarantine.capture().partitions;
-    return all?.some(({ partitionId }) => partitionId === id) ?? false;
+    if (replica === undefined) return false;
+    const { quarantined = [], pausedPartitions = [] } = replica instanceof ShardProxy
+      ? replica.status()
+      : quarantineOf(replica);
+    return pausedPartitions.includes(id) ||
+      quarantined.some(({ partitionId }) => partitionId === id);
   }
 
   /** Whether a shard has halted replicas, and too few others are reachable for a quorum. */

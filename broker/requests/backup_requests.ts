@@ -4,7 +4,6 @@
  * @module
  */
 
-import { NO_COPY } from "../../text/corruption_advice.ts";
 import type { Frame, RequestOf } from "../../wire/mod.ts";
 import type { backupRequests } from "../../wire/messages/backup_messages.ts";
 import { findQueueInCutover, queueSelector } from "../backup/queue_selection.ts";
@@ -92,7 +91,7 @@ function readCapture(
   { mark, what }: RequestOf<"readCapture">,
 ): void {
   void shard.backups.read(mark, what, mayReadKeys(link, shard)).then((piece) => {
-    if (typeof piece !== "string") return respond(link, frame, { kind: "capturePiece", ...piece });
-    rejectRequest(link, frame, piece.includes(NO_COPY) ? "messageCorrupt" : "overloaded", piece);
+    if ("code" in piece) return rejectRequest(link, frame, piece.code, piece.message);
+    respond(link, frame, { kind: "capturePiece", ...piece });
   });
 }

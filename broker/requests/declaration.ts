@@ -47,6 +47,8 @@ export interface Members<Request = ClientRequest> {
   /** For a write: whether it is an administrative action, which the audit log records. */
   readonly isAudited: boolean;
   readonly belowLevel: BelowLevel;
+  /** For a read of one partition: it is served in a quarantine too, which rejects all others. */
+  readonly readsQuarantined?: true;
   /** A check that precedes the feature check. Returns whether it rejected the request. */
   precheck?(call: ShardCall, request: Request): boolean;
   /** Runs on the shard's leader. */
@@ -65,7 +67,7 @@ type Note<K extends Kind> = K extends keyof WireRows
 type With<K extends Kind, Name extends keyof Members> = Pick<Members<RequestOf<K>>, Name>;
 
 type OnLeader<K extends Kind> =
-  & With<K, "precheck" | "serve">
+  & With<K, "precheck" | "serve" | "readsQuarantined">
   & ([Exclude<Note<K>, "reads">] extends [never] ? unknown : With<K, "belowLevel">);
 
 export type Declaration<K extends Kind> =

@@ -30,10 +30,22 @@ type Kind = keyof (typeof inspectRequests & typeof incomingRequests & typeof tre
 const PURGED_AT_ONCE_MAX = 2_048;
 
 export const inspectionDeclarations: Declarations<Kind> = {
-  peek: { permission: ["partition", "consume"], serve: serveInspection },
-  findMessage: { permission: ["partition", "consume"], serve: serveInspection },
-  messageHistory: { permission: ["partition", "consume"], serve: serveInspection },
-  findDedupWindow: { permission: ["partition", "publish"], serve: serveInspection },
+  peek: { permission: ["partition", "consume"], readsQuarantined: true, serve: serveInspection },
+  findMessage: {
+    permission: ["partition", "consume"],
+    readsQuarantined: true,
+    serve: serveInspection,
+  },
+  messageHistory: {
+    permission: ["partition", "consume"],
+    readsQuarantined: true,
+    serve: serveInspection,
+  },
+  findDedupWindow: {
+    permission: ["partition", "publish"],
+    readsQuarantined: true,
+    serve: serveInspection,
+  },
   inspect: { permission: ["login"], serve: inspect },
   incoming: { permission: ["queue", "consume"], serve: incoming },
   transit: { permission: ["login"], serve: transit },

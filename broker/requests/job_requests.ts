@@ -21,11 +21,13 @@ import type { ShardCall } from "./shard_call.ts";
 export const jobDeclarations: Declarations<keyof typeof jobRequests> = {
   findJob: {
     permission: ["partition", "publish", "consume"],
+    readsQuarantined: true,
     belowLevel: "served",
     serve: findJob,
   },
   findCustomJob: {
     permission: ["partition", "publish", "consume"],
+    readsQuarantined: true,
     belowLevel: "unknown",
     serve: findJob,
   },

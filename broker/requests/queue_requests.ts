@@ -13,7 +13,7 @@ import {
   queueSettings,
   queueSettingsProblem,
 } from "../../queue/mod.ts";
-import { quarantinedReply } from "../../queue/tables/quarantine.ts";
+import { quarantinedQueueReply } from "../../queue/tables/quarantine.ts";
 import { VERBS } from "../../queue/tables/access.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import type { queueRequests } from "../../wire/messages/queue_messages.ts";
@@ -140,12 +140,14 @@ function listQueues(call: ShardCall, { after, withTopics }: RequestOf<"listQueue
   });
 }
 
-/** Rejects a change that would stop halfway at a quarantined partition. Returns whether it did. */
+/** Rejects a change that would stop halfway at a quarantined partition, or bypass a paused command. Returns whether it did. */
 export function rejectQuarantined(call: ShardCall, name: string): boolean {
   const { partitions = [] } = call.shard.machine.catalog?.find(name) ?? {};
-  const frozen = partitions.find(({ shard, id }) => call.host.outages?.isQuarantined(shard, id));
-  if (frozen !== undefined) call.rejectWithReply(quarantinedReply(frozen.id));
-  return frozen !== undefined;
+  const isAffected = partitions.some(({ shard, id }) =>
+    call.host.outages?.isQuarantined(shard, id)
+  );
+  if (isAffected) call.rejectWithReply(quarantinedQueueReply(name));
+  return isAffected;
 }
 
 /** Rejects settings that are invalid or need a higher feature level. Returns whether it did. */

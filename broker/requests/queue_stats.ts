@@ -83,6 +83,7 @@ function countsOf(
   const stats = machine.stats(partitionId);
   const moving = machine.isMoving ? moves.progressOf(partitionId) : undefined;
   if (stats === undefined) return undefined;
+  if (machine.quarantine.rejectionFor(partitionId)) return { ...stats, isQuarantined: true };
   const receivers = waits.receivers(stats);
   if (moving === undefined && receivers === 0) return stats;
   return { ...stats, ...(moving && { moving }), ...(receivers > 0 && { receivers }) };

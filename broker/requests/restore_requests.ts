@@ -31,7 +31,12 @@ import { batchLinksOf } from "../restore/running_batches.ts";
 import { changeUsers } from "./access_requests.ts";
 import type { Declarations } from "./declaration.ts";
 import { rejectQuarantined } from "./queue_requests.ts";
-import { featureLevelMessage, rejectUnsupported, type ShardCall } from "./shard_call.ts";
+import {
+  featureLevelMessage,
+  placementOf,
+  rejectUnsupported,
+  type ShardCall,
+} from "./shard_call.ts";
 
 const RESTORES_LISTED_MAX = 100;
 const LANES_LISTED_MAX = 1_000;
@@ -152,10 +157,9 @@ function restoreQueue(
   },
 ): void {
   if (rejectQuarantined(call, request.name)) return;
-  const shardCount = call.host.shardCount();
   const { shard } = call;
   const ids = firstIds(usedIds, shard.machine.level, shard.dateOf(shard.nowMs));
-  call.propose({ ...request, ...ids, shardCount }, ({ reply }) => {
+  call.propose({ ...request, ...ids, ...placementOf(call) }, ({ reply }) => {
     if (reply.kind !== "queue") return call.rejectWithReply(reply);
     call.respond({ kind: "queueReply", queue: reply.queue, created: reply.created });
   });

@@ -61,7 +61,11 @@ export const scheduleDeclarations: Declarations<keyof typeof scheduleRequests> =
     isAudited: true,
     serve: resumeSchedule,
   },
-  listSchedules: { permission: ["partition", ...VERBS], serve: listSchedules },
+  listSchedules: {
+    permission: ["partition", ...VERBS],
+    readsQuarantined: true,
+    serve: listSchedules,
+  },
   exportSchedules: {
     permission: ["login"],
     belowLevel: "unknown",

@@ -52,6 +52,7 @@ import type { Shard } from "../shard/shard.ts";
 /** What a bug has made unavailable, according to this node's replicas. */
 export interface Outages {
   haltedShards(): number[];
+  /** Whether a partition is frozen, or a paused command names it. */
   isQuarantined(shard: number, partitionId: number): boolean;
 }
 

@@ -73,7 +73,10 @@ export function statusOf(
   };
 }
 
-function quarantineOf({ machine }: Shard): Pick<ShardStatus, "quarantined" | "pausedCommands"> {
+export function quarantineOf(
+  { machine }: Shard,
+): Pick<ShardStatus, "quarantined" | "pausedCommands" | "pausedPartitions"> {
+  const { pausedPartitions } = machine.quarantine;
   const { partitions, commands } = machine.quarantine.capture();
   const quarantined = partitions.map((one) => {
     return { ...one, queue: machine.identity(one.partitionId)!.queueName };
@@ -81,6 +84,7 @@ function quarantineOf({ machine }: Shard): Pick<ShardStatus, "quarantined" | "pa
   return {
     ...(partitions.length > 0 && { quarantined }),
     ...(commands.length > 0 && { pausedCommands: commands.map(({ command }) => command) }),
+    ...(pausedPartitions.length > 0 && { pausedPartitions }),
   };
 }
 

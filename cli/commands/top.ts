@@ -76,6 +76,8 @@ async function sampleOnce(
         queues: [...overview.queues.values()],
       },
       text: drawPage(clusterId, overview, stdout.columns, stdout.paint),
+      ...overview.queues.values().some(({ condition }) => condition === "halted") &&
+        { exitCode: ExitCode.unreachable },
     };
   } catch (error) {
     const { line, exitCode } = describeError(error);

@@ -250,7 +250,9 @@ function queueLine(
   paint: Paint,
 ): string {
   const { name, condition, ready, leased, delayed, dead, oldestAt, rates, consumers } = queue;
-  const suffix = condition === "paused" || condition === "stalled" ? ` ${condition}` : "";
+  const suffix = ["paused", "stalled", "halted", "quarantined"].includes(condition)
+    ? ` ${condition}`
+    : "";
   const width = nameWidth(columns) - 2 - suffix.length;
   const shown = oneLine(name, Math.max(1, width)) + (suffix === "" ? "" : paint.yellow(suffix));
   const cells = [

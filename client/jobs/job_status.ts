@@ -9,7 +9,7 @@ import type { DeathReason } from "../../queue/format/transfer.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { Deadline } from "../common/deadline.ts";
-import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
+import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { JobCanceledError } from "../common/job_canceled.ts";
 import { formatJobId, type JobTarget } from "../common/job_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
@@ -91,6 +91,9 @@ export class JobFailedError extends FlowMQError {
 /** The duration of one long poll. */
 const POLL_MS = 30_000;
 
+/** A halted shard rejects requests at once, until an operator repairs it. */
+const HALTED_PAUSE_MS = 1_000;
+
 const timedOut = new Error("Timed out");
 
 /** A schema that validates the result, or a JSON parser for the result and the progress. */
@@ -161,8 +164,10 @@ export async function finishedJob<Result>(
         checkAwaitable(target, located.found);
         cause = undefined;
       } catch (error) {
-        if (!(error instanceof RequestTimeoutError) || signal?.aborted) throw error;
+        const isHalted = hasCode(error, ErrorCode.shardHalted);
+        if (!isHalted && !(error instanceof RequestTimeoutError) || signal?.aborted) throw error;
         cause = error;
+        if (isHalted) await core.pause(HALTED_PAUSE_MS, signal);
       }
     }
   } catch (error) {

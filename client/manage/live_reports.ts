@@ -5,8 +5,9 @@
  * @module
  */
 
-import type { QueueInfo, ReplyTo } from "../../wire/mod.ts";
+import { ErrorCode, type QueueInfo, type ReplyTo } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
+import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
 import {
   type PartitionReport,
@@ -30,6 +31,11 @@ interface ShardPartitions {
   unknown: number[];
 }
 
+export interface LiveReport extends QueueReport {
+  /** Set if a partition is in a halted shard. Its counts are then the last known ones, if any. */
+  readonly isHalted?: true;
+}
+
 export class LiveReports {
   readonly #core: ClientCore;
   #queues: readonly QueueInfo[] = [];
@@ -46,7 +52,8 @@ export class LiveReports {
    * The last reports, in the order of `#queues`. Until the list is refreshed, an unchanged queue
    * keeps the same report object.
    */
-  #reports: readonly QueueReport[] = [];
+  #reports: readonly LiveReport[] = [];
+  readonly #halted = new Set<number>();
 
   constructor(core: ClientCore) {
     this.#core = core;
@@ -58,7 +65,7 @@ export class LiveReports {
    * @param options The timeout for each request.
    * @returns The reports, sorted by queue name.
    */
-  async next(options: WaitOptions = {}): Promise<readonly QueueReport[]> {
+  async next(options: WaitOptions = {}): Promise<readonly LiveReport[]> {
     const { nowMs } = this.#core;
     if (nowMs - this.#listedAtMs >= Math.max(LIST_MS, this.#listMs / LIST_SHARE)) {
       const queues = await this.#core.queues.list(options);
@@ -66,12 +73,13 @@ export class LiveReports {
       this.#listMs = this.#core.nowMs - nowMs;
       this.#setQueues(queues.filter(({ state }) => state !== "deleting"));
     }
-    await Promise.all(Array.from(this.#shards, ([id, shard]) => this.#count(id, shard, options)));
+    await Promise.all(Array.from(this.#shards, ([id, shard]) => this.#poll(id, shard, options)));
     const reports = [...this.#reports];
     for (const place of this.#changed) {
       const queue = this.#queues[place]!;
       const counts = queue.partitions.flatMap(({ id }) => this.#counts.get(id) ?? []);
-      reports[place] = reportOf(queue, counts);
+      const isHalted = queue.partitions.some(({ shard }) => this.#halted.has(shard));
+      reports[place] = { ...reportOf(queue, counts), ...isHalted && { isHalted } };
     }
     this.#changed.clear();
     return this.#reports = reports;
@@ -98,6 +106,22 @@ export class LiveReports {
         (this.#isKnown(id) ? shard.known : shard.unknown).push(id);
       }
     }
+  }
+
+  /** A halted shard does not keep the queues of the others from being reported. */
+  async #poll(id: number, shard: ShardPartitions, options: WaitOptions): Promise<void> {
+    const wasHalted = this.#halted.has(id);
+    try {
+      await this.#count(id, shard, options);
+      this.#halted.delete(id);
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.shardHalted)) throw error;
+      this.#halted.add(id);
+      // A repair may change partitions without a log entry.
+      this.#indexes.delete(id);
+    }
+    if (wasHalted === this.#halted.has(id)) return;
+    for (const { place } of shard.listed.values()) this.#changed.add(place);
   }
 
   /** Updates `#counts` with the counts that have changed in one shard. */

@@ -18,6 +18,8 @@ import { Sentence } from "./sentence.tsx";
 import { HowToConsume } from "./explanation.tsx";
 
 const CONDITION_LABELS: { readonly [S in QueueCondition]: readonly [mood: Tone, word: string] } = {
+  halted: ["bad", "shard halted"],
+  quarantined: ["bad", "quarantined"],
   paused: ["warn", "paused"],
   noConsumer: ["bad", "no consumers"],
   stalled: ["warn", "stalled"],

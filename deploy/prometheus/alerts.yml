@@ -67,6 +67,13 @@ groups:
           summary: "A bug has halted a replica of shard {{ $labels.shard }}"
           description: "flowmq cluster status shows the entry, and whether the shard needs a repair."
 
+      - alert: FlowMQQuarantine
+        expr: max by (job, shard) (flowmq_shard_quarantine) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "Shard {{ $labels.shard }} has a quarantined partition or a paused command"
+          description: "flowmq cluster status names them, and the commands that end the quarantine."
+
       - alert: FlowMQShardWithoutLeader
         expr: max by (job, shard) (flowmq_shard_has_leader) == 0
         for: 1m

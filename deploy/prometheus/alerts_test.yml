@@ -208,6 +208,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="FlowMQShardHalted"}', value: 1 }
 
+  - name: a partition is quarantined
+    interval: 1m
+    input_series:
+      - series: 'flowmq_shard_quarantine{job="flowmq", instance="a", shard="1"}'
+        values: "0 1x5"
+    promql_expr_test:
+      - eval_time: 2m
+        expr: count by (alertname) (ALERTS{alertname="FlowMQQuarantine", alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQQuarantine"}', value: 1 }
+
   - name: one connection fails
     interval: 1m
     input_series:

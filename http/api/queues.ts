@@ -4,6 +4,7 @@
  * @module
  */
 
+import { coreOf, queueReports } from "../../client/internal.ts";
 import type { QueueReport } from "../../client/mod.ts";
 import { sourceQueueOf } from "../../queue/format/queue_name.ts";
 import { consumersOf } from "../../health/queue_health.ts";
@@ -47,12 +48,32 @@ export const queueOperations = [
     path: "/v1/queues",
     tag,
     summary: "List queues with their message counts",
-    query: { tag: tags("Only queues with this tag, such as team=mail.") },
-    answers: { 200: jsonResponseSpec("The queues, sorted by name", { queues: [shapes.queue] }) },
-    handle: ({ request, client, query: { tag }, wait: { timeoutMs } }) =>
-      listing(request, client, async () => ({
-        queues: (await client.queueReports({ tags: tag, timeoutMs })).map(queueJson),
-      })),
+    query: {
+      tag: tags("Only queues with this tag, such as team=mail."),
+      partial: booleanParameter(
+        "Leaves out the queues of a halted shard and names them in `halted`, instead of failing.",
+      ),
+    },
+    answers: {
+      200: jsonResponseSpec("The queues, sorted by name", {
+        queues: [shapes.queue],
+        "halted?": [text],
+      }),
+    },
+    handle: ({ request, client, query, wait: { timeoutMs } }) =>
+      listing(request, client, async () => {
+        const halted: string[] = [];
+        const onHalted = query.partial ? (name: string) => halted.push(name) : undefined;
+        const reports = await queueReports(
+          coreOf(client),
+          { tags: query.tag, timeoutMs },
+          onHalted,
+        );
+        return {
+          queues: reports.map(queueJson),
+          ...halted.length > 0 && { halted: halted.sort() },
+        };
+      }),
   }),
   operation({
     id: "createQueue",

@@ -325,6 +325,7 @@ export const queue = named(
       "nextOffset",
       "moving",
       "receivers",
+      "isQuarantined",
     ),
     "waitingInTransit?": annotate(
       uint,

@@ -187,6 +187,12 @@ function shardMetrics(
       ofEach(({ failedEntry }) => failedEntry !== undefined),
     ),
     labeled(
+      "shard_quarantine",
+      "gauge",
+      "Whether the shard has a quarantined partition or a paused command",
+      ofEach(({ quarantined, pausedCommands }) => (quarantined ?? pausedCommands) !== undefined),
+    ),
+    labeled(
       "shard_is_leader",
       "gauge",
       "Whether this node leads the shard",

@@ -171,9 +171,18 @@ export class Catalog {
   /** The task of a partition that has one. */
   taskOf(partitionId: number): PartitionTask {
     const queue = this.#tasks.get(partitionId)!;
+    return this.#describe(queue, queue.tasks.get(partitionId)!);
+  }
+
+  /** The task that would create an existing partition. For offline repairs. */
+  creationOf(name: string, number: number): PartitionTask {
+    const queue = this.#queues.get(name)!;
+    return this.#describe(queue, { action: "create", partition: queue.info.partitions[number]! });
+  }
+
+  #describe(queue: CatalogQueue, { action, partition }: Task): PartitionTask {
     const { id: queueId, name: queueName, paused, revision } = queue.info;
-    const { action, partition } = queue.tasks.get(partitionId)!;
-    const { shard: home, number: partitionNumber, movingTo } = partition;
+    const { id: partitionId, shard: home, number: partitionNumber, movingTo } = partition;
     // The messages of a topic have no ids that a client can look up.
     const firstOffset = action === "create" && !queue.info.topic ? this.floors.of(queueName) : 0;
     return {

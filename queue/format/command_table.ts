@@ -739,6 +739,8 @@ export const COMMANDS = {
       /** The same for partition ids, which are part of lease ids. */
       firstPartitionId: "uint?",
       shardCount: "uint",
+      /** Halted shards, which get no new partitions. Needs the feature `avoidedShards`. */
+      avoidedShards: "uints?",
     },
   },
   /**

@@ -369,7 +369,10 @@ export class ShardMachine {
     return quarantine.partitions.has(id) ? departures.find(id)!.partition : undefined;
   }
 
-  get quarantine(): Pick<Quarantine, "isEmpty" | "rejection" | "rejectionFor" | "capture"> {
+  get quarantine(): Pick<
+    Quarantine,
+    "isEmpty" | "rejection" | "rejectionFor" | "pausedPartitions" | "capture"
+  > {
     return this.#tables.quarantine;
   }
 
@@ -509,7 +512,15 @@ export class ShardMachine {
   get catalog():
     | Pick<
       Catalog,
-      "find" | "list" | "isUpToDate" | "tasks" | "restorations" | "topics" | "policies" | "numbers"
+      | "find"
+      | "list"
+      | "isUpToDate"
+      | "tasks"
+      | "creationOf"
+      | "restorations"
+      | "topics"
+      | "policies"
+      | "numbers"
     >
     | undefined {
     return this.#tables.catalog;
@@ -761,6 +772,12 @@ export class ShardMachine {
     this.#tables.dispatch();
   }
 
+  /** Creates a partition without a log entry. For offline repairs. */
+  createPartition(command: CommandOf<"createPartition">): void {
+    createPartition(this.#tables, command);
+    this.#tables.dispatch();
+  }
+
   /** Freezes an active partition. For offline repairs. */
   quarantinePartition(id: number): void {
     quarantinePartition(this.#tables, id);
@@ -807,10 +824,10 @@ export class ShardMachine {
     const { catalog, shardNumbers } = tables;
     if (catalog === undefined) return notCatalog(this.shard);
     const command = shardNumbers!.withCurrentCount(given);
-    tables.avoidedShards = command.avoidedShards;
-    const reply = command.kind === "createQueue" ? catalog.create(command) : catalog.edit(command);
-    tables.avoidedShards = undefined;
-    return reply;
+    return tables.placing(
+      command,
+      () => command.kind === "createQueue" ? catalog.create(command) : catalog.edit(command),
+    );
   }
 
   #execute(meta: CommandMeta, command: Command): Reply {

@@ -33,8 +33,9 @@ export function applyBackupCommand(tables: ShardTables, command: BackupCommand):
   }
   switch (command.kind) {
     case "restoreQueue":
-    case "stageQueue":
       return catalog.stage(shardNumbers!.withCurrentCount(command));
+    case "stageQueue":
+      return tables.placing(command, () => catalog.stage(shardNumbers!.withCurrentCount(command)));
     case "endRestoration":
       if (hasFeature(level, "atomicRestores")) {
         return catalog.commit(shardNumbers!.withCurrentCount(command));

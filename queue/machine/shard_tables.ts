@@ -332,6 +332,17 @@ export class ShardTables {
     this.jobBatches.remove(partition);
   }
 
+  /** Runs a change of the catalog that places no partition in the command's avoided shards. */
+  placing(
+    { avoidedShards }: { readonly avoidedShards?: readonly number[] },
+    change: () => Reply,
+  ): Reply {
+    this.avoidedShards = avoidedShards;
+    const reply = change();
+    this.avoidedShards = undefined;
+    return reply;
+  }
+
   /** Marks a partition for dispatch at the end of the command. */
   touch(partition: Partition): void {
     if (partition.touched) return;

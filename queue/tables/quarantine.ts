@@ -56,6 +56,18 @@ export class Quarantine {
     return this.partitions.has(partitionId) ? quarantinedReply(partitionId) : undefined;
   }
 
+  /**
+   * The partitions that a paused command names. They must not be moved or replaced, because the
+   * command would then reach one that it is not paused for.
+   */
+  get pausedPartitions(): number[] {
+    return this.commands.flatMap(({ command, subject }) => {
+      // A command without declared fields is packed, and starts with its partition.
+      const { fields = { partitionId: "uint" } } = declarationOf(command as Command["kind"]);
+      return typeof subject === "number" && "partitionId" in fields ? subject : [];
+    });
+  }
+
   capture(): QuarantineSnapshot {
     return { partitions: [...this.partitions.values()], commands: this.commands };
   }
@@ -66,7 +78,13 @@ export class Quarantine {
   }
 }
 
-export function quarantinedReply(partitionId: number): Reply {
+/** The response to a change of a queue that the quarantine affects. */
+export function quarantinedQueueReply(name: string): Reply {
+  const problem = `Queue ${JSON.stringify(name)} is quarantined, or has a paused command,`;
+  return refused("shardHalted", `${problem} ${ADVICE}`);
+}
+
+function quarantinedReply(partitionId: number): Reply {
   return refused("shardHalted", `Partition ${partitionId} is quarantined ${ADVICE}`);
 }
 

@@ -190,6 +190,8 @@ export interface ShardStatus {
   readonly quarantined?: readonly QuarantinedPartition[];
   /** The kinds of the commands that it has paused, if any. Since 0.6.0. */
   readonly pausedCommands?: readonly string[];
+  /** The IDs of the partitions that those commands name, if any. Since 0.6.0. */
+  readonly pausedPartitions?: readonly number[];
 }
 
 /** A partition that is frozen because of a bug. It can be read, but not changed. */
@@ -415,6 +417,7 @@ const shardStatus: Reader<ShardStatus> = record({
   "isHalted?": boolean,
   "quarantined?": [record({ partitionId: uint, "isDamaged?": boolean, "queue?": text })],
   "pausedCommands?": [text],
+  "pausedPartitions?": [uint],
 });
 
 export const metadata: Reader<ClusterMetadata> = record({

@@ -54,6 +54,8 @@ export interface PartitionCounts extends PartitionStats {
    * none. Since 0.4.0.
    */
   readonly receivers?: number;
+  /** Set while a bug has frozen the partition: see `flowmq cluster status`. Since 0.6.0. */
+  readonly isQuarantined?: boolean;
 }
 
 /** The disk usage of a partition on its shard's leader. */
@@ -156,6 +158,7 @@ export const partitionCounts: Reader<PartitionCounts> = record({
   "oldestAtMs?": uint,
   "progressAtMs?": uint,
   "receivers?": uint,
+  "isQuarantined?": boolean,
 });
 
 export const partitionStorage: Reader<PartitionStorage> = record({

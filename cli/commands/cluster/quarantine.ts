@@ -75,7 +75,10 @@ const drop = clusterCommand({
       throw new UsageError("--shard and --partition-id are required: see flowmq cluster status");
     }
     await withCluster((client) => send(client, shard, { drop: partitionId }));
-    return { json: { shard, partitionId }, text: `partition ${partitionId} is empty and in use` };
+    const text =
+      `partition ${partitionId} is empty and in use. If it had members of a job batch, ` +
+      "that batch waits for them until it expires: end it with flowmq batch cancel";
+    return { json: { shard, partitionId }, text };
   },
 });
 

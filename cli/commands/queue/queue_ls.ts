@@ -17,7 +17,7 @@ import {
   oneLine,
   right,
 } from "../../terminal/format.ts";
-import { consumersOf } from "../../../health/queue_health.ts";
+import { consumersOf, isQuarantined } from "../../../health/queue_health.ts";
 import { queueJson } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 import { tagsFlag } from "../../flags/flags.ts";
@@ -67,6 +67,11 @@ function haltedNote(queues: readonly string[]): string {
     `${names.join(", ")}${queues.length > NAMED_MAX ? ", …" : ""}. See flowmq cluster status`;
 }
 
+function stateOf(report: QueueReport): string {
+  if (isQuarantined(report)) return "quarantined";
+  return report.restoring ? "restoring" : report.paused ? "paused" : "running";
+}
+
 function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
   const hasTransit = reports.some(({ waitingInTransit }) => waitingInTransit !== undefined);
   const counts = [
@@ -82,7 +87,7 @@ function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
     ["queue", "state", ...right("partitions", "lease", ...counts)],
     reports.map((report) => [
       oneLine(report.name, 48),
-      report.restoring ? "restoring" : report.paused ? "paused" : "running",
+      stateOf(report),
       formatCount(report.settings.partitions),
       formatMs(report.settings.leaseMs),
       formatCount(report.ready),
