@@ -54,6 +54,8 @@ export interface FileHandle {
   close(): void;
 }
 
+export type ReadableFile = Pick<FileHandle, "readSync" | "size">;
+
 /** One name in a directory. */
 export interface DirectoryEntry {
   readonly name: string;
@@ -160,7 +162,7 @@ export function writeAll(file: FileHandle, bytes: Uint8Array, position: number):
 }
 
 /** Reads from a position until the buffer is full or the file ends. Returns how many bytes were read. */
-export function readFull(file: FileHandle, buffer: Uint8Array, position: number): number {
+export function readFull(file: ReadableFile, buffer: Uint8Array, position: number): number {
   let done = 0;
   while (done < buffer.length) {
     const count = file.readSync(done === 0 ? buffer : buffer.subarray(done), position + done);

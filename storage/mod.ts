@@ -6,7 +6,7 @@
  * ```text
  * DATA/
  *   lock                          held by the process that uses the directory
- *   meta                          cluster id, node id and lifecycle state
+ *   meta, meta.copy               cluster id, node id and lifecycle state
  *   journal-0                     concurrent writes of several shards, until their logs are synced
  *   lost-shard-0/                 a discarded replica, kept until its replacement is complete
  *   shard-0/
@@ -15,6 +15,7 @@
  *     00000000000000000001.idx …  record offsets of a segment, so that startup need not read it
  *     00000000000000000042.snap   the state after entry 42, which replaces the log up to there
  *     configuration               replica id, initial members and log location
+ *     *.copy                      a second copy of the snapshot and of the configuration
  *     log-1/                      segments and snapshots received from another node, if any
  * ```
  *
@@ -54,6 +55,7 @@ export { crc32c } from "./files/crc32c.ts";
 export {
   DataDirectory,
   type DataDirectoryMeta,
+  hasMeta,
   type InitialMembers,
   type Membership,
   readMeta,
@@ -80,7 +82,6 @@ export type { Finding } from "./check/findings.ts";
 export {
   findFatalDamage,
   inspectShard,
-  lacksRepair,
   type LocatedEntry,
   readShardRecords,
   readShardSnapshot,
@@ -108,6 +109,7 @@ export type { ShardSnapshotMetadata, StoredSnapshot } from "./shard/snapshot_fil
 export { readShardFile } from "./shard/shard_file.ts";
 export { replaceState } from "./shard/replaced_state.ts";
 export { readCheckedFile, writeCheckedFile } from "./files/checked_file.ts";
+export { copyOf } from "./files/mirrored_file.ts";
 export { makeDirectoryDurable } from "./files/failures.ts";
 export { findLogEnd, makeSoleMember } from "./shard/sole_member.ts";
 export { isUnreadable, readIntactParts } from "./files/failures.ts";

@@ -18,6 +18,7 @@ import { BootstrapGuard, SecondClusterError } from "../cluster/bootstrap_guard.t
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import { Bootstrap, waitForBootstrap } from "../cluster/bootstrap.ts";
 import { Members } from "../cluster/members.ts";
+import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { checkConfig, clusterIdsOf, type NodeConfig } from "../common/config.ts";
 import { listenOn } from "../common/listen_error.ts";
 import { type Logger, silentLogger } from "../common/logger.ts";
@@ -376,7 +377,8 @@ class Node implements RunningNode {
   ): Promise<void> {
     const { clock, random } = this.#runtime;
     const { clients, logins, rounds, announcer } = this.#thread;
-    const { damage } = this.#directory;
+    const { damage, restoredFiles } = this.#directory;
+    for (const path of restoredFiles) this.#log.error(FILE_REPLACED, { path });
     if (damage !== undefined) {
       this.#log.error("Discarded all local data", { reason: damage.message });
     }

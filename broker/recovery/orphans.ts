@@ -11,11 +11,8 @@ import type { LogReplay } from "../snapshots/log_replay.ts";
 export type RolledBackCatalog = NonNullable<ShardMachine["catalog"]>;
 
 /** The catalog with which a recovery resumes, if this finished replay of shard 0 stopped early. */
-export function rolledBackCatalog(
-  replay: LogReplay,
-  hasLostTail = false,
-): RolledBackCatalog | undefined {
-  const hasStopped = hasLostTail || replay.lostIndex !== undefined || replay.failure !== undefined;
+export function rolledBackCatalog(replay: LogReplay): RolledBackCatalog | undefined {
+  const hasStopped = replay.lostIndex !== undefined || replay.failure !== undefined;
   return hasStopped ? replay.machine.catalog : undefined;
 }
 
@@ -43,15 +40,14 @@ export function countOrphans(
   }
 }
 
-/** The opposite case: the queues that the catalog lists in a shard whose log has lost their creation. */
-export function queuesWithoutPartition(
+/** The opposite case: the partitions that the catalog lists in a shard that has lost their creation. */
+export function missingPartitions(
   catalog: RolledBackCatalog,
   machine: ShardMachine,
-): string[] {
-  return catalog.list().filter(({ state, partitions }) =>
-    state === "ready" &&
-    partitions.some(({ id, shard }) =>
+): { readonly name: string; readonly number: number }[] {
+  return catalog.list().filter(({ state }) => state === "ready").flatMap(({ name, partitions }) =>
+    partitions.filter(({ id, shard }) =>
       shard === machine.shard && !machine.identity(id) && machine.locationOf(id) === undefined
-    )
-  ).map(({ name }) => name);
+    ).map(({ number }) => ({ name, number }))
+  );
 }

@@ -1,9 +1,17 @@
 /** Quarantined partitions and paused commands, and the use of a cluster beside a halted shard. */
 
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { LoggedMessages } from "../../cli/node/logged_messages.ts";
-import { FlowMQError } from "../../mod.ts";
+import { coreOf } from "../../client/internal.ts";
+import { Overviews } from "../../http/common/overview.ts";
+import { type Client, FlowMQError } from "../../mod.ts";
 import {
   plantCommandBug,
   plantDeadlineBug,
@@ -11,7 +19,9 @@ import {
   purges,
 } from "../../tests/cluster/planted_bug.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode, isReadOnly } from "../../wire/mod.ts";
+import { partitionOf } from "../clients/moved_partitions.ts";
+import { requestsOf } from "../requests/_testing.ts";
 import { Stage } from "../../tests/cluster/halted_stage.ts";
 import { recoverNode } from "./recover_node.ts";
 import { planRecovery } from "./recovery_plan.ts";
@@ -25,6 +35,11 @@ async function exported(stage: Stage, queue: string): Promise<string[]> {
   const { stdout, stderr, code } = await run(stage, "export", queue);
   assertEquals(code, 0, stderr.join());
   return stdout.split("\n").filter(Boolean).map((line) => JSON.parse(line).body);
+}
+
+async function conditions(client: Client): Promise<Record<string, string>> {
+  const { queues } = await new Overviews(client).get();
+  return Object.fromEntries(queues.values().map(({ name, condition }) => [name, condition]));
 }
 
 async function assertQuarantined(stage: Stage, operation: Promise<unknown>): Promise<void> {
@@ -65,7 +80,11 @@ Deno.test("a quarantined partition keeps its data, rejects changes, and resumes 
     const wrongShard = await run(stage, "quarantine", "lift", "--shard=0");
     assertStringIncludes(wrongShard.stdout, "no quarantine");
     assertEquals(await exported(stage, bad.name), ["secret body", "keyed"]);
-    assertStringIncludes((await run(stage, "queue", "ls")).stdout, bad.name);
+    assertMatch((await run(stage, "queue", "ls")).stdout, RegExp(`${bad.name} +quarantined`));
+    assertEquals(await conditions(other), {
+      [bad.name]: "quarantined",
+      [stage.good.name]: "noConsumer",
+    });
     const status = await run(stage, "cluster", "status");
     assertEquals(status.code, 0, "a rolling upgrade must be able to continue");
     assertStringIncludes(status.stdout, "quarantine in effect");
@@ -92,7 +111,7 @@ Deno.test("a replica whose snapshot of a repair is lost is rebuilt, and does not
   await cluster.stopNode(1);
   const disk = cluster.disk(1);
   for (const { name } of disk.list("/data/shard-1")) {
-    if (name.endsWith(".snap")) disk.remove(`/data/shard-1/${name}`);
+    if (name.includes(".snap")) disk.remove(`/data/shard-1/${name}`);
   }
   assertEquals(inspectSurvivor(disk, "/data").shards.map(({ shard }) => shard), [0]);
   await cluster.startNode(1);
@@ -160,6 +179,14 @@ Deno.test("a skipped copy of a topic waits without filling the log, and arrives 
     await cluster.advance(30_000);
     assert(stage.status(1).lastIndex < lastIndex + 10);
     assertEquals(stage.status(1).pausedCommands, ["transfer"]);
+    // Another partition of the queue would get the message again.
+    await assertQuarantined(stage, client.deleteQueue(bad.name));
+    await withDirectory(async (directory) => {
+      const file = `${directory}/backup`;
+      assertEquals((await run(stage, "backup", file, "--queue", bad.name)).code, 0);
+      const { stderr } = await run(stage, "restore", file, "--replace");
+      assertStringIncludes(stderr.join(" "), "has a paused command");
+    });
   }
   await run(stage, "quarantine", "lift", "--shard=0");
   await cluster.advanceUntil("it arrives", async () => (await bad.info()).ready === 3, 500);
@@ -241,22 +268,90 @@ Deno.test("beside a halted shard, other queues are listed, created and backed up
   const list = await run(stage, "queue", "ls");
   assertEquals([list.code, list.stdout.includes(good.name)], [3, true]);
   assertStringIncludes(list.stderr.join(" "), `in a halted shard: "${bad.name}"`);
+  assertEquals(await conditions(client), { [bad.name]: "halted", [good.name]: "noConsumer" });
   await client.createQueue("new", { partitions: 2 });
   await client.editQueue("new", { partitions: 4 });
   await stage.cluster.advanceUntil("it has grown", async () => {
     return (await client.queue("new").info()).partitions.length === 4;
   });
-  await client.queue("new").publish("stored");
+  for (const name of ["odd", "even"]) {
+    await client.queue(name).publish("dead");
+    await using consumer = client.queue(name).consume();
+    await (await consumer.next()).value!.reject("a test");
+    await stage.cluster.advanceUntil("it is dead-lettered", async () => {
+      return (await client.queue(name).deadLetters()).length === 1;
+    });
+  }
 
   await withDirectory(async (directory) => {
     const file = `${directory}/backup`;
     assertStringIncludes((await run(stage, "backup", file)).stderr.join(" "), "shard 1 is halted");
     const saved = await run(stage, "backup", file, "--queue", good.name);
     assertEquals(saved.code, 0, saved.stderr.join());
+    for (const name of ["first", "second"]) {
+      const copy = await run(stage, "restore", file, "--queue", good.name, "--as", name);
+      assertEquals(copy.code, 0, copy.stderr.join());
+    }
     await using empty = await TestCluster.start(1);
     const restored = await flowmq(["restore", file, "-s", empty.server()]);
     assertEquals(restored.code, 0, restored.stderr.join());
     await using reader = await empty.connect();
     assertEquals((await reader.queue(good.name).info()).ready, 1);
   });
+});
+
+Deno.test("waitForJob() waits through a halt and a quarantine", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, client, bad } = stage;
+  await client.editQueue(bad.name, { resultTtlMs: 60_000 });
+  const waiting = client.waitForJob((await bad.publish("job")).id);
+  {
+    using _ = plantCommandBug(purges(bad.name));
+    await stage.purge();
+    await cluster.advance(3_000);
+    await stage.quarantine();
+  }
+  await run(stage, "quarantine", "lift", "--shard=1");
+  await using consumer = bad.consume();
+  for (const result of ["other", "done"]) {
+    await (await consumer.next()).value!.ack({ answer: result });
+  }
+  assertEquals(await cluster.advanceDuring(waiting), "done");
+});
+
+Deno.test("every request for a quarantined partition is rejected, or reads what it read before", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, client, bad } = stage;
+  await client.editQueue(bad.name, { historyMs: 600_000, resultTtlMs: 600_000 });
+  await bad.publish("job", { unique: "a", uniqueForMs: 600_000, jobId: "a" });
+  await bad.schedules.add({ id: "daily", cron: "0 0 1 1 *", body: "due" });
+  await client.batches.create({ completion: { queue: bad.name, body: "completion" } });
+  const { partitionId } = (await bad.info()).partitions[0]!;
+  const requests = Object.values(requestsOf(0, bad.name, partitionId))
+    .filter((one) => partitionOf(one) === partitionId || "partitionIds" in one);
+  const isRead = (one: typeof requests[number]) => !("command" in one) && isReadOnly(one.kind);
+  /** Without what changes with time or the log, or says that there is a quarantine. */
+  const send = async (request: typeof requests[number]) => {
+    await using other = await cluster.connect();
+    const sent = coreOf(other).shards.request("test", request as never, {}, 1);
+    const response = await cluster.advanceDuring(sent.catch(({ message }) => message));
+    return JSON.stringify(
+      response,
+      (name, value) => /^(nowMs|isQuarantined|bytes|segmentBytes)$/.test(name) ? undefined : value,
+    );
+  };
+  const before = new Map<string, string>();
+  for (const request of requests.filter(isRead)) before.set(request.kind, await send(request));
+  using _ = plantCommandBug(purges(bad.name));
+  await stage.purge();
+  await stage.quarantine();
+
+  const served = [];
+  for (const request of requests) {
+    const response = await send(request);
+    if (response.includes("is quarantined")) continue;
+    assertEquals(response, before.get(request.kind), request.kind);
+    served.push(request.kind);
+  }
+  assert(served.includes("peek") && requests.length > served.length + 20, served.join());
 });

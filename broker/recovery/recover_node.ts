@@ -5,7 +5,7 @@
  * its shard. The node discards its other replicas, and rebuilds them from the other survivors. All
  * replicas get new IDs, so a lost node that returns only addresses replicas that no longer exist.
  *
- * A source with a corrupt entry resumes from the state before it.
+ * A source with a corrupt entry resumes from the state before it, or empty if no state is left.
  *
  * Each shard is converted atomically, and an interrupted recovery is rerun from the start. Shard 0
  * comes last because it holds the member list: while that lists lost nodes, the recovery is
@@ -25,6 +25,7 @@ import {
   shardsIn,
   ShardStore,
 } from "../../storage/mod.ts";
+import type { ShardMachine } from "../../queue/mod.ts";
 import { EMPTY_CONFIGURATION } from "../../raft/mod.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import type { Clock, NodeRuntime } from "../../runtime/runtime.ts";
@@ -32,6 +33,7 @@ import { newReplica } from "../common/replica_id.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 import { encodeMachine } from "../snapshots/machine_codec.ts";
 import { machineAfterLoss } from "./after_loss.ts";
+import { EMPTY_SHARD_INDEX, emptyShard, recreatePartitions } from "./lost_shard.ts";
 import type { RecoveryPlan } from "./recovery_plan.ts";
 import { writeFile } from "./skip_entry.ts";
 import type { Survivor } from "./survivor.ts";
@@ -40,18 +42,25 @@ export interface RecoveryRuntime extends Pick<NodeRuntime, "files" | "random" | 
   readonly clock: Pick<Clock, "now">;
 }
 
+/** Numbers a path if it is taken, so that the files of an earlier recovery stay. */
+function freePath(files: FileSystem, path: string): string {
+  let free = path;
+  for (let n = 2; files.exists(free); n++) free = `${path}.${n}`;
+  return free;
+}
+
 /** Copies the corrupt files into `damaged/`, because the recovered node replaces them. */
 async function keepDamagedFiles(
   files: FileSystem,
   path: string,
-  shards: Survivor["shards"],
+  damagedFiles: readonly string[],
 ): Promise<void> {
   const kept = joinPath(path, "damaged");
-  for (const file of new Set(shards.flatMap(({ corruption }) => corruption?.file ?? []))) {
-    if (!/(\.seg|journal-\d+)$/.test(file)) continue;
+  for (const file of damagedFiles) {
+    if (!/(\.seg|\.snap|\.copy|journal-\d+)$/.test(file) || !files.exists(file)) continue;
     await makeDirectoryDurable(files, kept);
     const name = file.slice(path.length + 1).replaceAll("/", "-");
-    await writeFile(files, joinPath(kept, name), [readIntactParts(files, file)]);
+    await writeFile(files, freePath(files, joinPath(kept, name)), [readIntactParts(files, file)]);
     await files.syncDirectory(kept);
   }
 }
@@ -67,12 +76,12 @@ async function keepDamagedFiles(
 export async function recoverNode(
   runtime: RecoveryRuntime,
   path: string,
-  { node: nodeId, shards }: Survivor,
+  { node: nodeId, shards, losses }: Survivor,
   { sources, members, firstShards, pending }: RecoveryPlan,
 ): Promise<void> {
   if (!pending.includes(nodeId)) return;
   const { files, clock, random, processId: pid } = runtime;
-  await keepDamagedFiles(files, path, shards);
+  await keepDamagedFiles(files, path, losses?.damagedFiles ?? []);
   const salvagesJournals = true;
   const directory = await DataDirectory.open(files, path, {
     nodeId,
@@ -95,25 +104,39 @@ export async function recoverNode(
     return { index, term };
   }
 
-  async function becomeSoleMember(shard: number): Promise<void> {
+  function replay(shard: number): ShardMachine {
+    const shardPath = replicaDirectory(files, path, shard);
+    return new LogReplay(files, shardPath, shard, Infinity, { skipsCorruption: true }).finish();
+  }
+
+  async function becomeSoleMember(shard: number, first: ShardMachine | undefined): Promise<void> {
     const shardPath = directory.shardDirectory(shard);
     if (replicaDirectory(files, path, shard) !== shardPath) await directory.restoreDiscarded(shard);
     // A replica of the old cluster must never return.
     await directory.setRepairState(shard, undefined);
+    await makeDirectoryDurable(files, shardPath);
     const isCorrupt = shards.some((one) => one.shard === shard && one.corruption?.isFatal);
     const end = isCorrupt
       ? findLogEnd(files, shardPath, directory.salt)
       : await openEnd(shardPath, shard);
-    const { term } = end;
-    const index = isCorrupt ? end.index + 1 : end.index;
+    const term = Math.max(end.term, 1);
+    const index = isCorrupt ? Math.max(end.index, EMPTY_SHARD_INDEX) + 1 : end.index;
     const before = Math.max(
-      readShardFile(files, shardPath)!.replica,
+      readShardFile(files, shardPath)?.replica ?? 0,
       directory.meta.newestReplica ?? 0,
     );
     const replica = newReplica(nodeId, clock.now(), before);
     await directory.setNewestReplica(replica);
-    const found = new LogReplay(files, shardPath, shard, Infinity, { skipsCorruption: true })
-      .finish();
+    let found = shard === 0 ? first! : replay(shard);
+    if (isCorrupt && found.appliedIndex === 0 && shard > 0 && first !== undefined) {
+      const others = shards.filter((one) => one.shard !== shard && one.index > 0);
+      found = emptyShard(shard, term, first, others.values().map((one) => replay(one.shard)));
+      if (files.list(shardPath).length > 0) {
+        files.rename(shardPath, freePath(files, joinPath(path, `damaged-shard-${shard}`)));
+        await makeDirectoryDurable(files, shardPath);
+      }
+    }
+    if (shard > 0 && first !== undefined) recreatePartitions(found, first);
     const list = shard === 0 ? members : undefined;
     const machine = machineAfterLoss(found, term, clock.now(), list, sources.length);
     await makeSoleMember(files, shardPath, shard, replica, {
@@ -136,10 +159,12 @@ export async function recoverNode(
       if (shard >= sources.length) await directory.discardReplica(shard);
     }
     if ((directory.meta.shards ?? 0) > sources.length) await directory.setShards(sources.length);
+    // Another survivor's catalog may be newer than the one here.
+    const first = sources[0] === nodeId ? replay(0) : undefined;
     for (const shard of [...sources.keys()].reverse()) {
       // The node uses its own copy of the list to find its peers and reject the lost ones.
       if (shard === 0) await directory.setMembers(members, firstShards);
-      if (sources[shard] === nodeId) await becomeSoleMember(shard);
+      if (sources[shard] === nodeId) await becomeSoleMember(shard, first);
       else await directory.discardReplica(shard);
     }
   } finally {

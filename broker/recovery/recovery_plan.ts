@@ -21,7 +21,8 @@ import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { isRecoveredFrom } from "../cluster/cluster_identity.ts";
 import { clusterIdsOf, type ClusterMember } from "../common/config.ts";
-import { RecoveryError, type SurvivingShard, type Survivor } from "./survivor.ts";
+import type { SurvivingShard } from "./surviving_shard.ts";
+import { RecoveryError, type Survivor } from "./survivor.ts";
 
 export interface RecoveryPlan {
   /** By shard: the node whose replica is the source. */
@@ -134,7 +135,8 @@ function isLater(a: SurvivingShard, b: SurvivingShard): boolean {
 function throwNoSource(shard: number): never {
   throw new RecoveryError(
     `No survivor has any data of shard ${shard}, so the cluster cannot be recovered from them. ` +
-      "Add another survivor with --survivor, or create a new cluster and restore a backup",
+      "Add another survivor with --survivor. Otherwise save the readable messages with flowmq " +
+      "log dump, start with an empty directory, and restore a backup",
   );
 }
 

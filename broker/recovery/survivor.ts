@@ -5,11 +5,9 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { MemberList } from "../../queue/mod.ts";
+import type { MemberList, ShardMachine } from "../../queue/mod.ts";
 import {
-  findFatalDamage,
-  findLogEnd,
-  lacksRepair,
+  type DataDirectoryMeta,
   readMeta,
   ReadOnlyView,
   readShardFile,
@@ -18,40 +16,8 @@ import {
   shardsIn,
 } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
-import type { FailedEntry } from "../../wire/mod.ts";
-import { LogReplay } from "../snapshots/log_replay.ts";
-import { messageRuns } from "./later_entries.ts";
-import {
-  countOrphans,
-  queuesWithoutPartition,
-  type RolledBackCatalog,
-  rolledBackCatalog,
-} from "./orphans.ts";
-
-/** A survivor's replica of one shard. */
-export interface SurvivingShard {
-  readonly shard: number;
-  /** The term and index of the last log entry. */
-  readonly term: number;
-  readonly index: number;
-  /** The date of that entry, in milliseconds since the epoch. */
-  readonly atMs: number;
-  /** The number of waiting or leased messages. */
-  readonly messages: number;
-  /** An entry that makes the state machine throw. A recovery discards it and all later ones. */
-  readonly failedEntry?: FailedEntry;
-  /** Present if the log is corrupt. `index` is then the last usable entry. */
-  readonly corruption?: Corruption;
-}
-
-export interface Corruption {
-  /** The first corrupt or missing file. */
-  readonly file: string;
-  /** Whether the replica cannot start. Otherwise the snapshot covers all corrupt segments. */
-  readonly isFatal: boolean;
-  /** The entries that a recovery discards: a corrupt one and all later ones. Absent if none. */
-  readonly discarded?: { readonly first: number; readonly last: number };
-}
+import { countOrphans, missingPartitions } from "./orphans.ts";
+import { type LostMessages, replayShard, type SurvivingShard } from "./surviving_shard.ts";
 
 export interface Survivor {
   readonly node: NodeId;
@@ -68,22 +34,24 @@ export interface Survivor {
   readonly shards: readonly SurvivingShard[];
   /** Its member list; absent if it has none. */
   readonly members?: MemberList;
-  /**
-   * The queues with orphans (`orphans.ts`) if its shard 0 is the source; absent if there are none.
-   * The encoded summary omits them, because it must stay short.
-   */
-  readonly orphans?: readonly { readonly queue: string; readonly messages: number }[];
-  /** The readable messages in discarded entries; absent if there are none. Not encoded either. */
-  readonly unapplied?: readonly UnappliedMessages[];
-  /** The queues that have lost a whole partition; absent if there are none. Not encoded either. */
-  readonly brokenQueues?: readonly string[];
+  /** Absent in the summary of another machine, which must stay short. */
+  readonly losses?: Losses;
 }
 
-export interface UnappliedMessages {
-  readonly shard: number;
-  /** The name, or the partition's ID if the entry with the name is lost. */
-  readonly queue: string;
-  readonly messages: number;
+/** What a recovery loses if all shards resume from one node. */
+export interface Losses {
+  /** The queues with orphans (`orphans.ts`). */
+  readonly orphans: readonly { readonly queue: string; readonly messages: number }[];
+  /** The readable messages in discarded entries. */
+  readonly unapplied: readonly LostMessages[];
+  /** The live messages whose entries are corrupt or missing. */
+  readonly unreadable: readonly LostMessages[];
+  /** The queues that have lost a whole partition, which the recovery creates again. */
+  readonly brokenQueues: readonly string[];
+  /** All corrupt or missing files. */
+  readonly damagedFiles: readonly string[];
+  /** Whether shard 0 resumes without users, so that no client needs a token. */
+  readonly hasNoUsers: boolean;
 }
 
 /** The requested recovery is impossible. The message suggests a fix. */
@@ -96,7 +64,7 @@ export class RecoveryError extends Error {
  *
  * @param files A read-only view, if a node may be using the directory.
  * @throws {RecoveryError} If it never belonged to a cluster.
- * @throws {CorruptFileError} If anything but a segment or the journal is corrupt.
+ * @throws {CorruptFileError} If both copies of `meta` or of a `configuration` are corrupt.
  */
 export function inspectSurvivor(files: FileSystem, directory: string): Survivor {
   const meta = readMeta(files, directory);
@@ -114,8 +82,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
   const { nodeId: node, clusterId, firstShards, incarnation } = meta;
   // Prefer the member list in shard 0: during a recovery, the meta file's copy is updated before
   // the replicas are.
-  const replayed = replayShards(files, directory, meta.members);
-  const { shards, members, workingShards, orphans, unapplied, brokenQueues } = replayed;
+  const { shards, members, workingShards, losses } = replayShards(files, directory);
   const shardCount = Math.max(
     firstShards ?? 0,
     workingShards ?? meta.shards ?? 0,
@@ -130,9 +97,7 @@ export function inspectSurvivor(files: FileSystem, directory: string): Survivor 
     shardCount,
     shards,
     ...(members === undefined ? {} : { members }),
-    ...(orphans.length === 0 ? {} : { orphans }),
-    ...(unapplied.length === 0 ? {} : { unapplied }),
-    ...(brokenQueues.length === 0 ? {} : { brokenQueues }),
+    losses,
   };
 }
 
@@ -142,90 +107,71 @@ interface ReplayedShards {
   readonly members: MemberList | undefined;
   /** The shard count in shard 0, without shards that are still being added; `undefined` if none was ever added. */
   readonly workingShards: number | undefined;
-  readonly orphans: NonNullable<Survivor["orphans"]>;
-  readonly unapplied: readonly UnappliedMessages[];
-  readonly brokenQueues: readonly string[];
+  readonly losses: Losses;
 }
 
 /**
  * Replays every log in a data directory.
  *
- * @param members The member list to return if the directory has no replica of shard 0.
- * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
+ * @throws {CorruptFileError} If both copies of `meta` or of a `configuration` are corrupt.
  */
-export function replayShards(
-  files: FileSystem,
-  directory: string,
-  members?: MemberList,
-): ReplayedShards {
-  const shards: SurvivingShard[] = [];
-  let workingShards: number | undefined;
-  let catalog: RolledBackCatalog | undefined;
-  const counts = new Map<string, number>();
-  const unapplied: UnappliedMessages[] = [];
-  let listed: RolledBackCatalog | undefined;
-  const brokenQueues: string[] = [];
+export function replayShards(files: FileSystem, directory: string): ReplayedShards {
+  const meta = readMeta(files, directory)!;
   const journal = files instanceof ReadOnlyView ? files.journalDamage?.path : undefined;
-  for (const shard of shardsIn(files, directory)) {
+  const required = requiredShards(meta);
+  const shards: SurvivingShard[] = [];
+  let first: ShardMachine | undefined;
+  const orphans = new Map<string, number>();
+  const unapplied: LostMessages[] = [];
+  const unreadable: LostMessages[] = [];
+  const brokenQueues: string[] = [];
+  const damagedFiles: string[] = [];
+  for (const shard of new Set([...required, ...shardsIn(files, directory)])) {
     const path = replicaDirectory(files, directory, shard);
-    if (readShardFile(files, path) === undefined) continue;
-    // Its log would undo the repair, so another survivor must supply the shard.
-    if (lacksRepair(files, path)) continue;
-    let file = findFatalDamage(files, path)?.path ?? journal;
-    const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
-    let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
-    const lost = new Map<string | number, number>();
-    // The entry that created a partition may be lost too.
-    const names = new Map(
-      listed?.list().flatMap(({ name, partitions }) =>
-        partitions.map(({ id }) => [id, name] as const)
-      ),
-    );
-    const nameOf = (id: number) => replay.machine.identity(id)?.queueName ?? names.get(id);
-    for (const { entry, command } of replay.entries()) {
-      if (command?.kind === "createPartition") names.set(command.partitionId, command.queueName);
-      if (replay.lostIndex === undefined) {
-        if (entry.index > index) ({ index, term } = entry);
-      } else if (command !== undefined) {
-        for (const { target, count } of messageRuns(entry.index, command, entry.data, nameOf)) {
-          lost.set(target, (lost.get(target) ?? 0) + count);
-        }
-      }
-    }
-    if (index === 0) continue;
-    const salt = saltOf(readMeta(files, directory)!);
-    const last = file === undefined ? index : findLogEnd(files, path, salt).index;
-    const discarded = last > index && { first: index + 1, last };
-    for (const [queue, messages] of lost) unapplied.push({ shard, queue: `${queue}`, messages });
-    if (shard === 0) catalog = rolledBackCatalog(replay, last > index);
-    else if (catalog !== undefined) countOrphans(catalog, replay.machine, counts);
-    const { machine } = replay;
-    const isFatal = file !== undefined;
-    if (shard === 0) listed = machine.catalog;
-    else if (isFatal && listed) brokenQueues.push(...queuesWithoutPartition(listed, machine));
-    file ??= replay.damage[0]?.path;
-    const stats = machine.readablePartitions().map((view) => view.stats());
-    shards.push({
-      shard,
-      term,
-      index,
-      atMs: machine.timestampMs + machine.calendarAheadMs,
-      messages: stats.reduce(
-        (sum, { ready, leased, delayed }) => sum + ready + leased + delayed,
-        0,
-      ),
-      ...(replay.failure && { failedEntry: replay.failure.entry }),
-      ...(file && { corruption: { file, isFatal, ...(discarded && { discarded }) } }),
-    });
-    if (shard !== 0) continue;
-    members = isFatal ? machine.members ?? members : machine.members;
-    workingShards = machine.shardNumbers!.count || undefined;
+    const isRequired = required.includes(shard);
+    if (!isRequired && readShardFile(files, path) === undefined) continue;
+    const catalog = first?.catalog;
+    const replayed = replayShard(files, path, shard, { salt: saltOf(meta), journal, catalog });
+    const { summary, machine } = replayed;
+    // Only shard 0 can restart another one from nothing: it has the users and the queues.
+    const canRestart = isRequired && first !== undefined && summary.corruption?.isFatal;
+    if (summary.index === 0 && !canRestart) continue;
+    shards.push(summary);
+    unapplied.push(...replayed.unapplied);
+    unreadable.push(...replayed.unreadable);
+    damagedFiles.push(...replayed.damagedFiles);
+    if (shard === 0) first = machine;
+    if (catalog === undefined) continue;
+    if (isRolledBack(shards[0]!)) countOrphans(catalog, machine, orphans);
+    for (const { name } of missingPartitions(catalog, machine)) brokenQueues.push(name);
   }
-  const orphans = [...counts.keys()].sort().map((queue) => ({
-    queue,
-    messages: counts.get(queue)!,
-  }));
-  return { shards, members, workingShards, orphans, unapplied, brokenQueues };
+  const isListLost = first === undefined || shards[0]!.corruption?.isFatal;
+  return {
+    shards,
+    members: first?.members ?? (isListLost ? meta.members : undefined),
+    workingShards: first?.shardNumbers!.count || undefined,
+    losses: {
+      orphans: [...orphans.keys()].sort().map((queue) => ({
+        queue,
+        messages: orphans.get(queue)!,
+      })),
+      unapplied,
+      unreadable,
+      brokenQueues: [...new Set(brokenQueues)],
+      damagedFiles: [...new Set(damagedFiles)],
+      hasNoUsers: first?.access.isOpen ?? false,
+    },
+  };
+}
+
+/** The shards of a single node, which cannot start without any of them. */
+function requiredShards({ members, shards = 0 }: DataDirectoryMeta): number[] {
+  return Array.from({ length: members?.nodes.length === 1 ? shards : 0 }, (_, shard) => shard);
+}
+
+/** Whether a recovery discards entries at the end of a log. */
+function isRolledBack({ corruption, failedEntry }: SurvivingShard): boolean {
+  return corruption?.discarded !== undefined || failedEntry !== undefined;
 }
 
 /**

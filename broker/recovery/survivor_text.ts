@@ -35,7 +35,7 @@ const TEXT_BYTES_MAX = 1 << 20;
  * ```
  */
 export function encodeSurvivor(
-  { orphans: _, unapplied: __, brokenQueues: ___, ...survivor }: Survivor,
+  { losses: _, ...survivor }: Survivor,
 ): string {
   return TEXT_PREFIX + Buffer.from(deflateSync(JSON.stringify(survivor))).toString("base64url");
 }

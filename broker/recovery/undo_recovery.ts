@@ -36,7 +36,7 @@ export function inspectExcluded(files: FileSystem, directory: string): ExcludedN
     );
   }
   const { nodeId: node } = meta;
-  const { shards, members } = replayShards(files, directory, meta.members);
+  const { shards, members } = replayShards(files, directory);
   if (members?.nodes.every(({ id }) => id !== node)) {
     throw new RecoveryError(
       `Node ${node} was removed by its own cluster, not by a recovery. ` +

@@ -27,6 +27,7 @@ import {
 import { StaleReplicaError } from "../replication/replacement.ts";
 import { newReplica, type ReplicaId } from "../common/replica_id.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
+import { FILE_REPLACED } from "../snapshots/scrubber.ts";
 import { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
@@ -129,6 +130,7 @@ export class ReplicaOpener {
     if (repaired !== undefined) {
       this.#host.log.warn("Repaired the term and vote from their second copy", { path: repaired });
     }
+    for (const path of store.restoredFiles) this.#host.log.error(FILE_REPLACED, { path });
     for (const path of store.damagedSnapshots) {
       this.#host.log.warn("Ignoring a corrupt snapshot", { path });
     }

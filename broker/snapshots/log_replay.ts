@@ -14,6 +14,7 @@ import {
   type CorruptFileError,
   CorruptRecordError,
   type LocatedEntry,
+  readShardFile,
   readShardRecords,
   readShardSnapshot,
   type StoredSnapshot,
@@ -84,8 +85,15 @@ export class LogReplay {
     this.#directory = directory;
     this.#stopIndex = stopIndex;
     this.#options = options;
-    const { base } = options;
-    const found = base === undefined ? readShardSnapshot(files, directory) : undefined;
+    const { base, skipsCorruption } = options;
+    const repairedIndex = skipsCorruption && readShardFile(files, directory)?.repairedIndex || 0;
+    let found = base === undefined ? readShardSnapshot(files, directory) : undefined;
+    // The log alone does not reproduce an offline repair, so none of it can be applied.
+    if (base === undefined && (found?.stored.index ?? 0) < repairedIndex) {
+      for (const _ of found?.state ?? []) { /* reading to the end closes the file */ }
+      found = undefined;
+      this.#lose(1);
+    }
     this.snapshot = found?.stored;
     this.#machine = base?.open() ?? openMachine(shard, found?.state);
   }

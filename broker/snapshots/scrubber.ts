@@ -14,6 +14,8 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { SegmentRepair } from "./segment_repair.ts";
 
+export const FILE_REPLACED = "Replaced a corrupt or missing file; check the disk";
+
 /** The read rate of all shards of a thread: 8 MB per second. */
 const BYTES_PER_MS = 8_000;
 
@@ -162,7 +164,7 @@ export class Scrubber {
     const own = await store.restoreSmallFiles();
     const shared = this.#shard.isClosed ? [] : await this.#scrubShared?.() ?? [];
     for (const path of [...own, ...shared]) {
-      this.#host.log.error("Replaced a corrupt or missing file; check the disk", { shard, path });
+      this.#host.log.error(FILE_REPLACED, { shard, path });
     }
   }
 

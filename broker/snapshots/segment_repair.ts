@@ -15,6 +15,7 @@
 import { hasFeature, type Transfer } from "../../queue/mod.ts";
 import {
   type ArchivedSegment,
+  copyOf,
   CorruptFileError,
   CorruptRecordError,
   isUnreadable,
@@ -166,7 +167,8 @@ export class SegmentRepair {
     if (!isDamage(error)) return false;
     const { id: shard, store } = this.#shard;
     const fields = { shard, reason: error.message };
-    if (error.path === store.snapshotPath) {
+    const { snapshotPath } = store;
+    if (snapshotPath !== undefined && [snapshotPath, copyOf(snapshotPath)].includes(error.path)) {
       if (this.isSnapshotDamaged) return true;
       this.#damagedSnapshot = store.storedSnapshot;
       this.#host.log.error("Found a corrupt snapshot; writing a new one", fields);

@@ -17,15 +17,15 @@
  * request it. A follower that is slightly behind gets entries, which is far cheaper than a
  * snapshot. Segments at the start of the log are deleted whole. Others with few live (still
  * referenced) entries are rewritten at a limited rate. The live entries are computed while the
- * snapshot is written. Corrupt segments are repaired, and index files written, in the same loop, so
- * only one task changes the files at a time. While the disk is low or tight, the loop also closes a
+ * snapshot is written. Corrupt segments are repaired, and the snapshot's copy and the index files
+ * written, in the same loop, so only one task changes the files at a time. While the disk is low or tight, the loop also closes a
  * mostly dead active segment, which might otherwise never fill.
  *
  * @module
  */
 
 import type { Raft } from "../../raft/mod.ts";
-import type { MachineCapture, ShardMachine } from "../../queue/mod.ts";
+import { hasFeature, type MachineCapture, type ShardMachine } from "../../queue/mod.ts";
 import {
   DiskFullError,
   type RewriteSummary,
@@ -122,6 +122,10 @@ export class SnapshotManager {
   readonly #repair: SegmentRepair | undefined;
   /** The snapshot at the last update of the index files; `undefined` if segments changed since. */
   #indexedAt: StoredSnapshot | undefined;
+  /** The snapshot at the last attempt to write its second copy. */
+  #copiedAt: StoredSnapshot | undefined;
+  /** The feature level at the last check. */
+  #level = 0;
   #bytesApplied = 0;
   /** The number of parts in the last snapshot that this process wrote. */
   #parts = 0;
@@ -197,13 +201,14 @@ export class SnapshotManager {
     if (!this.#isShort || isLowOnSpace !== this.#isLowOnSpace) this.#mayFreeMore = true;
     this.#isLowOnSpace = isLowOnSpace;
     this.#isShort = isDiskLow || isDiskTight;
+    this.#level = machine.level;
     const isRetryDue = this.#isShort && this.#mayFreeMore && !this.#reclaiming &&
       this.#clock.monotonic() >= this.#retryAtMs;
     // Drop the entries kept for followers now, because there may be no space for another snapshot.
     if (hasBecomeLow || isRetryDue) this.reclaim().catch((error) => this.#events.failed(error));
     this.#repair?.closeSegments();
     if (this.#busy) return;
-    if (!this.#reclaiming && (this.#repair?.isDue || this.#lacksIndexFiles)) {
+    if (!this.#reclaiming && (this.#repair?.isDue || this.#lacksIndexFiles || this.#lacksCopy)) {
       this.reclaim().catch((error) => this.#events.failed(error));
     }
     const usesTime = isLowOnSpace ||
@@ -368,6 +373,7 @@ export class SnapshotManager {
     this.#reclaiming = true;
     while (this.#reclaimAgain) {
       this.#reclaimAgain = false;
+      if (this.#lacksCopy) await this.#copy();
       const before = this.#store.firstIndex();
       const lastUnneeded = this.#lastUnneeded();
       if (this.#isShort) {
@@ -389,6 +395,21 @@ export class SnapshotManager {
       if (after > before) this.#events.compacted(after);
     }
     this.#reclaiming = false;
+  }
+
+  get #lacksCopy(): boolean {
+    return this.#store.lacksSnapshotCopy && this.#store.storedSnapshot !== this.#copiedAt &&
+      hasFeature(this.#level, "snapshotCopies") && !this.#isShort && this.#space.fitsCopy;
+  }
+
+  async #copy(): Promise<void> {
+    this.#copiedAt = this.#store.storedSnapshot;
+    const slices = new Slices(this.#clock);
+    try {
+      await this.#store.copySnapshot(async () => await slices.step());
+    } catch (error) {
+      if (!(error instanceof DiskFullError) && !this.#repair?.report(error)) throw error;
+    }
   }
 
   #freeActiveAndSpares(): void {

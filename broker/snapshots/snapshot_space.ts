@@ -13,6 +13,9 @@ const BYTES_PER_MEMORY_BYTE = 2;
 /** An early snapshot must gain this fraction of its own size, and of the writable space. */
 const GAIN_FRACTION_MIN = 1 / 8;
 
+/** The second copy of a snapshot may take this fraction of the writable space. */
+const COPY_FRACTION_MAX = 1 / 8;
+
 export interface SnapshotSpaceHost {
   readonly disk: Pick<DiskSpace, "check" | "freeBytes" | "writableBytes" | "snapshots">;
   /** The memory of the shard's state. */
@@ -99,6 +102,11 @@ export class SnapshotSpace {
     // Otherwise a growing state might be measured again and again, although it fits.
     const bytes = this.#bytes + (this.#state === "measured" ? 0 : this.#grownBytes);
     return bytes + disk.snapshots.claimedBytes <= disk.freeBytes;
+  }
+
+  /** Whether there is ample space for a second copy of the snapshot. None is reserved. */
+  get fitsCopy(): boolean {
+    return this.#bytes <= COPY_FRACTION_MAX * this.#host.disk.writableBytes;
   }
 
   /** The state was loaded from a snapshot of this size. */

@@ -125,7 +125,9 @@ Deno.test("a command fails if no server responds", async () => {
 Deno.test("flowmq serve reports damaged data, not a conflict on the addresses that it just released", async () => {
   await withDirectory(async (directory) => {
     await withNode(async () => {}, { dataDirectory: directory });
-    await Deno.writeTextFile(`${directory}/shard-0/configuration`, "nonsense");
+    for (const name of ["configuration", "configuration.copy"]) {
+      await Deno.writeTextFile(`${directory}/shard-0/${name}`, "nonsense");
+    }
     const { code, stderr } = await flowmq([
       "serve",
       `--data=${directory}`,

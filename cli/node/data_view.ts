@@ -6,7 +6,7 @@
 
 import { type DataDirectoryMeta, ReadOnlyView } from "../../storage/mod.ts";
 import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
-import { readMeta, shardsIn } from "../../storage/mod.ts";
+import { hasMeta, readMeta, shardsIn } from "../../storage/mod.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
@@ -58,7 +58,7 @@ function open(directory: string, ignoreDamage: boolean, salvagesJournal: boolean
   try {
     if (files.journalDamage !== undefined && !salvagesJournal) throw files.journalDamage;
     const shards = shardsIn(files, directory);
-    if (shards.length === 0 && !files.exists(`${directory}/meta`)) {
+    if (shards.length === 0 && !hasMeta(files, directory)) {
       throw new CommandError(
         `${directory} is not a node's data directory: it has no meta file and no shards (pass ` +
           "the --data directory of flowmq serve)",

@@ -198,7 +198,7 @@ function describeStorageError(error: Error): string | undefined {
   }
   // Matched by name, because an error from another thread arrives as a plain `Error`.
   const isSalvageable = error.name === "CorruptRecordError" ||
-    error instanceof CorruptFileError && !/(\.snap|meta|configuration)$/.test(error.path);
+    error instanceof CorruptFileError && !/(meta|configuration)(\.copy)?$/.test(error.path);
   if (isSalvageable) {
     return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a ` +
       "copy, or run flowmq cluster recover on it to keep what is readable";

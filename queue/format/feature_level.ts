@@ -239,6 +239,8 @@ export const FEATURES = {
   quarantine: 5,
   /** New partitions are not placed in halted shards (`catalog.ts`). */
   avoidedShards: 5,
+  /** A snapshot has a second copy on disk (`snapshot_files.ts`). */
+  snapshotCopies: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -22,7 +22,7 @@ import { readLog, type RecoveredLog } from "../log/log_recovery.ts";
 import { type TornTail, walkLog } from "../log/log_walk.ts";
 import { RecordEntry } from "../files/record.ts";
 import { logDirectoryOf, readShardFile } from "../shard/shard_file.ts";
-import { SnapshotFileReader, snapshotName, type StoredSnapshot } from "../shard/snapshot_file.ts";
+import { SnapshotFileReader, type StoredSnapshot } from "../shard/snapshot_file.ts";
 import { findSnapshots } from "../shard/snapshot_files.ts";
 
 export interface SegmentSummary {
@@ -99,7 +99,7 @@ export function inspectShard(
 /**
  * Reads a shard as a start would, and returns the corruption that would stop it, if any.
  *
- * @throws {CorruptFileError} when `configuration`, or the snapshot of a repair, is corrupt.
+ * @throws {CorruptFileError} when both copies of `configuration` are corrupt.
  */
 export function findFatalDamage(
   files: FileSystem,
@@ -108,9 +108,10 @@ export function findFatalDamage(
   const hardState = readIntactHardState(files, directory);
   const logDirectory = logDirectoryOf(files, directory);
   const snapshots = findSnapshots(files, logDirectory, undefined);
-  checkRepair(snapshots, logDirectory, readShardFile(files, directory)?.repairedIndex);
   const { index, neededIndex } = snapshots.newest ?? {};
+  const shardFile = readShardFile(files, directory);
   try {
+    checkRepair(snapshots, logDirectory, shardFile?.repairedIndex);
     const salt = saltFor(files, directory);
     const log = readLog(files, logDirectory, undefined, salt, index, neededIndex);
     const extent = extentOf(recoveredExtent(log), log.archive);
@@ -119,19 +120,12 @@ export function findFatalDamage(
       return new CorruptFileError(joinPath(directory, hardStateNames[0]), "both copies are lost");
     }
     checkLog(extent, hardState, directory);
-    return undefined;
+    if (shardFile !== undefined) return undefined;
+    return new CorruptFileError(joinPath(directory, "configuration"), "it is missing");
   } catch (error) {
     if (error instanceof CorruptRecordError || error instanceof CorruptFileError) return error;
     throw error;
   }
-}
-
-/** Whether the snapshot of an offline repair is damaged or missing, and no later one replaces it. */
-export function lacksRepair(files: FileSystem, directory: string): boolean {
-  const { repairedIndex = 0 } = readShardFile(files, directory) ?? {};
-  if (repairedIndex === 0) return false;
-  const { newest } = findSnapshots(files, logDirectoryOf(files, directory), undefined);
-  return (newest?.index ?? 0) < repairedIndex;
 }
 
 function recoveredExtent({ segments, terms }: RecoveredLog): Omit<LogExtent, "reachIndex"> {
@@ -166,10 +160,8 @@ export interface FoundState {
  */
 export function readShardSnapshot(files: FileSystem, directory: string): FoundState | undefined {
   const logDirectory = logDirectoryOf(files, directory);
-  const { newest: stored } = findSnapshots(files, logDirectory, undefined);
-  if (stored === undefined) return undefined;
-  const path = joinPath(logDirectory, snapshotName(stored.index));
-  return { stored, state: new SnapshotFileReader(files, path, stored).pieces() };
+  const { newest: stored, path } = findSnapshots(files, logDirectory, undefined);
+  return stored && { stored, state: new SnapshotFileReader(files, path!, stored).pieces() };
 }
 
 export interface LocatedEntry {

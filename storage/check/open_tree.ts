@@ -100,7 +100,7 @@ function openShared(files: FileSystem, path: string): FileHandle {
   const file = files.open(path, { read: true });
   // Only segments and snapshots are truncated to reclaim space, so only they need a shared lock.
   // Locking the `lock` file would keep a node from starting.
-  if (!/\.(seg|snap)$/.test(path) || file.share()) return file;
+  if (!/\.(seg|snap|snap\.copy)$/.test(path) || file.share()) return file;
   // The lock was denied: the node has moved the file to the trash and is truncating it.
   file.close();
   throw notFoundError(path);

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { readMeta, saltOf } from "../shard/data_dir.ts";
+import { hasMeta, readMeta, saltOf } from "../shard/data_dir.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { readHardState } from "../shard/hard_state.ts";
 import type { Finding } from "./findings.ts";
@@ -150,7 +150,7 @@ export class ReadOnlyView implements FileSystem, Disposable {
     const found = new Map<string, readonly JournalWrite[]>();
     this.journalDamage = undefined;
     const journals = files.list(directory).filter(({ name }) => isJournal(name));
-    if (journals.length === 0 || !files.exists(joinPath(directory, "meta"))) return found;
+    if (journals.length === 0 || !hasMeta(files, directory)) return found;
     try {
       const salt = saltOf(readMeta(files, directory)!);
       const onDamage = (error: CorruptFileError) => this.journalDamage = error;

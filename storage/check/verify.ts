@@ -13,10 +13,13 @@ import {
   allowedDirectories,
   type DataDirectoryMeta,
   isDiscardedShard,
+  metaFile,
+  metaNames,
   readMeta,
   saltOf,
 } from "../shard/data_dir.ts";
 import { CorruptFileError } from "../files/errors.ts";
+import { copyOf, type MirroredFile } from "../files/mirrored_file.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { type Finding, findingOf } from "./findings.ts";
 import { readHardState } from "../shard/hard_state.ts";
@@ -25,7 +28,7 @@ import type { IndexSet } from "../segments/index_set.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
 import { isIndexName, isIntactIndex } from "../segments/segment_index.ts";
 import { readRepairState } from "../shard/repair_state.ts";
-import { readShardFile, type ShardFile } from "../shard/shard_file.ts";
+import { configurationFile, readShardFile, type ShardFile } from "../shard/shard_file.ts";
 import {
   checkSnapshotFile,
   SnapshotFileReader,
@@ -35,10 +38,11 @@ import {
 import { verifyHardState } from "./verify_hard_state.ts";
 import { verifyLog } from "./verify_log.ts";
 
-const directoryNames = new Set(["lock", "meta", "admin-request", "audit.log"]);
+const directoryNames = new Set(["lock", ...metaNames, "admin-request", "audit.log"]);
 
 const shardNames = new Set([
   "configuration",
+  copyOf("configuration"),
   "hard-state-a",
   "hard-state-b",
   "incidents",
@@ -83,12 +87,13 @@ export function verifyDataDirectory(
 ): Verification {
   const findings: Finding[] = [];
   const meta = guard(findings, () => readMeta(files, directory));
+  if (meta !== undefined) findings.push(...copyFindings(metaFile(files, directory)));
   const shards = shardsIn(files, directory);
   const salt = meta === undefined ? 0 : saltOf(meta);
   for (const { name, isDirectory } of files.list(directory)) {
     const isKnown = isDirectory
       ? shardNumber(name) !== undefined || allowedDirectories.has(name) ||
-        /^(skipped-\d+-\d+|damaged)$/.test(name)
+        /^(skipped-\d+-\d+|damaged|damaged-shard-[\d.]+)$/.test(name)
       : directoryNames.has(name);
     if (isKnown) continue;
     const path = joinPath(directory, name);
@@ -146,6 +151,9 @@ class ShardVerifier {
     const shardFile = guard(this.#findings, () => readShardFile(this.#files, this.#directory));
     if (shardFile === undefined && this.#findings.length === before) {
       return this.#verifyUnfinished(path);
+    }
+    if (shardFile !== undefined) {
+      this.#findings.push(...copyFindings(configurationFile(this.#files, this.#directory)));
     }
     const hardState = guard(this.#findings, () => {
       return verifyHardState(this.#files, this.#directory, this.#shard);
@@ -246,6 +254,11 @@ class ShardVerifier {
       }
     }
   }
+}
+
+function copyFindings({ damagedPath: path }: MirroredFile): Finding[] {
+  const reason = "it is corrupt or missing; the node replaces it from its other copy";
+  return path === undefined ? [] : [{ kind: "damage", path, reason }];
 }
 
 function isLogFile(name: string): boolean {

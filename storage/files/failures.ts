@@ -10,6 +10,7 @@ import {
   type FileHandle,
   type FileSystem,
   parentPath,
+  type ReadableFile,
   readFull,
 } from "../../runtime/file_system.ts";
 
@@ -72,8 +73,10 @@ export function isUnreadable(error: unknown): error is StorageFailedError {
 
 /** Converts a bad sector in a file to the error of a wrong checksum. Returns other errors unchanged. */
 export function asCorruption(path: string, error: unknown): unknown {
-  const isBad = errorCode(error instanceof StorageFailedError ? error.cause : error) === "EIO";
-  return isBad ? new CorruptFileError(path, "the disk cannot read it") : error;
+  const cause = error instanceof StorageFailedError ? error.cause : error;
+  // A read-only view has converted it already.
+  if (cause instanceof CorruptFileError) return cause;
+  return errorCode(cause) === "EIO" ? new CorruptFileError(path, "the disk cannot read it") : error;
 }
 
 /**
@@ -87,18 +90,26 @@ export function readIntactParts(files: FileSystem, path: string): Uint8Array {
   const file = attempt("open", path, () => files.open(path, { read: true }));
   try {
     const bytes = new Uint8Array(file.size());
-    for (let at = 0; at < bytes.length; at += sectorBytes) {
-      try {
-        readFull(file, bytes.subarray(at, at + sectorBytes), at);
-      } catch (error) {
-        const isBad = asCorruption(path, error) instanceof CorruptFileError;
-        if (!isBad) throw storageError("read", path, error);
-      }
-    }
+    attempt("read", path, () => readFull(withoutBadSectors(file, 0), bytes, 0));
     return bytes;
   } finally {
     file.close();
   }
+}
+
+/** A view of a file in which every byte of a bad sector reads as `fill`. */
+export function withoutBadSectors(file: ReadableFile, fill: number): ReadableFile {
+  const readSync = (buffer: Uint8Array, position: number): number => {
+    try {
+      return file.readSync(buffer, position);
+    } catch (error) {
+      if (!(asCorruption("", error) instanceof CorruptFileError)) throw error;
+      const length = Math.min(sectorBytes - position % sectorBytes, file.size() - position);
+      if (buffer.length > length) return readSync(buffer.subarray(0, length), position);
+      return buffer.fill(fill).length;
+    }
+  };
+  return { readSync, size: () => file.size() };
 }
 
 /** Deletes a file, unless it is already gone. */

@@ -38,6 +38,7 @@ import {
   syncDirectory,
 } from "../files/failures.ts";
 import {
+  createdBytesOf,
   encodeJournalHeader,
   encodeRound,
   hasJournalHeader,
@@ -175,7 +176,7 @@ export class Journal implements SharedSync {
    */
   async scrub(): Promise<string[]> {
     if (this.#file === undefined || this.#ending !== undefined) return [];
-    const isDamaged = this.#isDamaged = !this.#hasHeader();
+    const isDamaged = this.#isDamaged = !this.#hasHeaderAndSize();
     if (!isDamaged) {
       if (this.#number === this.#scrubbedNumber) return [];
       const begin = this.#number + 1;
@@ -189,18 +190,19 @@ export class Journal implements SharedSync {
     return isDamaged ? [this.#path] : [];
   }
 
-  #hasHeader(): boolean {
+  #hasHeaderAndSize(): boolean {
     const header = new Uint8Array(journalHeaderBytes);
     let file: FileHandle | undefined;
     try {
       file = attempt("open", this.#path, () => this.#files.open(this.#path, { read: true }));
       attempt("read", this.#path, () => readFull(file!, header, 0));
+      return hasJournalHeader(header, this.#path) && file.size() >= createdBytesOf(header);
     } catch (error) {
       if (!isUnreadable(error)) throw error;
+      return false;
     } finally {
       file?.close();
     }
-    return hasJournalHeader(header, this.#path);
   }
 
   /**
@@ -375,7 +377,7 @@ async function makeFile(files: FileSystem, path: string, size: number): Promise<
     for (let at = 0; at < size; at += zeros.length) {
       await writeDurably(file, path, zeros.subarray(0, size - at), at);
     }
-    await writeDurably(file, path, encodeJournalHeader(), 0);
+    await writeDurably(file, path, encodeJournalHeader(size), 0);
   } catch (error) {
     if (error instanceof DiskFullError) attempt("remove", path, () => files.remove(path));
     throw error;

@@ -78,8 +78,13 @@ export interface PlacedRound extends JournalRound {
   readonly end: number;
 }
 
-export function encodeJournalHeader(): Uint8Array {
-  return encodeFileHeader(journalMagic, journalVersion, () => {});
+export function encodeJournalHeader(fileBytes: number): Uint8Array {
+  return encodeFileHeader(journalMagic, journalVersion, (bytes) => writeU64(bytes, 16, fileBytes));
+}
+
+/** The size with which a journal was created, according to its header; 0 before version 0.6.0. */
+export function createdBytesOf(header: Uint8Array): number {
+  return readU64(header, 16);
 }
 
 /**

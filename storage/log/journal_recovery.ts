@@ -14,6 +14,7 @@ import {
   syncDirectory,
 } from "../files/failures.ts";
 import {
+  createdBytesOf,
   decodeRound,
   hasJournalHeader,
   journalHeaderBytes,
@@ -129,6 +130,7 @@ export function readRounds(files: FileSystem, path: string, salt: number): Place
   if (!hasJournalHeader(bytes, path)) {
     throw new CorruptFileError(path, "the header is corrupt");
   }
+  if (bytes.length < createdBytesOf(bytes)) throw new CorruptFileError(path, "it is truncated");
   return neededRounds(bytes, salt).map((round) => {
     // A gap cannot be a torn write: each round is written after the previous one is durable.
     if (typeof round === "number") throw new CorruptFileError(path, `round ${round} is corrupt`);

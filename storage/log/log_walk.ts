@@ -13,14 +13,14 @@
  */
 
 import { EntryKind } from "../../raft/state/types.ts";
-import { type FileHandle, type FileSystem, joinPath } from "../../runtime/file_system.ts";
+import { type FileSystem, joinPath, type ReadableFile } from "../../runtime/file_system.ts";
 import { crc32c } from "../files/crc32c.ts";
 import {
   CorruptFileError,
   CorruptRecordError,
   DataDirectoryMismatchError,
 } from "../files/errors.ts";
-import { asCorruption, attempt } from "../files/failures.ts";
+import { asCorruption, attempt, withoutBadSectors } from "../files/failures.ts";
 import {
   markKind,
   readU32,
@@ -117,7 +117,7 @@ export interface WalkOptions {
 /** The segment being scanned. */
 interface OpenSegment {
   readonly path: string;
-  readonly file: FileHandle;
+  readonly file: ReadableFile;
   /** Taken from the file name. */
   readonly firstIndex: number;
   readonly isNewest: boolean;
@@ -159,7 +159,9 @@ export function* walkLog(
   }
   for (const name of names) {
     const path = joinPath(directory, name);
-    const file = files.open(path, { read: true });
+    const handle = files.open(path, { read: true });
+    // Not zeros, which would pass for preallocated space.
+    const file = options.skipsCorruption ? withoutBadSectors(handle, 0xff) : handle;
     const isNewest = name === names.at(-1);
     const firstIndex = segmentFirstIndex(name)!;
     const header = sparse.get(name);
@@ -184,7 +186,7 @@ export function* walkLog(
       end = undefined;
       yield { kind: "damage", error: asCorruption(path, error), isReadable: false, isNewest };
     } finally {
-      file.close();
+      handle.close();
     }
   }
   if (end?.sparsePath === undefined) return;
@@ -303,7 +305,7 @@ function* walkRecords(
       const rest = isNewest ? readToEnd(file, position) : undefined;
       if (rest === undefined || wasDurable(rest, nextIndex, salt)) {
         const resumePoint = readsOn
-          ? findRecord(file, position, nextIndex, lastTerm, salt)
+          ? findRecord(file, { position, nextIndex, lastTerm }, salt)
           : undefined;
         const reason = fault.reason + (readsOn ? `; ${describeResumePoint(resumePoint)}` : "");
         const error = new CorruptRecordError(path, position, nextIndex, reason);
@@ -354,36 +356,33 @@ function* walkSparse(
     yield { kind: "indexed", index };
     return { lastIndex, lastTerm, sparsePath: path };
   }
-  const chunks = readSegment(file, {
-    position: segmentHeaderBytes,
-    nextIndex: firstIndex,
-    previousTerm: 0,
-    salt: 0,
-    size,
-    chunkBytes,
-    sparse: true,
-  });
   let crc = 0;
   let records = 0;
-  let next = chunks.next();
-  for (; !next.done; next = chunks.next()) {
-    const { bytes, position, offsets } = next.value;
-    const last = new RecordEntry(bytes, offsets.at(-1)!);
-    if (last.index > lastIndex || last.term > lastTerm) {
-      throw new CorruptRecordError(
-        path,
-        position + last.start,
-        last.index,
-        "it is past the end of the segment",
-      );
+  let place = { position: segmentHeaderBytes, nextIndex: firstIndex, previousTerm: 0 };
+  for (;;) {
+    const chunks = readSegment(file, { ...place, salt: 0, size, chunkBytes, sparse: true });
+    let next = chunks.next();
+    for (; !next.done; next = chunks.next()) {
+      const { bytes, position, offsets } = next.value;
+      const last = new RecordEntry(bytes, offsets.at(-1)!);
+      if (last.index > lastIndex || last.term > lastTerm) {
+        const reason = "it is past the end of the segment";
+        throw new CorruptRecordError(path, position + last.start, last.index, reason);
+      }
+      crc = crc32c(bytes.subarray(0, last.end), crc);
+      records += offsets.length;
+      yield { kind: "records", path, chunk: next.value };
     }
-    crc = crc32c(bytes.subarray(0, last.end), crc);
-    records += offsets.length;
-    yield { kind: "records", path, chunk: next.value };
+    const { position, nextIndex, fault } = next.value;
+    if (fault === undefined) break;
+    const error = new CorruptRecordError(path, position, nextIndex, fault.reason);
+    const resumePoint = options.skipsCorruption && findRecord(file, next.value, 0, lastIndex);
+    if (!resumePoint) throw error;
+    yield { kind: "damage", error, isReadable: false, isNewest };
+    place = { ...resumePoint, previousTerm: next.value.lastTerm };
   }
-  const { position, nextIndex, fault } = next.value;
-  if (fault !== undefined) throw new CorruptRecordError(path, position, nextIndex, fault.reason);
-  if (records !== header.records || crc !== header.crc) {
+  const hasSkipped = place.position > segmentHeaderBytes;
+  if (!hasSkipped && (records !== header.records || crc !== header.crc)) {
     const reason = records === header.records
       ? "its records have a wrong checksum"
       : `it has ${records} records, expected ${header.records}`;
@@ -430,13 +429,14 @@ function gapBefore(
 /**
  * Searches past an invalid record for the first valid record or mark whose index and term could
  * continue the log.
+ *
+ * @param lastIndex The end of a sparse segment, whose indexes may skip.
  */
 function findRecord(
-  file: FileHandle,
-  position: number,
-  index: number,
-  lastTerm: number,
+  file: ReadableFile,
+  { position, nextIndex: index, lastTerm }: Omit<SegmentEnd, "fault">,
   salt: number,
+  lastIndex?: number,
 ): RecordPosition | undefined {
   const bytes = readToEnd(file, position);
   for (let at = recordAlignment; at + recordHeaderBytes <= bytes.length; at += recordAlignment) {
@@ -444,7 +444,7 @@ function findRecord(
     if (kind > EntryKind.configChange && kind !== markKind) continue;
     if (at + recordBytes(readU32(bytes, at + 4)) > bytes.length) continue;
     const nextIndex = readU64(bytes, at + 16);
-    if (nextIndex < index || nextIndex - index > at / recordHeaderBytes) continue;
+    if (nextIndex < index || nextIndex > (lastIndex ?? index + at / recordHeaderBytes)) continue;
     if (kind !== markKind && readU64(bytes, at + 8) < lastTerm) continue;
     if (recordFault(bytes, at, bytes.length, salt) === undefined) {
       return { position: position + at, nextIndex };

@@ -16,7 +16,7 @@
  * @module
  */
 
-import { type FileHandle, readFull } from "../../runtime/file_system.ts";
+import { type ReadableFile, readFull } from "../../runtime/file_system.ts";
 import {
   decodeGroup,
   markBytes,
@@ -42,7 +42,7 @@ export type GroupedSegment = Pick<SegmentHeader, "firstIndex" | "salt" | "firstG
  * Where to stop reading a log's newest segment: after the last complete group if the file is
  * recycled, otherwise at the end of the file.
  */
-export function usedBytes(file: FileHandle, header: GroupedSegment): number {
+export function usedBytes(file: ReadableFile, header: GroupedSegment): number {
   const size = file.size();
   if (header.firstGroup === undefined) return size;
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
@@ -66,7 +66,7 @@ interface GroupEnd {
 
 /** Skips from group to group by reading record headers. Only the last group is read in full. */
 class GroupReader {
-  readonly #file: FileHandle;
+  readonly #file: ReadableFile;
   readonly #size: number;
   readonly #salt: number;
   #chunk = new Uint8Array();
@@ -74,7 +74,7 @@ class GroupReader {
   #nextIndex: number;
   #group: RecordGroup;
 
-  constructor(file: FileHandle, header: GroupedSegment, firstGroup: RecordGroup) {
+  constructor(file: ReadableFile, header: GroupedSegment, firstGroup: RecordGroup) {
     this.#file = file;
     this.#size = file.size();
     this.#salt = header.salt;

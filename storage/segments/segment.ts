@@ -20,7 +20,7 @@
  * @module
  */
 
-import { type FileHandle, readFull } from "../../runtime/file_system.ts";
+import { type ReadableFile, readFull } from "../../runtime/file_system.ts";
 import { encodeFileHeader, fileHeaderBytes, fileVersion } from "../files/file_header.ts";
 import {
   decodeGroup,
@@ -97,7 +97,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 }
 
 /** Reads the header bytes, or fewer if the file is shorter. */
-export function readHeaderBytes(file: FileHandle): Uint8Array {
+export function readHeaderBytes(file: ReadableFile): Uint8Array {
   const bytes = new Uint8Array(segmentHeaderBytes);
   return bytes.subarray(0, readFull(file, bytes, 0));
 }

@@ -24,8 +24,8 @@
 
 import {
   errorCode,
-  type FileHandle,
   type FileSystem,
+  type ReadableFile,
   writeAll,
 } from "../../runtime/file_system.ts";
 import { crc32c } from "../files/crc32c.ts";
@@ -104,7 +104,7 @@ export function writeSegmentIndex(
 export function readSegmentIndex(
   files: FileSystem,
   segmentPath: string,
-  segment: FileHandle,
+  segment: ReadableFile,
 ): SegmentIndex | undefined {
   const path = indexPathOf(segmentPath);
   if (!files.exists(path)) return undefined;
@@ -137,6 +137,6 @@ export function isIntactIndex(bytes: Uint8Array, path: string): boolean {
     readU32(bytes, 44) === crc32c(bytes.subarray(fileHeaderBytes));
 }
 
-function headerChecksumOf(segment: FileHandle): number {
+function headerChecksumOf(segment: ReadableFile): number {
   return readU32(readHeaderBytes(segment), fileHeaderBytes - 4);
 }

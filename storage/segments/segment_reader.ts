@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FileHandle, type FileSystem, readFull } from "../../runtime/file_system.ts";
+import { type FileSystem, type ReadableFile, readFull } from "../../runtime/file_system.ts";
 import { CorruptRecordError } from "../files/errors.ts";
 import { attempt } from "../files/failures.ts";
 import {
@@ -63,7 +63,7 @@ export interface ReadSegmentOptions {
  * the records end.
  */
 export function* readSegment(
-  file: FileHandle,
+  file: ReadableFile,
   options: ReadSegmentOptions,
 ): Generator<SegmentChunk, SegmentEnd> {
   const { salt, size, chunkBytes, sparse } = options;
@@ -140,7 +140,7 @@ export function readChunkWith(
  * @param isVerified Whether a record is known to start at `position`. If not, its index must match.
  */
 function placeAfter(
-  file: FileHandle,
+  file: ReadableFile,
   { position, nextIndex, fault }: SegmentEnd,
   isVerified: boolean,
 ): Pick<ReadSegmentOptions, "position" | "nextIndex"> | undefined {
@@ -156,7 +156,7 @@ function placeAfter(
 }
 
 /** Reads from an offset to the end of the file. */
-export function readToEnd(file: FileHandle, position: number): Uint8Array {
+export function readToEnd(file: ReadableFile, position: number): Uint8Array {
   const bytes = new Uint8Array(Math.max(0, file.size() - position));
   return bytes.subarray(0, readFull(file, bytes, position));
 }

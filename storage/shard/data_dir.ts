@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isIntact, readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
+import { isIntact } from "../files/checked_file.ts";
 import { crc32c } from "../files/crc32c.ts";
 import {
   CorruptFileError,
@@ -23,6 +23,7 @@ import {
   writeAll,
 } from "../../runtime/file_system.ts";
 import { asFailure, attempt, makeDirectoryDurable, syncDirectory } from "../files/failures.ts";
+import { copyOf, MirroredFile } from "../files/mirrored_file.ts";
 import type { MemberList } from "../../queue/mod.ts";
 import { removeJournals, replayJournals } from "../log/journal_recovery.ts";
 import { DamagedLog } from "../log/damaged_log.ts";
@@ -33,7 +34,7 @@ import {
   type RepairState,
   writeRepairState,
 } from "./repair_state.ts";
-import { logDirectoryOf, removeShardFile } from "./shard_file.ts";
+import { configurationFile, logDirectoryOf } from "./shard_file.ts";
 import { findSnapshots } from "./snapshot_files.ts";
 
 /** The meta file version that is written, and the newest that can be read. */
@@ -42,8 +43,10 @@ const metaVersion = 2;
 /** Other directories that are allowed here. `secure` holds the node's certificates and secrets. */
 export const allowedDirectories: ReadonlySet<string> = new Set(["lost+found", "secure"]);
 
+export const metaNames: readonly string[] = ["meta", copyOf("meta")];
+
 /** Names that may exist in a directory that has no meta file yet. */
-const harmlessNames = new Set(["lock", "meta.new", ...allowedDirectories]);
+const harmlessNames = new Set(["lock", "meta.new", "meta.copy.new", ...allowedDirectories]);
 
 const lostPrefix = "lost-";
 
@@ -184,6 +187,8 @@ export class DataDirectory {
    * Set if opening found a corrupt meta file or journal, and discarded all replicas as a result.
    */
   readonly damage: CorruptFileError | undefined;
+  /** The damaged files that opening replaced from their second copy. */
+  readonly restoredFiles: readonly string[];
 
   private constructor(
     files: FileSystem,
@@ -198,6 +203,7 @@ export class DataDirectory {
     this.#writeMeta = write;
     this.#meta = found.meta;
     this.damage = found.damage;
+    this.restoredFiles = found.restoredFiles ?? [];
   }
 
   /**
@@ -405,14 +411,17 @@ export class DataDirectory {
   }
 
   /**
-   * Writes the meta file again if it is damaged or missing, and returns its path in that case.
+   * Writes the meta file and its copy again if they are damaged or missing, and returns their paths.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
   async restoreMeta(): Promise<string[]> {
-    if (isIntact(() => readMeta(this.#files, this.path))) return [];
+    const file = metaFile(this.#files, this.path);
+    const equalized = this.#writing.then(() => file.equalize());
+    await (this.#writing = equalized.then(() => {}));
+    if (isIntact(() => file.read())) return await equalized;
     await this.#write({});
-    return [joinPath(this.path, "meta")];
+    return [file.path];
   }
 
   /** Updates the meta file. Updates are serialized. */
@@ -498,6 +507,7 @@ function readPid(file: FileHandle): number | undefined {
 interface FoundMeta {
   readonly meta: DataDirectoryMeta;
   readonly damage?: CorruptFileError;
+  readonly restoredFiles?: readonly string[];
 }
 
 async function openMeta(
@@ -515,7 +525,7 @@ async function openMeta(
     }
     // The process that created the file may have died before syncing the directory.
     await files.syncDirectory(path);
-    return { meta };
+    return { meta, restoredFiles: await metaFile(files, path).equalize() };
   } catch (error) {
     if (!(error instanceof CorruptFileError) || !options.replaceable) throw error;
     // Replace the meta file only if the directory holds replicas to discard. Otherwise report the
@@ -561,6 +571,14 @@ export function saltOf({ incarnation }: Pick<DataDirectoryMeta, "incarnation">):
   return crc32c(new TextEncoder().encode(incarnation));
 }
 
+export function hasMeta(files: Pick<FileSystem, "exists">, path: string): boolean {
+  return metaNames.some((name) => files.exists(joinPath(path, name)));
+}
+
+export function metaFile(files: FileSystem, path: string): MirroredFile {
+  return new MirroredFile(files, joinPath(path, "meta"), "meta", metaVersion);
+}
+
 /**
  * Reads a data directory's meta file without opening the directory.
  *
@@ -570,7 +588,7 @@ export function saltOf({ incarnation }: Pick<DataDirectoryMeta, "incarnation">):
  */
 export function readMeta(files: FileSystem, path: string): DataDirectoryMeta | undefined {
   const metaPath = joinPath(path, "meta");
-  const found = readCheckedFile(files, metaPath, "meta", metaVersion);
+  const found = metaFile(files, path).read();
   if (found === undefined) {
     checkNotForeign(files, path);
     if (!files.list(path).some(({ name }) => !harmlessNames.has(name))) return undefined;
@@ -622,7 +640,7 @@ async function makeMeta(
 }
 
 function writeMeta(files: FileSystem, path: string, meta: DataDirectoryMeta): Promise<void> {
-  return writeCheckedFile(files, joinPath(path, "meta"), "meta", metaVersion, meta);
+  return metaFile(files, path).write(meta);
 }
 
 function discardedPath(path: string, shard: number): string {
@@ -659,7 +677,7 @@ function isReplicaDirectory(name: string): boolean {
 /** @throws {ForeignDirectoryError} when the directory holds only unrelated files. */
 function checkNotForeign(files: FileSystem, path: string): void {
   const names = files.list(path).map(({ name }) => name);
-  const isForeign = !names.some((name) => name === "meta" || isReplicaDirectory(name)) &&
+  const isForeign = !names.some((name) => metaNames.includes(name) || isReplicaDirectory(name)) &&
     names.some((name) => !harmlessNames.has(name));
   if (isForeign) throw new ForeignDirectoryError(path);
 }
@@ -692,7 +710,7 @@ async function setAside(
  * shard.
  */
 async function removeShard(files: FileSystem, path: string): Promise<void> {
-  await removeShardFile(files, path);
+  await configurationFile(files, path).remove();
   attempt("discard", path, () => removeTree(files, path));
 }
 

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { newDisk, randomFrom, runMicrotasks } from "../_testing.ts";
-import { DataDirectory } from "./data_dir.ts";
+import { DataDirectory, metaNames } from "./data_dir.ts";
 import {
   CorruptFileError,
   DataDirectoryLockedError,
@@ -188,10 +188,10 @@ Deno.test("DataDirectory.deleteDiscarded() deletes a discarded replica and toler
   assertEquals(disk.crash(() => 0).exists("data/lost-shard-0"), false);
 });
 
-Deno.test("DataDirectory.open() discards all shards when the meta file is corrupt", async () => {
+Deno.test("DataDirectory.open() discards all shards when both meta files are corrupt", async () => {
   const { disk, clock, options, directory } = await directoryWithShards();
   directory.close();
-  disk.flipBit("data/meta", 40, 2);
+  for (const name of metaNames) disk.flipBit(`data/${name}`, 40, 2);
   await assertRejects(
     () => clock.run(DataDirectory.open(disk, "data", { ...options, replaceable: false })),
     CorruptFileError,
@@ -208,7 +208,7 @@ Deno.test("DataDirectory.open() replaces a corrupt meta file next to previously 
   const { disk, clock, options, directory } = await directoryWithShards();
   for (const shard of [0, 1]) await clock.run(directory.discardReplica(shard));
   directory.close();
-  disk.flipBit("data/meta", 3, 2);
+  for (const name of metaNames) disk.flipBit(`data/${name}`, 3, 2);
   const again = await clock.run(DataDirectory.open(disk, "data", options));
   assertEquals(again.meta.standing, "lost");
 });

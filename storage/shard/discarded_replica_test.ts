@@ -85,7 +85,8 @@ for (const snapshotIndex of [0, 60]) {
         await rig.giveUp(directory);
         return await rig.open(2_001);
       });
-      if (removals === 0) continue;
+      // The replica is whole until both copies of its configuration are removed.
+      if (removals < 2) continue;
       assertEquals([found.replica, found.lastIndex()], [2_001, 0], `after ${removals} removals`);
       await rig.fill(found, 60);
       assertEquals((await rig.open(2_001)).lastIndex(), 99);

@@ -9,7 +9,7 @@
  */
 
 import type { Configuration, NodeId } from "../../raft/state/types.ts";
-import { readCheckedFile, writeCheckedFile } from "../files/checked_file.ts";
+import { MirroredFile } from "../files/mirrored_file.ts";
 import { isConfiguration } from "./configuration.ts";
 import { CorruptFileError } from "../files/errors.ts";
 import { attempt, syncDirectory } from "../files/failures.ts";
@@ -31,14 +31,21 @@ export interface ShardFile {
   readonly repairedIndex?: number;
 }
 
+/** Without this file, a directory does not count as a shard. */
+export function configurationFile(files: FileSystem, directory: string): MirroredFile {
+  const path = joinPath(directory, "configuration");
+  return new MirroredFile(files, path, "configuration", configurationVersion);
+}
+
 /**
  * Returns `undefined` if the file does not exist.
  *
  * @throws {CorruptFileError} when it is corrupt.
  */
 export function readShardFile(files: FileSystem, directory: string): ShardFile | undefined {
-  const path = joinPath(directory, "configuration");
-  const value = readCheckedFile(files, path, "configuration", configurationVersion);
+  const file = configurationFile(files, directory);
+  const { path } = file;
+  const value = file.read();
   if (value === undefined) return undefined;
   if (!isConfiguration(value)) throw new CorruptFileError(path, "it has no valid configuration");
   const { log, replica, repairedIndex } = value as {
@@ -71,16 +78,7 @@ export function writeShardFile(
   { replica, configuration, log, repairedIndex }: ShardFile,
 ): Promise<void> {
   const content = { ...configuration, replica, ...(log !== undefined && { log }), repairedIndex };
-  const path = joinPath(directory, "configuration");
-  return writeCheckedFile(files, path, "configuration", configurationVersion, content);
-}
-
-/** Durably deletes the file, after which the directory no longer counts as a shard. */
-export async function removeShardFile(files: FileSystem, directory: string): Promise<void> {
-  const path = joinPath(directory, "configuration");
-  if (!files.exists(path)) return;
-  attempt("remove", path, () => files.remove(path));
-  await syncDirectory(files, directory);
+  return configurationFile(files, directory).write(content);
 }
 
 export function logDirectoryOf(files: FileSystem, directory: string): string {
@@ -151,5 +149,5 @@ function isLogFile(name: string): boolean {
 
 /** A segment or snapshot that was being written or freed. */
 function isLeftOver(name: string): boolean {
-  return /^\d{20}\.(seg|snap)\.(new|trash)$/.test(name);
+  return /^\d{20}\.(seg|snap|snap\.copy)\.(new|trash)$/.test(name);
 }

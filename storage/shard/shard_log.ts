@@ -21,7 +21,8 @@ import {
   snapshotName,
   type StoredSnapshot,
 } from "./snapshot_file.ts";
-import { removeSnapshotsExcept } from "./snapshot_files.ts";
+import { copyOf } from "../files/mirrored_file.ts";
+import { copySnapshot, removeSnapshotsExcept } from "./snapshot_files.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import type { Pause } from "../files/unfinished_file.ts";
 
@@ -90,6 +91,8 @@ export class ShardLog {
   readonly #shard: number;
   readonly #indexFiles: IndexFiles;
   #snapshot: StoredSnapshot | undefined;
+  /** The last snapshot whose second copy was written or found. */
+  #copied: StoredSnapshot | undefined;
   /** The entries that the newest snapshot needs, once that is known. */
   #live: IndexSet | undefined;
   #writer: SnapshotFileWriter | undefined;
@@ -112,6 +115,7 @@ export class ShardLog {
     this.#indexFiles = new IndexFiles(files, directory, log);
     this.#snapshot = snapshot;
     this.#live = live;
+    if (snapshot !== undefined && files.exists(copyOf(this.snapshotPath!))) this.#copied = snapshot;
   }
 
   get snapshot(): StoredSnapshot | undefined {
@@ -123,8 +127,21 @@ export class ShardLog {
     return this.#snapshot && this.#reader(this.#snapshot).pieces();
   }
 
-  #reader(snapshot: StoredSnapshot): SnapshotFileReader {
-    return new SnapshotFileReader(this.#files, this.snapshotPath!, snapshot);
+  #reader(snapshot: StoredSnapshot, path = this.snapshotPath!): SnapshotFileReader {
+    return new SnapshotFileReader(this.#files, path, snapshot);
+  }
+
+  get lacksSnapshotCopy(): boolean {
+    return this.#snapshot !== this.#copied && !this.#isEnded;
+  }
+
+  /** Writes the second copy of the newest snapshot, for as long as it is the newest. */
+  async copySnapshot(pause: Pause): Promise<void> {
+    const snapshot = this.#snapshot;
+    const isNeeded = () => this.#snapshot === snapshot && !this.#isEnded;
+    if (await copySnapshot(this.#files, this.snapshotPath!, isNeeded, pause)) {
+      this.#copied = snapshot;
+    }
   }
 
   /**
@@ -252,9 +269,14 @@ export class ShardLog {
     return stepsWhile(checkSegment(this.#files, segment, lastIndex), () => this.has(segment));
   }
 
-  /** Verifies the newest snapshot in steps, for as long as it is the newest. */
+  /** Verifies the newest snapshot and its copy in steps, for as long as it is the newest. */
   *checkSnapshot(): Generator<number, void> {
-    const pin = this.pinSnapshot();
+    yield* this.#checkPinned(this.pinSnapshot());
+    if (this.#snapshot === undefined || this.lacksSnapshotCopy) return;
+    yield* this.#checkPinned(this.pinSnapshot(copyOf(this.snapshotPath!)));
+  }
+
+  *#checkPinned(pin: PinnedSnapshot | undefined): Generator<number, void> {
     if (pin === undefined) return;
     try {
       yield* stepsWhile(pin.check(), () => this.#snapshot === pin.stored);
@@ -300,10 +322,10 @@ export class ShardLog {
   }
 
   /** Retains the newest snapshot and the entries it needs until released. */
-  pinSnapshot(): PinnedSnapshot | undefined {
+  pinSnapshot(path?: string): PinnedSnapshot | undefined {
     const [live, stored] = [this.#live, this.#snapshot];
     if (live === undefined || stored === undefined || this.#isEnded) return undefined;
-    const reader = this.#reader(stored);
+    const reader = this.#reader(stored, path);
     const isOver = () => this.#isEnded;
     const pin: PinnedSnapshot & Pin = {
       index: stored.index,

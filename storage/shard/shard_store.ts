@@ -31,7 +31,8 @@ import type { TornTail } from "../log/log_walk.ts";
 import type { BorrowedEntry } from "../segments/page_checksums.ts";
 import type { RecordEntry } from "../files/record.ts";
 import { segmentFirstIndex } from "../segments/segment.ts";
-import { asFailure, makeDirectoryDurable, storageError } from "../files/failures.ts";
+import { asFailure, attempt, makeDirectoryDurable, storageError } from "../files/failures.ts";
+import type { Pause } from "../files/unfinished_file.ts";
 import {
   failWhenFull,
   resolveLogOptions,
@@ -39,6 +40,7 @@ import {
 } from "../segments/log_options.ts";
 import { SegmentedLog } from "../log/segmented_log.ts";
 import {
+  configurationFile,
   logNumber,
   readShardFile,
   removeLeftovers,
@@ -52,9 +54,14 @@ import {
   ShardLog,
   type SnapshotInProgress,
 } from "./shard_log.ts";
-import { type ShardSnapshotMetadata, snapshotIndex, type StoredSnapshot } from "./snapshot_file.ts";
+import {
+  type ShardSnapshotMetadata,
+  snapshotIndex,
+  snapshotName,
+  type StoredSnapshot,
+} from "./snapshot_file.ts";
 import { finishRenaming, isRenaming } from "./replaced_state.ts";
-import { findSnapshots } from "./snapshot_files.ts";
+import { findSnapshots, type FoundSnapshots } from "./snapshot_files.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import { StagedShard } from "./staged_shard.ts";
 import type { Trash } from "../segments/trash.ts";
@@ -95,6 +102,8 @@ export class ShardStore implements LogStorage {
   #shardFile: ShardFile;
   /** Files of snapshots that could not be read when the store was opened. */
   readonly damagedSnapshots: readonly string[];
+  /** The damaged files that were replaced from their second copy when the store was opened. */
+  readonly restoredFiles: readonly string[];
   /**
    * The highest N used for a `log-N` directory. Never reused, because an abandoned transfer may
    * still be writing to its directory.
@@ -126,6 +135,7 @@ export class ShardStore implements LogStorage {
     hardStateFiles: HardStateFiles,
     shardFile: ShardFile,
     damagedSnapshots: readonly string[],
+    restoredFiles: readonly string[],
   ) {
     this.#files = files;
     this.#directory = directory;
@@ -137,6 +147,7 @@ export class ShardStore implements LogStorage {
     this.#shardFile = shardFile;
     this.#logNumber = logNumber(shardFile.log);
     this.damagedSnapshots = damagedSnapshots;
+    this.restoredFiles = restoredFiles;
   }
 
   /**
@@ -201,6 +212,8 @@ export class ShardStore implements LogStorage {
     if (isRenaming(files, directory)) await finishRenaming(files, directory);
     const known = readShardFile(files, directory);
     if (known === undefined) await prepare(files, directory);
+    // The copy must name the same log before any other is removed.
+    const restoredFiles = await configurationFile(files, directory).equalize();
     await removeLeftovers(files, directory, known?.log);
     const hardStateFiles = await HardStateFiles.open(
       files,
@@ -225,6 +238,7 @@ export class ShardStore implements LogStorage {
       checkSnapshot(extent, snapshots, logDirectory);
       checkLog(extent, hardStateFiles.current, directory);
       if (known === undefined) await writeShardFile(files, directory, shardFile);
+      restoredFiles.push(...restoreSnapshot(files, logDirectory, snapshots));
       const current = new ShardLog(files, logDirectory, logOptions, log, {
         archived: log.archive,
         snapshot: snapshots.newest,
@@ -238,6 +252,7 @@ export class ShardStore implements LogStorage {
         hardStateFiles,
         shardFile,
         snapshots.damaged,
+        restoredFiles,
       );
     } catch (error) {
       hardStateFiles.close();
@@ -513,6 +528,7 @@ export class ShardStore implements LogStorage {
     const [files, directory] = [this.#files, this.#directory];
     try {
       restored.push(...await this.#hardStateFiles.restore(files));
+      restored.push(...await configurationFile(files, directory).equalize());
       if (isIntact(() => readShardFile(files, directory))) return;
       await writeShardFile(files, directory, shardFile);
       restored.push(joinPath(directory, "configuration"));
@@ -526,8 +542,22 @@ export class ShardStore implements LogStorage {
     return this.#current.snapshotPath;
   }
 
+  /** Whether {@linkcode copySnapshot} has work. */
+  get lacksSnapshotCopy(): boolean {
+    return this.#current.lacksSnapshotCopy && this.#isWritable;
+  }
+
   /**
-   * Verifies the newest snapshot, and yields the bytes of each step. Ends early if it is replaced.
+   * Writes the second copy of the newest snapshot, which a start uses if the first is damaged.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  copySnapshot(pause: Pause): Promise<void> {
+    return this.#track(this.#current.copySnapshot(pause));
+  }
+
+  /**
+   * Verifies the newest snapshot and its copy, and yields the bytes of each step. Ends early if it is replaced.
    *
    * @throws {CorruptFileError} when it is corrupt.
    * @throws {StorageFailedError} when the file system fails, or the file is missing.
@@ -599,9 +629,13 @@ export class ShardStore implements LogStorage {
    */
   async #reclaim(work: Promise<void> | undefined, trash: Trash): Promise<void> {
     if (work === undefined) return;
-    this.#reclaiming = Promise.allSettled([this.#reclaiming, work]).then(() => {});
-    await work;
+    await this.#track(work);
     await trash.emptied();
+  }
+
+  #track(work: Promise<void>): Promise<void> {
+    this.#reclaiming = Promise.allSettled([this.#reclaiming, work]).then(() => {});
+    return work;
   }
 
   /**
@@ -838,6 +872,18 @@ export class ShardStore implements LogStorage {
     this.#waiting?.reject(this.#failure);
     this.#waiting = undefined;
   }
+}
+
+/** Replaces a damaged snapshot with its copy, if that is the file that was read. Returns its path. */
+function restoreSnapshot(
+  files: FileSystem,
+  directory: string,
+  { newest, path }: FoundSnapshots,
+): string[] {
+  const own = newest && joinPath(directory, snapshotName(newest.index));
+  if (own === path) return [];
+  attempt("restore", own!, () => files.rename(path!, own!));
+  return [own!];
 }
 
 function newGroup(): Group {

@@ -268,7 +268,7 @@ Deno.test("ShardStore.open() rejects a shard that has lost its files", async () 
     }
     return error.message;
   };
-  assert((await without("configuration")).includes("it is missing"));
+  assert((await without("configuration", "configuration.copy")).includes("it is missing"));
   assert((await without("hard-state-a", "hard-state-b")).includes("hard-state"));
   assert((await without("00000000000000000001.seg")).includes("the log begins at"));
   assertEquals((await rig.open()).lastIndex(), 9);

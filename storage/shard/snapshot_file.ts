@@ -64,9 +64,9 @@ export function snapshotName(index: number): string {
   return `${String(index).padStart(20, "0")}.snap`;
 }
 
-/** The index in the name of a finished snapshot's file; `undefined` for any other name. */
+/** The index in the name of a finished snapshot or its copy; `undefined` for any other name. */
 export function snapshotIndex(name: string): number | undefined {
-  return /^\d{20}\.snap$/.test(name) ? Number(name.slice(0, 20)) : undefined;
+  return /^\d{20}\.snap(\.copy)?$/.test(name) ? Number(name.slice(0, 20)) : undefined;
 }
 
 /** Writes one snapshot in chunks. */

@@ -1,23 +1,26 @@
 /**
- * The snapshots in a log's directory. Normally there is at most one, and briefly also its
+ * The snapshots in a log's directory. Normally there is one, with a second copy, and briefly also its
  * predecessor.
  *
  * @module
  */
 
 import { CorruptFileError } from "../files/errors.ts";
-import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import {
-  checkSnapshotFile,
-  snapshotIndex,
-  snapshotName,
-  type StoredSnapshot,
-} from "./snapshot_file.ts";
+import { attempt } from "../files/failures.ts";
+import { copyOf } from "../files/mirrored_file.ts";
+import { type Pause, UnfinishedFile } from "../files/unfinished_file.ts";
+import { type FileSystem, joinPath, readFull } from "../../runtime/file_system.ts";
+import { checkSnapshotFile, snapshotIndex, type StoredSnapshot } from "./snapshot_file.ts";
 import type { Trash } from "../segments/trash.ts";
+
+/** How much is copied at once. */
+const chunkBytes = 256 * 1024;
 
 export interface FoundSnapshots {
   /** The newest one that can be read. */
   readonly newest: StoredSnapshot | undefined;
+  /** The file that it was read from, which may be the copy. */
+  readonly path?: string;
   /** The files of newer ones that cannot be read. */
   readonly damaged: readonly string[];
 }
@@ -28,18 +31,51 @@ export function findSnapshots(
   directory: string,
   shard: number | undefined,
 ): FoundSnapshots {
-  const damaged: string[] = [];
-  for (const index of snapshotIndexes(files, directory).reverse()) {
-    const path = joinPath(directory, snapshotName(index));
+  const failed: SnapshotPath[] = [];
+  const pathsAbove = (index: number) => failed.flatMap((one) => one.index > index ? one.path : []);
+  for (const { index, path } of snapshotPaths(files, directory)) {
     try {
       const stored = checkSnapshotFile(files, path, shard);
-      if (stored.index === index) return { newest: stored, damaged };
+      if (stored.index === index) return { newest: stored, path, damaged: pathsAbove(index) };
     } catch (error) {
       if (!(error instanceof CorruptFileError)) throw error;
     }
-    damaged.push(path);
+    failed.push({ index, path });
   }
-  return { newest: undefined, damaged };
+  return { newest: undefined, damaged: pathsAbove(0) };
+}
+
+/**
+ * Writes the second copy of a snapshot, unless it becomes obsolete meanwhile. Returns whether it
+ * did. The directory is not synced, because a start writes a missing copy again.
+ *
+ * @throws {StorageFailedError} when the file system fails.
+ */
+export async function copySnapshot(
+  files: FileSystem,
+  path: string,
+  isNeeded: () => boolean,
+  pause: Pause,
+): Promise<boolean> {
+  const source = attempt("open", path, () => files.open(path, { read: true }));
+  let copy: UnfinishedFile | undefined;
+  try {
+    copy = new UnfinishedFile(files, copyOf(path), 0);
+    const chunk = new Uint8Array(chunkBytes);
+    for (let length = chunkBytes; length === chunkBytes;) {
+      length = attempt("read", path, () => readFull(source, chunk, copy!.bodyBytes));
+      copy.append(chunk.subarray(0, length));
+      await pause();
+      if (!isNeeded()) return false;
+    }
+    await copy.finish(new Uint8Array(), chunkBytes, pause);
+    if (!isNeeded()) return false;
+    copy.publish();
+    return true;
+  } finally {
+    source.close();
+    copy?.remove();
+  }
 }
 
 /** Durably moves all snapshots except the one at `index` to the trash. */
@@ -49,14 +85,19 @@ export async function removeSnapshotsExcept(
   index: number,
   trash: Trash,
 ): Promise<void> {
-  const others = snapshotIndexes(files, directory).filter((other) => other !== index);
-  await trash.discard(others.map((other) => joinPath(directory, snapshotName(other))));
+  const others = snapshotPaths(files, directory).filter((other) => other.index !== index);
+  await trash.discard(others.map(({ path }) => path).reverse());
 }
 
-/** The indexes of the finished snapshots, ascending. */
-function snapshotIndexes(files: FileSystem, directory: string): number[] {
-  return files.list(directory)
-    .filter(({ isDirectory }) => !isDirectory)
-    .map(({ name }) => snapshotIndex(name))
-    .filter((index) => index !== undefined);
+interface SnapshotPath {
+  readonly index: number;
+  readonly path: string;
+}
+
+/** The finished snapshots, newest first, and each before its copy. */
+function snapshotPaths(files: FileSystem, directory: string): SnapshotPath[] {
+  return files.list(directory).flatMap(({ name, isDirectory }) => {
+    const index = isDirectory ? undefined : snapshotIndex(name);
+    return index === undefined ? [] : { index, path: joinPath(directory, name) };
+  }).sort((a, b) => b.index - a.index || a.path.length - b.path.length);
 }

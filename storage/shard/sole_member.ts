@@ -25,6 +25,7 @@ import {
 } from "../../raft/state/types.ts";
 import { CorruptFileError, CorruptRecordError } from "../files/errors.ts";
 import { removeIfPresent, syncDirectory } from "../files/failures.ts";
+import { copyOf } from "../files/mirrored_file.ts";
 import { encodeRecords, RecordEntry } from "../files/record.ts";
 import { UnfinishedFile } from "../files/unfinished_file.ts";
 import { walkLog } from "../log/log_walk.ts";
@@ -38,7 +39,7 @@ import { HardStateFiles, hardStateNames, readIntactHardState } from "./hard_stat
 import { findSnapshots } from "./snapshot_files.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
 import { logDirectoryOf, readShardFile, writeShardFile } from "./shard_file.ts";
-import { type ShardSnapshotMetadata, SnapshotFileWriter } from "./snapshot_file.ts";
+import { type ShardSnapshotMetadata, SnapshotFileWriter, snapshotName } from "./snapshot_file.ts";
 
 /** The state of a shard after the last entry of its log. */
 export interface LastState
@@ -52,7 +53,6 @@ export interface LastState
  *
  * @param replica The new id, which no replica of this node has used before.
  * @param corrupt Given for a corrupt log, whose state has the index after {@linkcode findLogEnd}.
- * @throws {CorruptFileError} when there is no shard in the directory.
  * @throws {StorageFailedError} when the file system fails.
  */
 export async function makeSoleMember(
@@ -63,10 +63,8 @@ export async function makeSoleMember(
   { pieces, ...state }: LastState,
   corrupt?: { readonly salt: number },
 ): Promise<void> {
-  const shardFile = readShardFile(files, directory);
-  if (shardFile === undefined) {
-    throw new CorruptFileError(joinPath(directory, "configuration"), "it is missing");
-  }
+  const shardFile = readShardFile(files, directory) ??
+    { configuration: soleVoter(replica), log: undefined };
   await writeShardFile(files, directory, { ...shardFile, replica });
   const logDirectory = joinPath(directory, shardFile.log ?? "");
   if (corrupt !== undefined) await addSegment(files, logDirectory, shard, corrupt.salt, state);
@@ -150,6 +148,9 @@ export async function writeSnapshot(
   metadata: ShardSnapshotMetadata,
   pieces: Iterable<Uint8Array>,
 ): Promise<void> {
+  // The copy of an earlier snapshot at this index has the state that is being replaced.
+  removeIfPresent(files, copyOf(joinPath(logDirectory, snapshotName(metadata.index))));
+  await syncDirectory(files, logDirectory);
   const writer = new SnapshotFileWriter(files, logDirectory, shard, metadata);
   try {
     for (const piece of pieces) writer.write(piece);

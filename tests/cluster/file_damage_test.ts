@@ -3,15 +3,16 @@
  * itself. A single node starts after at most one command, and accounts for every message.
  */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { recoverNode } from "../../broker/recovery/recover_node.ts";
 import { planRecovery } from "../../broker/recovery/recovery_plan.ts";
-import { inspectSurvivor } from "../../broker/recovery/survivor.ts";
+import { inspectSurvivor, RecoveryError } from "../../broker/recovery/survivor.ts";
+import { LogReplay } from "../../broker/snapshots/log_replay.ts";
 import { coreOf, peekQueue } from "../../client/internal.ts";
 import { healthOf } from "../../health/cluster_health.ts";
 import { writeAll } from "../../runtime/file_system.ts";
 import type { SimulatedDisk } from "../../runtime/memory/disk.ts";
-import { ReadOnlyView, readShardRecords } from "../../storage/mod.ts";
+import { inspectShard, ReadOnlyView, readShardRecords } from "../../storage/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const SHARD = "/data/shard-0";
@@ -30,6 +31,7 @@ function filesIn(disk: SimulatedDisk, directory: string): string[] {
 /** The file to damage. A test below checks that no kind of file is missing here. */
 const FILES = {
   "snapshot": (disk) => filesIn(disk, SHARD).find((path) => path.endsWith(".snap"))!,
+  "snapshot copy": (disk) => filesIn(disk, SHARD).find((path) => path.endsWith(".snap.copy"))!,
   "first segment": (disk) => segments(disk)[0]!,
   "covered segment": (disk) => segments(disk)[2]!,
   "recent segment": (disk) => segments(disk).at(-2)!,
@@ -37,7 +39,9 @@ const FILES = {
   "index": (disk) => filesIn(disk, SHARD).find((path) => path.endsWith(".idx"))!,
   "hard state": () => `${SHARD}/hard-state-a`,
   "configuration": () => `${SHARD}/configuration`,
+  "configuration copy": () => `${SHARD}/configuration.copy`,
   "meta": () => "/data/meta",
+  "meta copy": () => "/data/meta.copy",
   "journal": () => "/data/journal-0",
 } satisfies Record<string, (disk: SimulatedDisk) => string>;
 
@@ -55,7 +59,8 @@ const WAYS: Record<string, (disk: SimulatedDisk, path: string, offset: number) =
 };
 
 /** A byte that matters: in the first message of a segment, or else in the header. */
-function offsetIn(disk: SimulatedDisk, path: string): number {
+function offsetIn(disk: SimulatedDisk, path: string, way: string): number {
+  if (path.includes("journal") && way === "truncation") return 100;
   if (!path.endsWith(".seg")) return 20;
   const located = readShardRecords(disk, SHARD).find((one) =>
     one.path === path && one.entry.data.length > 500
@@ -71,12 +76,12 @@ class Rig implements AsyncDisposable {
   /** The nodes that have asked for a restart, which `flowmq serve` makes by itself. */
   readonly #failed = new Set<number>();
 
-  static async start(nodes: number): Promise<Rig> {
+  static async start(nodes: number, storage = { segmentBytesMax: 4_000 }): Promise<Rig> {
     const rig = new Rig();
     const cluster = rig.cluster = await TestCluster.start(nodes, {
       shards: 2,
       limits: { snapshotBytes: 24_000, scrubIntervalMs: SCRUB_MS },
-      storage: { segmentBytesMax: 4_000 },
+      storage,
     });
     for (const id of cluster.nodes.keys()) rig.#watch(id);
     await using client = await cluster.connect();
@@ -92,7 +97,7 @@ class Rig implements AsyncDisposable {
     };
     const isComplete = () =>
       cluster.nodes.keys().every((id) =>
-        Object.values(FILES).every((pick) => {
+        storage.segmentBytesMax > 4_000 || Object.values(FILES).every((pick) => {
           const disk = cluster.disk(id);
           return disk.exists(pick(disk) ?? "/none");
         })
@@ -140,19 +145,22 @@ class Rig implements AsyncDisposable {
   damage(id: number, kind: Kind, way: string): void {
     const disk = this.cluster.disk(id);
     const path = FILES[kind](disk);
-    WAYS[way]!(disk, path, offsetIn(disk, path));
+    WAYS[way]!(disk, path, offsetIn(disk, path, way));
   }
 
-  /** Runs the recovery of a single node, and returns what it found. */
-  async salvage() {
-    const disk = this.cluster.disk(1);
-    const survivor = (() => {
-      using view = new ReadOnlyView(disk, "/data");
+  /** Runs the recovery on stopped nodes, and returns what it found on the first. */
+  async salvage(ids = [1]) {
+    const survivors = ids.map((id) => {
+      using view = new ReadOnlyView(this.cluster.disk(id), "/data");
       return inspectSurvivor(view, "/data");
-    })();
-    const runtime = { files: disk, random: Math.random, processId: 1, clock: this.cluster };
-    await recoverNode(runtime, "/data", survivor, planRecovery([survivor]));
-    return survivor;
+    });
+    const plan = planRecovery(survivors);
+    for (const survivor of survivors) {
+      const files = this.cluster.disk(survivor.node);
+      const runtime = { files, random: Math.random, processId: 1, clock: this.cluster };
+      await recoverNode(runtime, "/data", survivor, plan);
+    }
+    return survivors[0]!;
   }
 
   async replaceDisk(id: number): Promise<void> {
@@ -207,18 +215,11 @@ Deno.test("every kind of file in a data directory is damaged by these tests", as
   assertEquals([...all.difference(damaged)], ["/data/lock"]);
 });
 
-/** A stopped node needs a leader to rebuild its replica after this damage. */
-const NEEDS_A_QUORUM: readonly Kind[] = [
-  "snapshot",
-  "recent segment",
-  "active segment",
-  "configuration",
-  "meta",
-  "journal",
-];
-
-/** A stopped single node has no way to start after this damage. */
-const NEEDS_A_BACKUP: readonly Kind[] = ["snapshot", "configuration", "meta"];
+/**
+ * A stopped node may have lost confirmed entries with these. If a second node of three loses its disk
+ * at the same time, the third cannot know that it has them all, so an operator must decide.
+ */
+const HAS_RECENT_ENTRIES: readonly Kind[] = ["recent segment", "active segment", "journal"];
 
 for (const kind of Object.keys(FILES) as Kind[]) {
   for (const way of Object.keys(WAYS)) {
@@ -243,7 +244,19 @@ for (const kind of Object.keys(FILES) as Kind[]) {
         assertEquals((await rig.read()).texts, rig.published);
       });
 
-      if (replaces && NEEDS_A_QUORUM.includes(kind)) continue;
+      if (replaces && HAS_RECENT_ENTRIES.includes(kind)) {
+        Deno.test(`the intact node recovers a cluster: ${way} in the ${kind}${also}`, async () => {
+          await using rig = await Rig.start(3);
+          await rig.stop(1, kind === "journal");
+          rig.damage(1, kind, way);
+          await Promise.all([2, 3].map((id) => rig.stop(id)));
+          await rig.salvage([1, 3]);
+          await Promise.all([1, 3].map((id) => rig.start(id)));
+          await rig.healthy();
+          assertEquals((await rig.read()).texts, rig.published);
+        });
+        continue;
+      }
       Deno.test(`a stopped node heals at its start: ${way} in the ${kind}${also}`, async () => {
         await using rig = await Rig.start(3);
         await rig.stop(1, kind === "journal");
@@ -269,7 +282,6 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       if (!kind.endsWith("segment")) assertEquals(texts, rig.published);
     });
 
-    if (NEEDS_A_BACKUP.includes(kind)) continue;
     Deno.test(`a stopped single node starts after one command: ${way} in the ${kind}`, async () => {
       await using rig = await Rig.start(1);
       const disk = rig.cluster.disk(1);
@@ -277,15 +289,28 @@ for (const kind of Object.keys(FILES) as Kind[]) {
       const indexes = readShardRecords(disk, SHARD)
         .flatMap(({ entry }) => entry.data.length > 500 ? [entry.index] : []).toArray();
       rig.damage(1, kind, way);
+      const readable = new Set(
+        readShardRecords(disk, SHARD, 0, () => {}).map(({ entry }) => entry.index),
+      );
       const survivor = await rig.salvage();
       await rig.start(1);
       await rig.cluster.advance(3 * SCRUB_MS);
 
       const { texts, corrupt } = await rig.read();
-      const { first = Infinity, last = 0 } = survivor.shards[0]!.corruption?.discarded ?? {};
-      const discarded = indexes.filter((index) => first <= index && index <= last).length;
-      assertEquals(texts.length + corrupt + discarded, rig.published.length);
+      const { discarded: range, unreadableEntries = 0 } = survivor.shards[0]!.corruption ?? {};
+      const { first = Infinity, last = 0 } = range ?? {};
+      const discarded = indexes.filter((index) => first <= index && index <= last);
+      assertEquals(texts.length + corrupt + discarded.length, rig.published.length);
+      const { unapplied, unreadable } = survivor.losses!;
+      const listed = (messages: number) =>
+        messages > 0 ? [{ shard: 0, queue: rig.queue, messages }] : [];
+      assertEquals(unreadable, listed(corrupt));
+      assertEquals(unapplied, listed(discarded.filter((index) => readable.has(index)).length));
+      assert(discarded.filter((index) => !readable.has(index)).length <= unreadableEntries);
       if (!kind.endsWith("segment")) assertEquals(texts, rig.published);
+      if (kind === "journal") {
+        assertEquals(survivor.losses!.damagedFiles.length, +(way !== "deletion"));
+      }
     });
   }
 }
@@ -332,5 +357,93 @@ Deno.test("a recovery names the queues whose creation it discards", async () => 
   }
   await rig.stop(1);
   disk.remove(newest());
-  assertEquals((await rig.salvage()).brokenQueues, ["late"]);
+  assertEquals((await rig.salvage()).losses!.brokenQueues, ["late"]);
+  await rig.start(1);
+  await using client = await rig.cluster.connect();
+  for (const key of "abcdefgh") await client.queue("late").publish("again", { key });
+  assertEquals((await client.queue("late").info()).partitions.map(({ ready }) => ready > 0), [
+    true,
+    true,
+  ]);
 });
+
+const TOTAL_LOSSES: Record<string, (disk: SimulatedDisk, shard: string) => void> = {
+  "directory": (disk, shard) => disk.rename(shard, "/data/moved"),
+  "files"(disk, shard) {
+    for (const path of filesIn(disk, shard)) disk.remove(path);
+  },
+  "snapshots and first segment"(disk, shard) {
+    const paths = filesIn(disk, shard);
+    disk.remove(paths.find((path) => path.endsWith(".seg"))!);
+    for (const path of paths.filter((path) => path.includes(".snap"))) disk.flipBit(path, 20, 2);
+  },
+};
+
+for (const [what, lose] of Object.entries(TOTAL_LOSSES)) {
+  Deno.test(`a single node restarts a shard that has lost its ${what}`, async () => {
+    await using rig = await Rig.start(1);
+    const { cluster, queue } = rig;
+    const disk = cluster.disk(1);
+    const other = QUEUES.find((name) => name !== queue)!;
+    let token: string;
+    {
+      await using client = await cluster.connect();
+      await client.editQueue(other, { feeds: [{ queue }] });
+      await client.queue(other).publish("copy before");
+      await cluster.advanceUntil(
+        "copied",
+        async () => (await rig.read()).texts.includes("copy before"),
+      );
+      ({ token } = await client.users.add("admin", ["admin"]));
+    }
+    await rig.stop(1);
+    lose(disk, "/data/shard-1");
+    const { shards, losses } = await rig.salvage();
+    assertEquals([shards[1]!.index, losses!.brokenQueues], [0, [other]]);
+    assertEquals(losses!.unapplied.length > 0, what.startsWith("snapshots"));
+    assertEquals(disk.exists("/data/damaged-shard-1"), what.startsWith("snapshots"));
+    assert(!new LogReplay(disk, "/data/shard-1", 1).finish().access.isOpen);
+
+    await rig.start(1);
+    await using client = await cluster.connect(1, "after", { token });
+    assert((await client.queue(other).publish("copy after")).offset > 1_000_000);
+    await cluster.advanceUntil("copied again", async () => {
+      return (await client.queue(queue).info()).ready === rig.published.length + 2;
+    });
+  });
+
+  Deno.test(`a recovery refuses to turn authentication off after shard 0 has lost its ${what}`, async () => {
+    await using rig = await Rig.start(1);
+    await rig.stop(1);
+    lose(rig.cluster.disk(1), SHARD);
+    await assertRejects(() => rig.salvage(), RecoveryError, "flowmq log dump");
+  });
+}
+
+for (const way of ["flipped bit", "read error"]) {
+  Deno.test(`the records around a ${way} in a compacted segment are readable`, async () => {
+    await using rig = await Rig.start(1, { segmentBytesMax: 64_000 });
+    const disk = rig.cluster.disk(1);
+    {
+      await using client = await rig.cluster.connect();
+      const queue = client.queue(rig.queue);
+      await rig.cluster.advanceUntil("a large sparse segment exists", async () => {
+        await client.removeMessage((await queue.publish("x".repeat(20_000))).id);
+        rig.published.push("kept".padEnd(600));
+        await queue.publish(rig.published.at(-1)!);
+        const [first] = inspectShard(disk, SHARD).segments.filter(({ sparse }) => sparse);
+        return (first?.bytes ?? 0) > 12_000;
+      });
+    }
+    await rig.stop(1);
+    const { path } = inspectShard(disk, SHARD).segments.find(({ sparse }) => sparse)!;
+    const records = () =>
+      readShardRecords(disk, SHARD, 0, () => {}).filter((one) => one.path === path);
+    const before = records().map(({ offset }) => offset).toArray();
+    const at = before.find((offset) => offset > 5_000)! + 200;
+    WAYS[way]!(disk, path, at);
+    const lost = new Set(before).difference(new Set(records().map(({ offset }) => offset)));
+    assert(lost.size > 0 && lost.values().every((offset) => Math.abs(offset - at) < 4_096 + 700));
+    assert(!lost.has(before.at(-1)!));
+  });
+}

@@ -20,7 +20,7 @@ import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { formatNodeIds } from "../../../text/node_names.ts";
-import { skipCommand } from "../../../health/halted_shards.ts";
+import { corruptSources, lossLines } from "./recovery_losses.ts";
 import { audited } from "./offline_audit.ts";
 
 const flags = {
@@ -60,8 +60,8 @@ export const clusterRecover = defineCommand({
     "nothing. With --lost, it recovers the nodes on this machine, which must be stopped. " +
     "Each shard continues from the survivor with the most recent log, including all its " +
     "entries. Data that only the lost nodes had is lost, and cannot be identified.",
-    "It also recovers a single node that does not start because a segment or the journal is " +
-    "corrupt or missing. The damaged files are kept in DIR/damaged.",
+    "It also recovers a single node that does not start because a file is corrupt or missing, " +
+    "and lists the lost messages by queue. The damaged files are kept in DIR/damaged.",
     "If the command is interrupted, run it again. It fails if a node listed in --lost is " +
     "reachable.",
   ],
@@ -246,7 +246,8 @@ export function toCommandError(error: unknown): unknown {
  * example.
  */
 export function checkOwner(directory: string): void {
-  const { uid } = Deno.statSync(`${directory}/meta`);
+  const hasMetaFile = Deno.readDirSync(directory).some(({ name }) => name === "meta");
+  const { uid } = Deno.statSync(`${directory}/${hasMetaFile ? "meta" : "meta.copy"}`);
   if (uid === null || uid === Deno.uid()) return;
   throw new CommandError(
     `${directory} belongs to the node's user, uid ${uid}, so nothing was changed. Run this ` +
@@ -314,17 +315,12 @@ function checkLost(
 
 function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
   return {
-    survivors: Array.from(
-      texts,
-      ([{ node, directory, shards, orphans, unapplied, brokenQueues }, text]) => {
-        const losses = {
-          ...(orphans && { orphans }),
-          ...(unapplied && { unapplied }),
-          ...(brokenQueues && { brokenQueues }),
-        };
-        return { node, directory, text, shards, ...losses };
-      },
-    ),
+    survivors: Array.from(texts, ([{ node, directory, shards, losses }, text]) => {
+      const { orphans, unapplied, unreadable, brokenQueues } = losses ?? {};
+      const lists = Object.entries({ orphans, unapplied, unreadable, brokenQueues })
+        .filter(([, list]) => list?.length);
+      return { node, directory, text, shards, ...Object.fromEntries(lists) };
+    }),
     sources: plan.sources,
     leftOut: plan.leftOut.map(idOf),
     answering,
@@ -337,7 +333,7 @@ function table({ texts, plan }: Recovery): string[] {
   const rows = plan.sources.flatMap((source, shard) =>
     [...texts.keys()].flatMap(({ node, shards }) => {
       const has = shards.find((one) => one.shard === shard);
-      const end = has === undefined
+      const end = has === undefined || has.index === 0
         ? ["nothing", "", "", ""]
         : [formatTimestamp(has.atMs), ...[has.term, has.index, has.messages].map(formatCount)];
       return [[`${shard}`, `${node}`, ...end, node === source ? "chosen" : ""]];
@@ -346,140 +342,8 @@ function table({ texts, plan }: Recovery): string[] {
   const titles = ["shard", "node", "last entry", ...right("term", "index", "messages"), ""];
   return [
     ...formatTable(titles, rows),
-    ...failedEntryLines({ texts, plan }, false),
-    ...corruptionLines({ texts, plan }, false),
-    ...rollbackLines({ texts, plan }, false),
-    ...brokenQueueLines({ texts, plan }),
-    ...longerLogLines({ texts, plan }),
+    ...lossLines([...texts.keys()], plan, false),
   ];
-}
-
-function corruptSources(survivors: Iterable<Survivor>, { sources }: RecoveryPlan) {
-  return [...survivors].flatMap(({ node, directory, shards, unapplied = [] }) =>
-    shards.flatMap(({ shard, atMs, corruption }) => {
-      if (corruption === undefined || sources[shard] !== node) return [];
-      const queues = unapplied.filter((one) => one.shard === shard);
-      return [{ node, directory, shard, atMs, queues, ...corruption }];
-    })
-  );
-}
-
-/** States what corruption in the chosen logs costs. */
-function corruptionLines(
-  { texts, plan }: Pick<Recovery, "texts" | "plan">,
-  isDone: boolean,
-): string[] {
-  return corruptSources(texts.keys(), plan).flatMap(
-    ({ node, directory, shard, atMs, queues, file, discarded }) => {
-      const problem = `Warning: shard ${shard} is corrupt on node ${node}, in ${file}.`;
-      if (discarded === undefined && /journal-\d+$/.test(file)) {
-        return `${problem} After a crash of the process, nothing is lost. After a power cut, changes after ${
-          formatTimestamp(atMs)
-        } may be.`;
-      }
-      if (discarded === undefined) {
-        return `${problem} Only messages in corrupt records are lost: flowmq cluster status lists them after the start.`;
-      }
-      const loss =
-        `entries ${discarded.first} to ${discarded.last}: every publish, ack and other ` +
-        `change in this shard after ${
-          formatTimestamp(atMs)
-        }. A truncated or missing file may have had more.`;
-      const counts = [
-        ...queues.length > 0 ? ["The readable ones among them published:"] : [],
-        ...queues.map(({ queue, messages }) =>
-          `     ${JSON.stringify(queue)}: ${formatMany(messages, "message")}`
-        ),
-      ];
-      return isDone ? [`${problem} The recovery discarded ${loss}`, ...counts] : [
-        `${problem} A recovery discards ${loss}`,
-        ...counts,
-        ...texts.size + plan.leftOut.length > 1
-          ? ["If another node has an intact copy, start all nodes instead: they repair each other."]
-          : [],
-        "First save the readable messages of those entries, whose state is unapplied:",
-        `     flowmq log dump ${shellWord(directory)} --json > dump.jsonl`,
-      ];
-    },
-  );
-}
-
-function brokenQueueLines({ texts, plan }: Pick<Recovery, "texts" | "plan">): string[] {
-  // With several sources, another node may have the partitions.
-  const source = [...texts.keys()].find(({ node }) => plan.sources.every((one) => one === node));
-  return [...new Set(source?.brokenQueues)].map((queue) =>
-    `Warning: queue ${JSON.stringify(queue)} has lost a partition with all its messages. After ` +
-    "the start, delete the queue and create it again."
-  );
-}
-
-/** States what the other shards lose when the end of shard 0 is discarded. */
-function rollbackLines(
-  { texts, plan }: Pick<Recovery, "texts" | "plan">,
-  isDone: boolean,
-): string[] {
-  const { node, directory, shards, orphans = [] } = [...texts.keys()]
-    .find(({ node }) => node === plan.sources[0])!;
-  const { corruption, failedEntry } = shards.find(({ shard }) => shard === 0)!;
-  if (corruption?.discarded === undefined && failedEntry === undefined) return [];
-  const rollback = `Warning: later changes to users, tokens, policies and queue settings ${
-    isDone ? "were" : "would be"
-  } rolled back, so a revoked token becomes valid again. Repeat them after the start.`;
-  if (orphans.length === 0) return [rollback];
-  return [
-    rollback,
-    `Warning: these queues, or some of their partitions, were created later in other shards. Their messages ${
-      isDone ? "are now" : "would be"
-    } undeliverable:`,
-    ...orphans.map(({ queue, messages }) =>
-      `     ${JSON.stringify(queue)}: ${formatMany(messages, "message")}`
-    ),
-    isDone
-      ? "A dump from before the recovery lists them as unapplied, and a new one as ready, delayed or leased."
-      : `Before the recovery, flowmq log dump ${
-        shellWord(directory)
-      } --json on node ${node} lists them as unapplied.`,
-    'After the start, create the queues again, and import them: see "Corrupt log files" in docs/RECOVERY.md.',
-  ];
-}
-
-/** Points out readable entries, after a corrupt one, that the chosen log does not reach. */
-function longerLogLines({ texts, plan }: Pick<Recovery, "texts" | "plan">): string[] {
-  return plan.sources.flatMap((source, shard) => {
-    const logs = [...texts.keys()].flatMap(({ node, directory, shards }) =>
-      shards.filter((one) => one.shard === shard).map(({ index, corruption }) => {
-        const last = corruption?.discarded?.last;
-        return { node, directory, end: last ?? index, isCorrupt: last !== undefined };
-      })
-    );
-    const chosen = logs.find(({ node }) => node === source)!;
-    const [longest] = logs.filter(({ isCorrupt }) => isCorrupt).sort((a, b) => b.end - a.end);
-    if (longest === undefined || longest.end <= chosen.end) return [];
-    return [
-      `Warning: node ${longest.node} has the longest log of shard ${shard}, up to entry ` +
-      `${longest.end}, but it is corrupt. First save its unapplied messages there:`,
-      `     flowmq log dump ${shellWord(longest.directory)} --json > dump.jsonl`,
-    ];
-  });
-}
-
-/** Warns of the entries that a recovery discards, because one of them makes the replay fail. */
-function failedEntryLines(
-  { texts, plan }: Pick<Recovery, "texts" | "plan">,
-  isDone: boolean,
-): string[] {
-  return [...texts.keys()].flatMap(({ node, shards }) =>
-    shards.flatMap(({ shard, index, failedEntry: entry }) => {
-      if (entry === undefined || plan.sources[shard] !== node) return [];
-      const problem = `Warning: entry ${entry.index} of shard ${shard} (${entry.command}) hits a ` +
-        `bug on node ${node}, so the replay stopped before it.`;
-      const range = `entries ${entry.index} to ${index}`;
-      return isDone
-        ? `${problem} The recovery discarded ${range}.`
-        : `${problem} A recovery discards ${range}. ` +
-          `To keep the later ones, first run there: ${skipCommand(shard, entry)}`;
-    })
-  );
 }
 
 /** Returns the command to run on the machine that holds the `own` survivors. */
@@ -600,12 +464,7 @@ function result(recovery: Recovery): CommandOutput {
         own.join(", ")
       }, and gets the others from other survivors.`;
   });
-  text.push(
-    ...failedEntryLines(recovery, true),
-    ...corruptionLines(recovery, true),
-    ...rollbackLines(recovery, true),
-    ...brokenQueueLines(recovery),
-  );
+  text.push(...lossLines([...recovery.texts.keys()], plan, true));
   if (recovery.elsewhere.length > 0) {
     const planId = plan.members.uid.slice(-8);
     text.push(

@@ -133,11 +133,11 @@ Deno.test("a log with a corrupt header is discarded, kept temporarily and replac
   await stage.end();
 });
 
-Deno.test("a node with a corrupt meta file discards all its replicas and does not bootstrap a cluster", async () => {
+Deno.test("a node with two corrupt meta files discards all its replicas and does not bootstrap a cluster", async () => {
   const { stage } = await startStage(4);
   for (const node of stage.cluster.nodes) {
     node.kill();
-    node.disk.flipBit("data/meta", 30, 1);
+    for (const name of ["meta", "meta.copy"]) node.disk.flipBit(`data/${name}`, 30, 1);
     node.isForgetful = true;
   }
   for (const node of stage.cluster.nodes) node.start();
@@ -318,7 +318,9 @@ Deno.test("a new replica id is higher than the previous one, even if the clock h
   damaged!.isForgetful = true;
   const names: number[] = [];
   for (const jumpMs of [0, -60_000]) {
-    damaged!.disk.flipBit("data/shard-0/configuration", 20, 1);
+    for (const name of ["configuration", "configuration.copy"]) {
+      damaged!.disk.flipBit(`data/shard-0/${name}`, 20, 1);
+    }
     damaged!.machine.wallOffsetMs += jumpMs;
     damaged!.start();
     const before = names.at(-1) ?? NODE_ID_MAX;

@@ -14,7 +14,7 @@
  */
 
 import { joinPath } from "../../../runtime/file_system.ts";
-import { readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
+import { metaNames, readMeta, saltOf } from "../../../storage/shard/data_dir.ts";
 import { isJournal, readRounds } from "../../../storage/log/journal_recovery.ts";
 import { readIntactParts } from "../../../storage/files/failures.ts";
 import { readLog } from "../../../storage/log/log_recovery.ts";
@@ -57,8 +57,8 @@ export function pickDurableByte(
 export function damage(disk: SimulatedDisk, { path, offset }: DiskLocation, way: number): string {
   // An earlier truncation may have removed the byte.
   if (offset >= readIntactParts(disk, path).length) return "no further damage";
-  // A journal that is deleted or truncated after a power cut looks like one that was never needed.
-  if (way < 5 || path.includes("journal")) {
+  // A journal that is deleted after a power cut looks like one that was never needed.
+  if (way < 5 || way === 6 && path.includes("journal")) {
     disk.flipBit(path, offset, way);
     return "a flipped bit";
   }
@@ -93,7 +93,7 @@ function durableSizes(
   const sizes = new Map<string, number>();
   // Skip a node that has never been a member: it has no confirmed data to corrupt.
   if (!disk.exists(joinPath(directory, "shard-0", "configuration"))) return sizes;
-  addWhole(sizes, disk, joinPath(directory, "meta"));
+  for (const name of metaNames) addWhole(sizes, disk, joinPath(directory, name));
   for (const { name } of disk.list(directory)) {
     if (/^shard-\d+$/.test(name)) addShard(sizes, disk, joinPath(directory, name), copy);
     if (isJournal(name)) sizes.set(joinPath(directory, name), 0);
@@ -145,12 +145,12 @@ function addShard(
     }
     for (const { name } of disk.list(log)) {
       const path = joinPath(log, name);
-      if (name.endsWith(".snap")) addWhole(sizes, disk, path);
+      if (/\.snap(\.copy)?$/.test(name)) addWhole(sizes, disk, path);
     }
   } catch {
     // The log is already corrupt, or is being written.
     return;
   }
-  addWhole(sizes, disk, configuration);
+  for (const path of [configuration, `${configuration}.copy`]) addWhole(sizes, disk, path);
   sizes.set(hardState, SLOT_DISTANCE + SLOT_BYTES);
 }
