@@ -58,8 +58,10 @@ export {
   hasMeta,
   type InitialMembers,
   type Membership,
+  missingShards,
   readMeta,
   replicaDirectory,
+  requiredShards,
   saltOf,
 } from "./shard/data_dir.ts";
 export {
@@ -106,7 +108,7 @@ export { estimateLiveBytes } from "./segments/rewrite_choice.ts";
 export type { PinnedSnapshot, SnapshotInProgress } from "./shard/shard_log.ts";
 export { ShardStore } from "./shard/shard_store.ts";
 export type { ShardSnapshotMetadata, StoredSnapshot } from "./shard/snapshot_file.ts";
-export { readShardFile } from "./shard/shard_file.ts";
+export { readIntactShardFile, readShardFile } from "./shard/shard_file.ts";
 export { replaceState } from "./shard/replaced_state.ts";
 export { readCheckedFile, writeCheckedFile } from "./files/checked_file.ts";
 export { copyOf } from "./files/mirrored_file.ts";

@@ -68,7 +68,7 @@ export function machineAfterLoss(
       const { results: _, ...messages } = part;
       take(messages);
     } else if (part.kind === "shard") {
-      const { catalog, access, shards } = part;
+      const { catalog, access = { revision: 0 }, shards } = part;
       take({
         ...part,
         // Step back one index, so that the `raiseLevel` below is applied as the last entry.
@@ -83,8 +83,8 @@ export function machineAfterLoss(
           },
         }),
         // Force a full copy of the users to the other shards, which may have users that this
-        // replica of shard 0 has missed.
-        ...(access && machine.shard === 0 && {
+        // replica of shard 0 has missed, even if it never had any.
+        ...(machine.shard === 0 && hasFeature(machine.level, "users") && {
           access: {
             revision: access.revision + NUMBERS_AHEAD,
             removedAt: access.revision + NUMBERS_AHEAD,

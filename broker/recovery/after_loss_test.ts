@@ -84,6 +84,19 @@ Deno.test("shards apply queue and user changes made after a recovery", () => {
   assertEquals(copy.machine.access.revision, access.revision);
 });
 
+Deno.test("shards drop their users if shard 0 is recovered from before the first one", () => {
+  const [first, copy] = [new Rig(0), new Rig(1)];
+  const survivor = copyOf(first.machine);
+  const addToken = { hash: "0".repeat(64), createdAtMs: 0 };
+  first.apply({ kind: "setUser", name: "gone", create: true, allow: ["admin"], addToken });
+  copy.apply({ kind: "copyUsers", ...first.machine.access.changesSince(0) });
+  first.recover(survivor);
+  first.apply({ kind: "setUser", name: "new", create: true, allow: ["admin"], addToken });
+  const changes = first.machine.access.changesSince(copy.machine.access.revision);
+  copy.apply({ kind: "copyUsers", ...changes });
+  assertEquals(copy.machine.access.list().map(({ name }) => name), ["new"]);
+});
+
 Deno.test("outbox transfers after a recovery are not dropped as duplicates", () => {
   const source = new Rig(1);
   const partition = { partitionId: 1, queueId: 1, queueName: "q", partitionNumber: 0 };

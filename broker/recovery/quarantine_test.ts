@@ -49,6 +49,26 @@ async function assertQuarantined(stage: Stage, operation: Promise<unknown>): Pro
   assertStringIncludes(error.message, "is quarantined");
 }
 
+Deno.test("a rejected purge of a quarantined queue keeps the messages in transit to it", async () => {
+  await using stage = await Stage.start(1);
+  const { cluster, client, bad } = stage;
+  await client.topics.create("news");
+  await client.topic("news").subscribe(bad.name);
+  {
+    using _ = plantCommandBug(purges(bad.name));
+    await stage.purge();
+    await stage.halted();
+    await stage.quarantine();
+    await using other = await cluster.connect();
+    await other.topic("news").publish("copy");
+    await assertQuarantined(stage, other.queue(bad.name).purge());
+  }
+  await run(stage, "quarantine", "lift", "--shard=1");
+  await stage.serving();
+  await cluster.advance(10_000);
+  assert((await exported(stage, bad.name)).includes("copy"));
+});
+
 Deno.test("a quarantined partition keeps its data, rejects changes, and resumes under a fixed version", async () => {
   await using stage = await Stage.start(3);
   const { cluster, client, bad } = stage;

@@ -20,7 +20,7 @@ import {
   makeDirectoryDurable,
   makeSoleMember,
   readIntactParts,
-  readShardFile,
+  readIntactShardFile,
   replicaDirectory,
   shardsIn,
   ShardStore,
@@ -122,7 +122,7 @@ export async function recoverNode(
     const term = Math.max(end.term, 1);
     const index = isCorrupt ? Math.max(end.index, EMPTY_SHARD_INDEX) + 1 : end.index;
     const before = Math.max(
-      readShardFile(files, shardPath)?.replica ?? 0,
+      readIntactShardFile(files, shardPath)?.replica ?? 0,
       directory.meta.newestReplica ?? 0,
     );
     const replica = newReplica(nodeId, clock.now(), before);

@@ -69,7 +69,6 @@ export interface ShardContext {
 
 const PAGE_MESSAGES = 10_000;
 
-/** @throws {CorruptFileError} If both copies of `configuration` are corrupt. */
 export function replayShard(
   files: FileSystem,
   path: string,

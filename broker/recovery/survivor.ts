@@ -7,11 +7,11 @@
 import type { NodeId } from "../../raft/mod.ts";
 import type { MemberList, ShardMachine } from "../../queue/mod.ts";
 import {
-  type DataDirectoryMeta,
+  readIntactShardFile,
   readMeta,
   ReadOnlyView,
-  readShardFile,
   replicaDirectory,
+  requiredShards,
   saltOf,
   shardsIn,
 } from "../../storage/mod.ts";
@@ -64,7 +64,7 @@ export class RecoveryError extends Error {
  *
  * @param files A read-only view, if a node may be using the directory.
  * @throws {RecoveryError} If it never belonged to a cluster.
- * @throws {CorruptFileError} If both copies of `meta` or of a `configuration` are corrupt.
+ * @throws {CorruptFileError} If both copies of `meta` are corrupt.
  */
 export function inspectSurvivor(files: FileSystem, directory: string): Survivor {
   const meta = readMeta(files, directory);
@@ -113,7 +113,7 @@ interface ReplayedShards {
 /**
  * Replays every log in a data directory.
  *
- * @throws {CorruptFileError} If both copies of `meta` or of a `configuration` are corrupt.
+ * @throws {CorruptFileError} If both copies of `meta` are corrupt.
  */
 export function replayShards(files: FileSystem, directory: string): ReplayedShards {
   const meta = readMeta(files, directory)!;
@@ -129,7 +129,7 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
   for (const shard of new Set([...required, ...shardsIn(files, directory)])) {
     const path = replicaDirectory(files, directory, shard);
     const isRequired = required.includes(shard);
-    if (!isRequired && readShardFile(files, path) === undefined) continue;
+    if (!isRequired && readIntactShardFile(files, path) === undefined) continue;
     const catalog = first?.catalog;
     const replayed = replayShard(files, path, shard, { salt: saltOf(meta), journal, catalog });
     const { summary, machine } = replayed;
@@ -162,11 +162,6 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
       hasNoUsers: first?.access.isOpen ?? false,
     },
   };
-}
-
-/** The shards of a single node, which cannot start without any of them. */
-function requiredShards({ members, shards = 0 }: DataDirectoryMeta): number[] {
-  return Array.from({ length: members?.nodes.length === 1 ? shards : 0 }, (_, shard) => shard);
 }
 
 /** Whether a recovery discards entries at the end of a log. */

@@ -14,7 +14,7 @@ import {
   type CorruptFileError,
   CorruptRecordError,
   type LocatedEntry,
-  readShardFile,
+  readIntactShardFile,
   readShardRecords,
   readShardSnapshot,
   type StoredSnapshot,
@@ -86,7 +86,8 @@ export class LogReplay {
     this.#stopIndex = stopIndex;
     this.#options = options;
     const { base, skipsCorruption } = options;
-    const repairedIndex = skipsCorruption && readShardFile(files, directory)?.repairedIndex || 0;
+    const repairedIndex = skipsCorruption && readIntactShardFile(files, directory)?.repairedIndex ||
+      0;
     let found = base === undefined ? readShardSnapshot(files, directory) : undefined;
     // The log alone does not reproduce an offline repair, so none of it can be applied.
     if (base === undefined && (found?.stored.index ?? 0) < repairedIndex) {

@@ -130,6 +130,7 @@ Deno.test("flowmq log dump prints a queue's messages with their states", async (
       "bodyBase64",
       "publishedAt",
       "shard",
+      "partitionId",
       "index",
       "term",
       "file",

@@ -11,7 +11,7 @@ import { bodyOf } from "../../http/common/json_forms.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { textFlag } from "../flags/flags.ts";
-import { oneLine, pad } from "../terminal/format.ts";
+import { formatMany, oneLine, pad } from "../terminal/format.ts";
 import type { LoggedMessage } from "../node/logged_messages.ts";
 import { replayFailureText } from "../node/replay_failure.ts";
 import { safeLine } from "../terminal/safe_text.ts";
@@ -22,7 +22,7 @@ const writeBytes = 64 * 1024;
 
 function jsonLine(message: LoggedMessage, shard: number): string {
   const { queue, partition, offset, fate, key, headers, options, body, publishedAtMs } = message;
-  const { index, term, path, byte } = message;
+  const { partitionId, index, term, path, byte } = message;
   return JSON.stringify({
     queue,
     partition,
@@ -34,6 +34,7 @@ function jsonLine(message: LoggedMessage, shard: number): string {
     ...bodyOf(body),
     publishedAt: new Date(publishedAtMs).toISOString(),
     shard,
+    partitionId,
     index,
     term,
     file: path,
@@ -86,16 +87,27 @@ async function dump(
 ): Promise<void> {
   const { columns, isTerminal, paint } = terminal.stdout;
   const out = new LineWriter(terminal.stdout);
-  const { LoggedMessages, replicaDirectory } = await import("../node/lazy_imports.ts");
+  const { LoggedMessages, missingShards, readMeta, replicaDirectory } = await import(
+    "../node/lazy_imports.ts"
+  );
   if (!json) await out.line(paint.dim(titles));
   let isKnown = queue === undefined;
   const damage: Error[] = files.journalDamage === undefined ? [] : [files.journalDamage];
+  try {
+    const meta = readMeta(files, directory);
+    if (meta !== undefined) damage.push(...missingShards(files, directory, meta));
+  } catch (error) {
+    if ((error as Error).name !== "CorruptFileError") throw error;
+    damage.unshift(error as Error);
+  }
+  let unnamed = 0;
   let previous: InstanceType<typeof LoggedMessages> | undefined;
   try {
     for (const shard of shards) {
       const path = replicaDirectory(files, directory, shard);
       const messages = new LoggedMessages(files, path, shard, previous);
       for (const message of messages.read(queue)) {
+        if (message.queue === null && message.fate !== "gone") unnamed++;
         const width = isTerminal ? columns : Infinity;
         await out.line(json ? jsonLine(message, shard) : textLine(message, width));
       }
@@ -105,6 +117,12 @@ async function dump(
       damage.push(...messages.damage);
       previous = messages;
       isKnown ||= messages.queues.has(queue!);
+    }
+    if (unnamed > 0 && damage.length > 0) {
+      terminal.stderr.line(
+        `Warning: the queue names of ${formatMany(unnamed, "message")} are lost. With --json, ` +
+          "partitionId tells the queues apart",
+      );
     }
     for (const { message } of damage.slice(1)) terminal.stderr.line(`Warning: ${message}`);
     if (damage.length > 0) throw damage[0];
@@ -136,8 +154,8 @@ export const logDump = defineCommand({
     "no details remain). Messages that are no longer in the log are not shown. In a cluster, " +
     "the last entries may not be committed yet.",
     "With --json, each line is an object with queue, partition, offset, state, key, headers, " +
-    "options, body, publishedAt, shard, index, term, file and byte. The last two locate the " +
-    "record. A body that is not UTF-8 is in bodyBase64 instead.",
+    "options, body, publishedAt, shard, partitionId, index, term, file and byte. The last two " +
+    "locate the record. A body that is not UTF-8 is in bodyBase64 instead.",
   ],
   positionals: [{ name: "DIR", help: "The data directory of a node." }],
   flags: {
@@ -153,7 +171,7 @@ export const logDump = defineCommand({
   async run({ flags: values, positionals }, terminal): Promise<ExitCode> {
     terminal.exitOnInterrupt();
     const { openDataView } = await import("../node/lazy_imports.ts");
-    using view = openDataView(positionals[0]!, { salvagesJournal: true });
+    using view = openDataView(positionals[0]!, { ignoreDamage: true });
     await dump(view, values.queue, values.json, terminal);
     return ExitCode.ok;
   },

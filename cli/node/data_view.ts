@@ -32,8 +32,8 @@ export interface DataView extends Disposable {
 /**
  * Opens a data directory read-only.
  *
- * `ignoreDamage` tolerates a damaged meta file or journal, so that `flowmq log verify` can report
- * it with its other findings. `salvagesJournal` tolerates only the latter.
+ * `ignoreDamage` tolerates a damaged meta file or journal, so that the command can report it with
+ * its other findings. `salvagesJournal` tolerates only the latter.
  */
 export function openDataView(
   path: string,

@@ -15,7 +15,12 @@ export { encodeSurvivor, parseSurvivor } from "../../broker/recovery/survivor_te
 export { liveSetOf } from "../../broker/snapshots/live_set.ts";
 export { decodeMachine } from "../../broker/snapshots/machine_codec.ts";
 export { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-export { replicaDirectory, verifyDataDirectory } from "../../storage/mod.ts";
+export {
+  missingShards,
+  readMeta,
+  replicaDirectory,
+  verifyDataDirectory,
+} from "../../storage/mod.ts";
 export { describeOwner, openDataView } from "./data_view.ts";
 export { LoggedMessages } from "./logged_messages.ts";
 export { previewSkip, skipEntry } from "../../broker/recovery/skip_entry.ts";

@@ -47,6 +47,7 @@ export interface LoggedMessage extends Message {
   readonly queue: string | null;
   /** The zero-based partition number. */
   readonly partition: number | null;
+  readonly partitionId: number;
   /** `null` if the message has no offset, or it is no longer known. */
   readonly offset: number | null;
   readonly fate: MessageOutcome;
@@ -244,6 +245,7 @@ function* messagesOf(
       ...decodeMessage(data, bounds.start, bounds.end),
       queue: name?.queue ?? null,
       partition: name?.partition ?? null,
+      partitionId,
       offset,
       fate: fate === "stored" ? stored(offset!) : fate,
       publishedAtMs: commandTimestampMs(data),

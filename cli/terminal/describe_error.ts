@@ -144,7 +144,9 @@ function describeClientError(error: FlowMQError): ErrorDescription {
     ? `: ${lowerFirst(cause.message)}`
     : "";
   const unknown = error.maybeApplied ? maybeAppliedNote : "";
-  const help = " (check the nodes with flowmq cluster status, or raise --timeout)";
+  const help = error.code === ErrorCode.shardHalted
+    ? " (check the nodes with flowmq cluster status)"
+    : " (check the nodes with flowmq cluster status, or raise --timeout)";
   return { line: message + reason + unknown + help, exitCode };
 }
 
@@ -198,13 +200,14 @@ function describeStorageError(error: Error): string | undefined {
   }
   // Matched by name, because an error from another thread arrives as a plain `Error`.
   const isSalvageable = error.name === "CorruptRecordError" ||
-    error instanceof CorruptFileError && !/(meta|configuration)(\.copy)?$/.test(error.path);
+    error instanceof CorruptFileError && !/meta(\.copy)?$/.test(error.path);
   if (isSalvageable) {
     return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a ` +
       "copy, or run flowmq cluster recover on it to keep what is readable";
   }
   if (error instanceof CorruptFileError) {
-    return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a copy`;
+    return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a ` +
+      "copy, or save its messages with flowmq log dump, and import them into a new one";
   }
   // Matched by name, because an error from another thread arrives as a plain `Error`.
   if (error.name === "LaterVersionError") return lowerFirst(error.message);

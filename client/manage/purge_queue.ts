@@ -4,9 +4,10 @@
  * @module
  */
 
-import { argumentTypeError } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode, type QueueInfo } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
+import { FlowMQError } from "../common/errors.ts";
 import { purgeIncoming } from "./incoming.ts";
 import { checkDestructiveOptions } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
@@ -38,6 +39,7 @@ export async function purgeAndCount(
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
   const queue = await queues.refresh(name, options, "manage");
+  await checkPartitions(core, queue, what, options);
   // These go first, or they would refill the queue. The purge of a topic is rejected below.
   const incoming = queue.topic === undefined ? await purgeIncoming(core, name, options) : 0;
   const purged = await requestEachShard(
@@ -50,6 +52,25 @@ export async function purgeAndCount(
       })),
   );
   return { stored: purged.flat().reduce((sum, { count }) => sum + count, 0), incoming };
+}
+
+/** A purge has several steps, so it must not start if a partition cannot take part. */
+async function checkPartitions(
+  { shards }: ClientCore,
+  queue: QueueInfo,
+  what: string,
+  options: WaitOptions,
+): Promise<void> {
+  const replies = await requestEachShard(queue, (shard, partitions) => {
+    const request = { kind: "queueStats", partitionIds: partitions.map(({ id }) => id) } as const;
+    return shards.request(what, request, options, shard);
+  });
+  const frozen = replies.flatMap(({ partitions }) => partitions).find((one) => one.isQuarantined);
+  if (frozen === undefined) return;
+  throw new FlowMQError(
+    `Cannot ${what}: partition ${frozen.partitionId} is quarantined. See flowmq cluster status`,
+    { code: ErrorCode.shardHalted },
+  );
 }
 
 /**

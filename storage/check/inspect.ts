@@ -21,7 +21,7 @@ import { hardStateNames, readHardState, readIntactHardState } from "../shard/har
 import { readLog, type RecoveredLog } from "../log/log_recovery.ts";
 import { type TornTail, walkLog } from "../log/log_walk.ts";
 import { RecordEntry } from "../files/record.ts";
-import { logDirectoryOf, readShardFile } from "../shard/shard_file.ts";
+import { logDirectoryOf, readIntactShardFile, readShardFile } from "../shard/shard_file.ts";
 import { SnapshotFileReader, type StoredSnapshot } from "../shard/snapshot_file.ts";
 import { findSnapshots } from "../shard/snapshot_files.ts";
 
@@ -96,11 +96,7 @@ export function inspectShard(
   };
 }
 
-/**
- * Reads a shard as a start would, and returns the corruption that would stop it, if any.
- *
- * @throws {CorruptFileError} when both copies of `configuration` are corrupt.
- */
+/** Reads a shard as a start would, and returns the corruption that would stop it, if any. */
 export function findFatalDamage(
   files: FileSystem,
   directory: string,
@@ -109,7 +105,7 @@ export function findFatalDamage(
   const logDirectory = logDirectoryOf(files, directory);
   const snapshots = findSnapshots(files, logDirectory, undefined);
   const { index, neededIndex } = snapshots.newest ?? {};
-  const shardFile = readShardFile(files, directory);
+  const shardFile = readIntactShardFile(files, directory);
   try {
     checkRepair(snapshots, logDirectory, shardFile?.repairedIndex);
     const salt = saltFor(files, directory);
@@ -121,7 +117,7 @@ export function findFatalDamage(
     }
     checkLog(extent, hardState, directory);
     if (shardFile !== undefined) return undefined;
-    return new CorruptFileError(joinPath(directory, "configuration"), "it is missing");
+    return new CorruptFileError(joinPath(directory, "configuration"), "both copies are lost");
   } catch (error) {
     if (error instanceof CorruptRecordError || error instanceof CorruptFileError) return error;
     throw error;
@@ -153,11 +149,7 @@ export interface FoundState {
   readonly state: Iterable<Uint8Array>;
 }
 
-/**
- * Finds a shard's newest valid snapshot and its state.
- *
- * @throws {CorruptFileError} when the file that names the log is corrupt.
- */
+/** Finds a shard's newest valid snapshot and its state. */
 export function readShardSnapshot(files: FileSystem, directory: string): FoundState | undefined {
   const logDirectory = logDirectoryOf(files, directory);
   const { newest: stored, path } = findSnapshots(files, logDirectory, undefined);

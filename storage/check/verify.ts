@@ -15,6 +15,7 @@ import {
   isDiscardedShard,
   metaFile,
   metaNames,
+  missingShards,
   readMeta,
   saltOf,
 } from "../shard/data_dir.ts";
@@ -88,6 +89,9 @@ export function verifyDataDirectory(
   const findings: Finding[] = [];
   const meta = guard(findings, () => readMeta(files, directory));
   if (meta !== undefined) findings.push(...copyFindings(metaFile(files, directory)));
+  for (const { path } of meta === undefined ? [] : missingShards(files, directory, meta)) {
+    findings.push({ kind: "damage", path, reason: "it is missing" });
+  }
   const shards = shardsIn(files, directory);
   const salt = meta === undefined ? 0 : saltOf(meta);
   for (const { name, isDirectory } of files.list(directory)) {

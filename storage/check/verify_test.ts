@@ -77,7 +77,7 @@ Deno.test("verifyDataDirectory() reports nothing for a healthy directory and doe
 Deno.test("verifyDataDirectory() detects every changed byte and names the file", async () => {
   const disk = await written();
   const files = filesIn(disk, directory).filter((path) => path !== "data/lock");
-  assertEquals(files.length, 8);
+  assertEquals(files.length, 10);
   let flips = 0;
   for (const path of files) {
     const size = disk.readFile(path).length;
@@ -137,6 +137,7 @@ Deno.test("verifyDataDirectory() detects a missing segment, snapshot or slot", a
   other.remove("data/shard-0/00000000000000000012.snap");
   other.remove("data/shard-0/hard-state-b");
   other.remove("data/meta");
+  other.remove("data/meta.copy");
   assertEquals(verify(other).map(({ path, reason }) => [path, reason]), [
     ["data/meta", "it is missing, but the directory is not empty"],
     ["data/shard-0/hard-state-b", "it is missing"],
@@ -148,6 +149,7 @@ Deno.test("verifyDataDirectory() detects a missing segment, snapshot or slot", a
 
   const third = await written();
   third.remove("data/shard-0/configuration");
+  third.remove("data/shard-0/configuration.copy");
   assertEquals(verify(third).map(({ kind, path }) => [kind, path]), [
     ["damage", "data/shard-0/configuration"],
   ]);

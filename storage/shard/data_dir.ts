@@ -566,6 +566,22 @@ function hasCopies({ nodeId, members }: DataDirectoryMeta): boolean {
   return members!.nodes.some(({ id, change }) => id !== nodeId && change !== "joining");
 }
 
+/** The shards of a single node, which cannot start without any of them. */
+export function requiredShards({ members, shards = 0 }: DataDirectoryMeta): number[] {
+  return Array.from({ length: members?.nodes.length === 1 ? shards : 0 }, (_, shard) => shard);
+}
+
+/** An error for each of those shards of which a directory has no file. */
+export function missingShards(
+  files: FileSystem,
+  path: string,
+  meta: DataDirectoryMeta,
+): CorruptFileError[] {
+  return requiredShards(meta).map((shard) => replicaDirectory(files, path, shard))
+    .filter((directory) => !files.exists(directory) || files.list(directory).length === 0)
+    .map((directory) => new CorruptFileError(directory, "it is missing"));
+}
+
 /** Derives a data directory's secret salt. */
 export function saltOf({ incarnation }: Pick<DataDirectoryMeta, "incarnation">): number {
   return crc32c(new TextEncoder().encode(incarnation));

@@ -81,8 +81,29 @@ export function writeShardFile(
   return configurationFile(files, directory).write(content);
 }
 
+/** For offline tools, which treat a corrupt file like a missing one. */
+export function readIntactShardFile(files: FileSystem, directory: string): ShardFile | undefined {
+  try {
+    return readShardFile(files, directory);
+  } catch (error) {
+    if (error instanceof CorruptFileError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * The subdirectory with the log; `undefined` if the shard's own directory has it. If the file that
+ * names it is lost, it is the oldest log, because a newer one may be an unfinished transfer.
+ */
+export function logNameOf(files: FileSystem, directory: string): string | undefined {
+  const known = readIntactShardFile(files, directory);
+  if (known !== undefined || !files.exists(directory)) return known?.log;
+  if (files.list(directory).some(({ name }) => isLogFile(name))) return undefined;
+  return logDirectories(files, directory).sort((a, b) => logNumber(a) - logNumber(b))[0];
+}
+
 export function logDirectoryOf(files: FileSystem, directory: string): string {
-  return joinPath(directory, readShardFile(files, directory)?.log ?? "");
+  return joinPath(directory, logNameOf(files, directory) ?? "");
 }
 
 /** The directories of logs received from other nodes, complete or not. */

@@ -38,7 +38,7 @@ import {
 import { HardStateFiles, hardStateNames, readIntactHardState } from "./hard_state.ts";
 import { findSnapshots } from "./snapshot_files.ts";
 import { type FileSystem, joinPath } from "../../runtime/file_system.ts";
-import { logDirectoryOf, readShardFile, writeShardFile } from "./shard_file.ts";
+import { logDirectoryOf, logNameOf, readIntactShardFile, writeShardFile } from "./shard_file.ts";
 import { type ShardSnapshotMetadata, SnapshotFileWriter, snapshotName } from "./snapshot_file.ts";
 
 /** The state of a shard after the last entry of its log. */
@@ -63,8 +63,8 @@ export async function makeSoleMember(
   { pieces, ...state }: LastState,
   corrupt?: { readonly salt: number },
 ): Promise<void> {
-  const shardFile = readShardFile(files, directory) ??
-    { configuration: soleVoter(replica), log: undefined };
+  const shardFile = readIntactShardFile(files, directory) ??
+    { configuration: soleVoter(replica), log: logNameOf(files, directory) };
   await writeShardFile(files, directory, { ...shardFile, replica });
   const logDirectory = joinPath(directory, shardFile.log ?? "");
   if (corrupt !== undefined) await addSegment(files, logDirectory, shard, corrupt.salt, state);

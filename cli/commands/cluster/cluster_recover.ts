@@ -20,7 +20,7 @@ import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { formatNodeIds } from "../../../text/node_names.ts";
-import { corruptSources, lossLines } from "./recovery_losses.ts";
+import { corruptSources, earlierLosses, lossLines, recordLosses } from "./recovery_losses.ts";
 import { audited } from "./offline_audit.ts";
 
 const flags = {
@@ -110,7 +110,8 @@ export const clusterRecover = defineCommand({
         : plan.leftOut;
       const answering = (await parts.findReachable(probeTargets, runtime.dialer)).map(idOf);
       const texts = new Map(survivors.map((one) => [one, parts.encodeSurvivor(one)]));
-      const recovery = { here, elsewhere, texts, plan, cluster, answering };
+      const earlier = earlierLosses(here);
+      const recovery = { here, elsewhere, texts, plan, cluster, answering, earlier };
       const isOnlyCorrupt = plan.leftOut.length === 0 && plan.pending.length > 0;
       if (lost === undefined && !(isOnlyCorrupt && discardCorrupt)) {
         const preview = proposal(recovery);
@@ -150,7 +151,10 @@ export const clusterRecover = defineCommand({
       }
       if (dryRun) return dryRunResult(recovery);
       for (const one of here.filter((one) => isPending(one, plan))) {
-        const recover = () => parts.recoverNode(runtime, one.directory, one, plan);
+        const recover = () => {
+          recordLosses(one.directory, lossLines(survivors, plan, true));
+          return parts.recoverNode(runtime, one.directory, one, plan);
+        };
         await audited("clusterRecover", one, {
           lost: lost ?? [],
           ...(discardCorrupt && { discardCorrupt }),
@@ -267,6 +271,8 @@ interface Recovery {
   readonly cluster: readonly ClusterMember[] | undefined;
   /** Nodes that the plan treats as lost although they are reachable. */
   readonly answering: readonly number[];
+  /** What earlier recoveries of these directories have lost. */
+  readonly earlier: readonly string[];
 }
 
 const idOf = ({ id }: { readonly id: number }): number => id;
@@ -313,7 +319,7 @@ function checkLost(
   );
 }
 
-function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
+function jsonOf({ texts, plan, answering, earlier }: Recovery, isDone: boolean): object {
   return {
     survivors: Array.from(texts, ([{ node, directory, shards, losses }, text]) => {
       const { orphans, unapplied, unreadable, brokenQueues } = losses ?? {};
@@ -325,11 +331,12 @@ function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
     leftOut: plan.leftOut.map(idOf),
     answering,
     recovered: isDone,
+    ...earlier.length > 0 && { earlierLosses: earlier },
   };
 }
 
 /** Tabulates the end of each survivor's log, by shard. */
-function table({ texts, plan }: Recovery): string[] {
+function table({ texts, plan, earlier }: Recovery): string[] {
   const rows = plan.sources.flatMap((source, shard) =>
     [...texts.keys()].flatMap(({ node, shards }) => {
       const has = shards.find((one) => one.shard === shard);
@@ -342,6 +349,7 @@ function table({ texts, plan }: Recovery): string[] {
   const titles = ["shard", "node", "last entry", ...right("term", "index", "messages"), ""];
   return [
     ...formatTable(titles, rows),
+    ...earlier,
     ...lossLines([...texts.keys()], plan, false),
   ];
 }
@@ -464,7 +472,7 @@ function result(recovery: Recovery): CommandOutput {
         own.join(", ")
       }, and gets the others from other survivors.`;
   });
-  text.push(...lossLines([...recovery.texts.keys()], plan, true));
+  text.push(...recovery.earlier, ...lossLines([...recovery.texts.keys()], plan, true));
   if (recovery.elsewhere.length > 0) {
     const planId = plan.members.uid.slice(-8);
     text.push(

@@ -230,7 +230,54 @@ Deno.test("a single node with a corrupt record dumps the later messages, and rec
   assertEquals(Deno.readFileSync(file), bytes);
   const done = await flowmq(["cluster", "recover", path, "--discard-corrupt"]);
   assertMatch(done.stdout, new RegExp(`discarded entries ${index} to`));
-  assertMatch((await flowmq(["cluster", "recover", path])).stdout, /nothing to recover/);
+  // The operator may see only a repeated run, if the first was interrupted at its end.
+  const again = await flowmq(["cluster", "recover", path, "--discard-corrupt"]);
+  assertMatch(
+    again.stdout,
+    new RegExp(`discarded entries ${index} to[^]*"jobs": 1 m[^]*nothing to recover`),
+  );
+  assertEquals((await flowmq(["log", "verify", path])).stdout.includes("losses.txt"), false);
+});
+
+Deno.test("a single node gives up its messages although both copies of a file are corrupt", async () => {
+  await using machines = await Machines.start(1);
+  {
+    await using client = await machines.cluster.connect();
+    await client.queue("jobs").publish("kept");
+  }
+  await machines.stop(1);
+  const path = machines.path(1);
+  const corruptBoth = (name: string) => {
+    for (const file of [name, `${name}.copy`]) Deno.writeTextFileSync(`${path}/${file}`, "corrupt");
+  };
+  const bodies = async () => (await dumpOf(path)).map(({ body, state }) => `${body} ${state}`);
+  corruptBoth("shard-0/configuration");
+  assertEquals(await bodies(), ["kept ready"]);
+  assertEquals((await flowmq(["cluster", "recover", path, "--discard-corrupt"])).code, ExitCode.ok);
+  assertEquals((await flowmq(["log", "verify", path])).code, ExitCode.ok);
+  corruptBoth("meta");
+  assertEquals(await bodies(), ["kept ready"]);
+  assertMatch((await flowmq(["cluster", "recover", path])).stderr.join(), /flowmq log dump/);
+});
+
+Deno.test("log verify and log dump report a single node's missing shard", async () => {
+  await using machines = await Machines.start(1);
+  {
+    await using client = await machines.cluster.connect();
+    await client.queue("jobs").publish("kept");
+  }
+  await machines.stop(1);
+  const path = machines.path(1);
+  Deno.removeSync(`${path}/shard-1`, { recursive: true });
+  const [verified, dumped] = [
+    await flowmq(["log", "verify", path]),
+    await flowmq(["log", "dump", path]),
+  ];
+  assertEquals([verified.code, dumped.code], [ExitCode.failed, ExitCode.dataDirectory]);
+  assertMatch(
+    verified.stdout + dumped.stderr.join(),
+    /shard-1: it is missing[^]*shard-1: it is missing/,
+  );
 });
 
 async function dumpOf(

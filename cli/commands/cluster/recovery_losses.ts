@@ -10,6 +10,8 @@ import type { Survivor } from "../../../broker/recovery/survivor.ts";
 import { skipCommand } from "../../../health/halted_shards.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { formatTimestamp } from "../../messages/schedule_text.ts";
+import { makeSecretFolder, readFile, writeSecret } from "../../node/secret_file.ts";
+import { dirname, exists } from "../../terminal/paths.ts";
 import { formatCount, formatMany } from "../../terminal/format.ts";
 
 const NO_USERS = " No user remains: if the node had any, start it with --admin-token-file, " +
@@ -39,6 +41,30 @@ export function lossLines(
     ...brokenQueueLines(survivors, plan, isDone),
     ...isDone ? [] : longerLogLines(survivors, plan),
   ];
+}
+
+/** The record of a directory's recoveries. A repeated run can no longer compute what they lost. */
+function lossRecordOf(directory: string): string {
+  return `${directory}/damaged/losses.txt`;
+}
+
+/** Durably records the losses. Call it before the recovery changes anything. */
+export function recordLosses(directory: string, lines: readonly string[]): void {
+  if (lines.length === 0) return;
+  const path = lossRecordOf(directory);
+  const record = [`Recovery of ${formatTimestamp(Date.now())}:`, ...lines, ""].join("\n");
+  makeSecretFolder(dirname(path));
+  writeSecret(path, (exists(path) ? readFile(path) : "") + record);
+}
+
+/** The recorded losses of earlier recoveries, including interrupted ones. */
+export function earlierLosses(survivors: readonly Survivor[]): string[] {
+  return survivors.map(({ directory }) => lossRecordOf(directory)).filter(exists).flatMap((
+    path,
+  ) => [
+    `This directory was recovered before. ${path} has the losses:`,
+    ...readFile(path).trimEnd().split("\n").map((line) => `  ${line}`),
+  ]);
 }
 
 export function corruptSources(
@@ -109,7 +135,9 @@ function costOf(source: CorruptSource, isDone: boolean): string {
   if (unreadable === undefined) {
     return "Only messages in corrupt records are lost: flowmq cluster status lists them after the start.";
   }
-  return unreadable.length === 0 ? "No waiting message is lost." : "No entry is discarded.";
+  return unreadable.length === 0
+    ? "This damage affects no waiting message."
+    : "No entry is discarded.";
 }
 
 function countLine({ queue, messages }: Omit<LostMessages, "shard">): string {
