@@ -149,7 +149,7 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
   return {
     shards,
     members: first?.members ?? (isListLost ? meta.members : undefined),
-    workingShards: first?.shardNumbers!.count || undefined,
+    workingShards: first?.shardNumbers?.count || undefined,
     losses: {
       orphans: [...orphans.keys()].sort().map((queue) => ({
         queue,
