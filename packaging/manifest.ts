@@ -14,6 +14,12 @@ import { runProgram } from "./run_program.ts";
 export const chartPath: string = `${repositoryRoot}deploy/helm/flowmq`;
 export const manifestPath: string = `${repositoryRoot}deploy/kubernetes/flowmq.yaml`;
 
+/** The chart's copies of other files. A link would break a chart that is copied or checked out on Windows. */
+export const CHART_COPIES: readonly (readonly [original: string, copy: string])[] = [
+  "prometheus/alerts.yml",
+  "backup/backup-to-s3.sh",
+].map((path) => [`${repositoryRoot}deploy/${path}`, `${chartPath}/files/${path.split("/")[1]}`]);
+
 const TEMPLATES = ["services", "disruption-budget", "rbac", "scripts", "statefulset"]
   .map((name) => `templates/${name}.yaml`);
 
@@ -68,4 +74,7 @@ export async function renderChart(): Promise<string> {
   }\n`;
 }
 
-if (import.meta.main) await Deno.writeTextFile(manifestPath, manifestOf(await renderChart()));
+if (import.meta.main) {
+  for (const [original, copy] of CHART_COPIES) await Deno.copyFile(original, copy);
+  await Deno.writeTextFile(manifestPath, manifestOf(await renderChart()));
+}

@@ -15,7 +15,7 @@
 #   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 #
-# Generated from deploy/helm/flowmq by `deno task manifest` (8b8707ea1350553f).
+# Generated from deploy/helm/flowmq by `deno task manifest` (99e963c291171ffe).
 ---
 apiVersion: v1
 kind: Service
@@ -125,8 +125,15 @@ data:
     else
       set -- --join "$(host_of 0):7400,$(host_of 1):7400,$(host_of 2):7400"
     fi
-    exec flowmq serve --data /data/node --listen 0.0.0.0:7400 --advertise "$(host_of "$ordinal"):7400" \
-      --http 0.0.0.0:7401 --peer 0.0.0.0:7402 --trust-peers "$@"
+    any=0.0.0.0
+    case ${POD_IP:-} in *:*)
+      any='[::]'
+      case ${FLOWMQ_AMQP:-} in 0.0.0.0:*) FLOWMQ_AMQP=$any:${FLOWMQ_AMQP#*:} ;; esac
+      case ${FLOWMQ_AMQP_PLAINTEXT:-} in 0.0.0.0:*) FLOWMQ_AMQP_PLAINTEXT=$any:${FLOWMQ_AMQP_PLAINTEXT#*:} ;; esac
+      ;;
+    esac
+    exec flowmq serve --data /data/node --listen "$any:7400" --advertise "$(host_of "$ordinal"):7400" \
+      --http "$any:7401" --peer "$any:7402" --trust-peers "$@"
   stop.sh: |
     if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
     exec flowmq kubernetes stop "$POD_NAME"
@@ -188,6 +195,8 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - name: ALLOW_BOOTSTRAP
               valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: allow, optional: true } }
             - name: INITIAL_NODES

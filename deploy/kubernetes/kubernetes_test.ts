@@ -8,7 +8,12 @@ import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
-import { chartPath, manifestOf, manifestPath as path } from "../../packaging/manifest.ts";
+import {
+  CHART_COPIES,
+  chartPath,
+  manifestOf,
+  manifestPath as path,
+} from "../../packaging/manifest.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { ownHost } from "../../tests/loopback.ts";
 import { until } from "../../tests/waiting.ts";
@@ -27,6 +32,14 @@ Deno.test("the manifest was generated from the current chart, which has the curr
   assertEquals(text, manifestOf(rendered), "flowmq.yaml is out of date. Run: deno task manifest");
   const chart = parse(Deno.readTextFileSync(`${chartPath}/Chart.yaml`)) as Record<string, string>;
   assertEquals([chart.version, chart.appVersion], [version, version]);
+  for (const [original, copy] of CHART_COPIES) {
+    assert(!Deno.lstatSync(copy).isSymlink, copy);
+    assertEquals(
+      Deno.readTextFileSync(copy),
+      Deno.readTextFileSync(original),
+      "Run: deno task manifest",
+    );
+  }
 });
 
 Deno.test({
@@ -41,7 +54,7 @@ Deno.test({
           mode: 0o755,
         },
       );
-      const start = async (pod: string, allowsBootstrap = "true", initialNodes = "") => {
+      const start = async (pod: string, allowsBootstrap = "true", initialNodes = "", ip = "") => {
         const script = scripts["start.sh"]!.replaceAll(/\/(data|secure)\b/g, `${directory}/$1`);
         const { stdout, success } = await new Deno.Command("sh", {
           args: ["-c", script],
@@ -49,6 +62,7 @@ Deno.test({
             PATH: `${directory}:${Deno.env.get("PATH")}`,
             POD_NAME: pod,
             POD_NAMESPACE: "shop",
+            POD_IP: ip,
             ALLOW_BOOTSTRAP: allowsBootstrap,
             INITIAL_NODES: initialNodes,
           },
@@ -65,6 +79,8 @@ Deno.test({
       await Deno.mkdir(`${directory}/data/node`, { recursive: true });
       assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${initialMembers}\n`);
       assertEquals(await start("mq-3"), `${usual(3)} ${join}`);
+      const onIpv6 = `${usual(3).replaceAll("0.0.0.0", "[::]")} ${join}`;
+      assertEquals(await start("mq-3", "true", "", "fd00::1"), onIpv6);
 
       // A cluster of one or two starts with one node, which keeps its arguments once it has data.
       const single = `${usual(0)} --node 1 --cluster 1=mq-0.mq.shop.svc:7402\n`;

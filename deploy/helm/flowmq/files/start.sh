@@ -34,5 +34,12 @@ elif [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then
 else
   set -- --join "$(host_of 0):7400,$(host_of 1):7400,$(host_of 2):7400"
 fi
-exec flowmq serve --data /data/node --listen 0.0.0.0:7400 --advertise "$(host_of "$ordinal"):7400" \
-  --http 0.0.0.0:7401 --peer 0.0.0.0:7402 --trust-peers "$@"
+any=0.0.0.0
+case ${POD_IP:-} in *:*)
+  any='[::]'
+  case ${FLOWMQ_AMQP:-} in 0.0.0.0:*) FLOWMQ_AMQP=$any:${FLOWMQ_AMQP#*:} ;; esac
+  case ${FLOWMQ_AMQP_PLAINTEXT:-} in 0.0.0.0:*) FLOWMQ_AMQP_PLAINTEXT=$any:${FLOWMQ_AMQP_PLAINTEXT#*:} ;; esac
+  ;;
+esac
+exec flowmq serve --data /data/node --listen "$any:7400" --advertise "$(host_of "$ordinal"):7400" \
+  --http "$any:7401" --peer "$any:7402" --trust-peers "$@"

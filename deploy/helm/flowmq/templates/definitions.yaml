@@ -36,12 +36,12 @@ metadata:
   name: {{ $name }}-{{ list .Values .Chart.Version .Release.Revision | toJson | sha256sum | trunc 8 }}
   {{- end }}
 spec:
-  # Retries cover a cluster that is still starting. Exit code 2 is an invalid file.
+  # Retries cover a cluster that is still starting. Exit code 2 is an invalid file, and 5 a rejected one.
   backoffLimit: 10
   podFailurePolicy:
     rules:
       - action: FailJob
-        onExitCodes: { operator: In, values: [2] }
+        onExitCodes: { operator: In, values: [2, 5] }
   template:
     metadata:
       labels: { app: {{ $name }} }

@@ -65,6 +65,8 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: POD_IP
+              valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - name: ALLOW_BOOTSTRAP
               valueFrom: { configMapKeyRef: { name: {{ $name }}-bootstrap, key: allow, optional: true } }
             - name: INITIAL_NODES
