@@ -135,6 +135,8 @@ const constants = new Set([
   "topicTarget",
   "amqpField",
   "appliedDelayMs",
+  "countsOnlyBodies",
+  "PROPERTIES_HEADER",
   "EXCHANGE_DELAY_HEADER",
   "requestedDelayMs",
   "withAppliedDelay",

@@ -15,8 +15,7 @@ import {
   Timestamp,
 } from "../codec/mod.ts";
 
-/** The header that holds the encoded properties, in Base64. */
-export const PROPERTIES_HEADER = "flowmq-amqp";
+export { PROPERTIES_HEADER } from "../../queue/ports/amqp_properties.ts";
 
 /** Larger headers are not cached: an idle channel would keep them, outside the port's memory limit. */
 export const CACHED_BYTES_MAX = 4_096;

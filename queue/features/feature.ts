@@ -202,6 +202,8 @@ export interface FeatureHost {
 export interface NewMessages {
   readonly count: number;
   readonly bytes: number;
+  /** What the size limits count, if not `bytes`. */
+  readonly countedBytes?: number;
   /** The log entry that contains the messages. */
   readonly entryIndex: number;
   readonly term: number;

@@ -232,7 +232,7 @@ export interface TransferCommand {
   /** Set if the command is flagged as having members of job batches. */
   readonly batchMembers?: MemberLabels;
   /** The headers of messages that return to a queue, which may name the jobs that they continue. */
-  readonly returning?: Pick<MessageLabels, "headersOf">;
+  readonly returning?: Pick<MessageLabels, "headersOf" | "amqpPropertyBytes">;
 }
 
 /**

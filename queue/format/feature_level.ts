@@ -241,6 +241,8 @@ export const FEATURES = {
   avoidedShards: 5,
   /** A snapshot has a second copy on disk (`snapshot_files.ts`). */
   snapshotCopies: 5,
+  /** `maxReadyBytes` counts only the body of an AMQP message (`amqp_properties.ts`). */
+  bodyLimits: 5,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

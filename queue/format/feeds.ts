@@ -27,6 +27,8 @@ export interface MessageLabels {
    * The partition for the message's key, given the partition count; `undefined` if it has no key.
    */
   partitionOf(position: number, partitions: number): number | undefined;
+  /** The total size of the AMQP messages among them, without their bodies. */
+  amqpPropertyBytes?(): number;
 }
 
 /** The part of the labels that routing needs. */

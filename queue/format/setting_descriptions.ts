@@ -76,7 +76,7 @@ export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: str
   maxReady:
     "Maximum number of ready messages, split evenly across the partitions. Leased and delayed messages do not count. -1 means no limit.",
   maxReadyBytes:
-    "Maximum total size of ready messages in bytes, split evenly across the partitions. -1 means no limit.",
+    "Maximum total size of ready messages in bytes, split evenly across the partitions. Of an AMQP message, only the body counts. -1 means no limit.",
   deadLetterTopic:
     "Publish dead letters to this topic instead of a dead-letter queue. If it does not exist, they are dropped.",
   deadLetterForward:

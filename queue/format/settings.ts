@@ -163,8 +163,8 @@ export interface QueueSettings {
    */
   readonly maxReady: number;
   /**
-   * Maximum total size of ready messages in bytes, split evenly across the partitions. -1 means no limit.
-   * @default {-1}
+   * Maximum total size of ready messages in bytes, split evenly across the partitions. Of an AMQP message, only the
+   * body counts. -1 means no limit. @default {-1}
    */
   readonly maxReadyBytes: number;
   /**

@@ -44,10 +44,10 @@ export function publishRejection(partition: Partition, command: PendingPublish):
  * equal share of the batch's bytes.
  */
 export function admittedCount(partition: Partition, command: PublishCommand): number {
-  const { count, bytes, details } = command;
+  const { count, bytes, details, labels } = command;
   if (partition.identity.isTopic) return partition.isFull ? 0 : count;
   if (partition.identity.settings.overflow !== "reject") return count;
-  const each = Math.ceil(bytes / count);
+  const each = Math.ceil(partition.countedBytes(bytes, labels) / count);
   if (partition.fits(count, count * each)) return count;
   if (partition.isFull && partition.onlyReplaces(count, details)) return count;
   return fittingCount(partition, count, each);

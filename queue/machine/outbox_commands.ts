@@ -210,19 +210,21 @@ export function transfer(tables: ShardTables, meta: CommandMeta, given: Transfer
   if (rejection !== undefined) return rejection;
   const isExact = count > 1 && partition.identity.settings.overflow === "reject" &&
     !partition.identity.isTopic && hasFeature(tables.level, "exactTransfers");
-  if (isExact && !partition.fits(count, bytes)) {
+  const countedBytes = partition.countedBytes(bytes, command.labels ?? command.returning);
+  if (isExact && !partition.fits(count, countedBytes)) {
     // As with a publish, the message that reaches a limit may exceed it.
-    const capacity = Math.max(1, fittingCount(partition, count, Math.ceil(bytes / count)));
+    const capacity = Math.max(1, fittingCount(partition, count, Math.ceil(countedBytes / count)));
     return { kind: "transferred", takenId, capacity };
   }
   const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
     hasFeature(tables.level, "largeTransfers");
   // The reconciler continues with small transfers.
-  if (mustFit && !partition.fits(count, bytes)) return { kind: "transferred", takenId };
+  if (mustFit && !partition.fits(count, countedBytes)) return { kind: "transferred", takenId };
   const { index, term } = meta;
   const { firstOffset } = partition.publish({
     count,
     bytes,
+    countedBytes,
     entryIndex: index,
     term,
     details,

@@ -117,9 +117,11 @@ export function publish(tables: ShardTables, meta: CommandMeta, given: PublishCo
   const { index, term, timestampMs: publishedAtMs } = meta;
   const admitted = command.failsWhenFull ? admittedCount(partition, command) : count;
   const stored = admitted < count && deadLettersRejected(partition) ? count : admitted;
+  const counted = partition.countedBytes(bytes, command.labels);
   const batch = stored === 0 ? undefined : partition.publish({
     count: stored,
     bytes: stored === count ? bytes : stored * Math.ceil(bytes / count),
+    countedBytes: stored === count ? counted : stored * Math.ceil(counted / count),
     entryIndex: index,
     term,
     details: stored > admitted ? detailsBelow(admitted, details) : details,

@@ -169,7 +169,8 @@ export function fireSchedule(
       return OK;
     }
   }
-  const message = { count: 1, bytes, entryIndex: index, term, details, labels };
+  const countedBytes = partition.countedBytes(bytes, labels);
+  const message = { count: 1, bytes, countedBytes, entryIndex: index, term, details, labels };
   const { firstOffset, repeats } = partition.publish(message, tables.nowMs);
   const customIds = arrivingCustomIds(tables, partition, 1, labels);
   // A schedule cannot wait for memory, so its job then runs without the id.

@@ -365,12 +365,12 @@ export class Messages {
   }
 
   /** Adds a batch of messages. */
-  publish(count: number, bytes: number, entryIndex: number): number {
+  publish(count: number, bytes: number, entryIndex: number, countedBytes: number = bytes): number {
     const firstOffset = this.nextOffset;
     this.#ranges.batches.append(firstOffset, entryIndex);
     this.#fresh.nextOffset += count;
     this.#bytesPublished += bytes;
-    this.#ranges.held.add(firstOffset, count, bytes);
+    this.#ranges.held.add(firstOffset, count, countedBytes);
     return firstOffset;
   }
 

@@ -46,6 +46,7 @@ import { COMMAND_BOUNDS, rowsMaxOf } from "../format/limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { QueueSettings } from "../format/settings.ts";
+import { countsOnlyBodies } from "../ports/amqp_properties.ts";
 import type { DeadLetterRecord, DeathCause, DeathReason } from "../format/transfer.ts";
 import { backoffMs } from "../messages/backoff.ts";
 import type { Consumer, PartitionConsumers } from "../messages/consumer.ts";
@@ -279,7 +280,8 @@ export class Lifecycle implements FeatureHost {
   }
 
   #append(given: NewMessages, nowMs: number): PublishedBatch {
-    const firstOffset = this.messages.publish(given.count, given.bytes, given.entryIndex);
+    const { count, bytes, entryIndex, countedBytes } = given;
+    const firstOffset = this.messages.publish(count, bytes, entryIndex, countedBytes);
     this.#partition.tally.published += given.count;
     return { given, firstOffset, nowMs, repeats: undefined, replacements: undefined };
   }
@@ -915,7 +917,10 @@ export class Lifecycle implements FeatureHost {
 
   /** The size of a live message. Only a queue with a byte limit has more than an average. */
   #bytesOf(offset: number): number {
-    return this.ranges.held.bytesOf(offset) ?? this.messages.averageBytes;
+    const { averageBytes } = this.messages;
+    const counted = this.ranges.held.bytesOf(offset) ?? averageBytes;
+    const lacksHeaders = countsOnlyBodies(this.identity.settings, this.shard.level);
+    return lacksHeaders ? Math.max(counted, averageBytes) : counted;
   }
 
   /** Release counts and poison candidates share a snapshot part, so each gets half of the rows. */

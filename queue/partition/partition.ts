@@ -27,6 +27,7 @@ import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity, RetainedBytes } from "../format/queue_info.ts";
 import { isDeadLetterQueue } from "../format/queue_name.ts";
+import { countsOnlyBodies } from "../ports/amqp_properties.ts";
 import { hasSizeLimit, type QueueSettings, sharedSettings } from "../format/settings.ts";
 import { type Consumer, CONSUMER_BYTES, PartitionConsumers } from "../messages/consumer.ts";
 import { MessageRanges } from "../messages/message_ranges.ts";
@@ -240,6 +241,15 @@ export class Partition {
   onlyReplaces(count: number, details: PublishDetails | undefined): boolean {
     if (details === undefined || this.#limits?.isAtByteLimit) return false;
     return new Debouncer(this.lifecycle, this.#shard.nowMs).replacesAll(count, details);
+  }
+
+  /** The size of a command's messages, as the limits count it. */
+  countedBytes(
+    bytes: number,
+    labels: Pick<MessageLabels, "amqpPropertyBytes"> | undefined,
+  ): number {
+    if (!countsOnlyBodies(this.#identity.settings, this.#shard.level)) return bytes;
+    return bytes - (labels?.amqpPropertyBytes?.() ?? 0);
   }
 
   /** Whether a batch fits within the size limits. */

@@ -5,8 +5,9 @@
  */
 
 import type { MessageLabels } from "../../queue/format/feeds.ts";
+import { PROPERTIES_HEADER } from "../../queue/ports/amqp_properties.ts";
 import { partitionOfKey } from "./partition_of_key.ts";
-import { messageEnd, messageStart } from "./publish_batch.ts";
+import { messageEnd, messageStart, publishCount } from "./publish_batch.ts";
 import {
   decodeMessage,
   findBody,
@@ -43,6 +44,17 @@ export class CommandLabels implements MessageLabels {
   partitionOf(position: number, partitions: number): number | undefined {
     const key = this.keyOf(position);
     return key === undefined ? undefined : partitionOfKey(key, partitions);
+  }
+
+  amqpPropertyBytes(): number {
+    const command = this.#command;
+    let bytes = 0;
+    for (let position = publishCount(command) - 1; position >= 0; position--) {
+      if (this.headersOf(position)[PROPERTIES_HEADER] === undefined) continue;
+      const start = messageStart(command, position);
+      bytes += findBody(command, start, messageEnd(command, position)) - start;
+    }
+    return bytes;
   }
 }
 
