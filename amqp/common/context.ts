@@ -87,11 +87,11 @@ export interface ConnectionContext {
   readonly virtualHost: VirtualHost;
   /** The negotiated maximum size of a frame, including its overhead. */
   readonly frameMax: number;
-  /** The token's user. In an open cluster, the name that the client logged in with. */
+  /** The token's user. With a password, or in an open cluster, the name that it logged in with. */
   readonly user: string;
   /** Set if it logged in with a password. */
   readonly rules: AccessRules | undefined;
-  /** The queue that gets all of its publishes, if it is a shovel (`shovel.ts`). */
+  /** The queue that gets all of its publishes, if it is a shovel. See `shovelQueueOf()`. */
   readonly shovelQueue: string | undefined;
   readonly deliveryMemory: DeliveryMemory;
   readonly copyMemory: CopyMemory;

@@ -123,7 +123,9 @@ export class Connection implements ChannelOwner {
   }
 
   get user(): string {
-    return this.#login.user ?? this.#login.claimedName;
+    // A password's user may have another name than its login (`IMPORTED_ADMIN`).
+    const { user, claimedName, rules } = this.#login;
+    return rules === undefined && user || claimedName;
   }
 
   get rules(): AccessRules | undefined {

@@ -10,6 +10,7 @@
 import { AmqpError, type Method } from "../codec/mod.ts";
 import type { ChannelContext } from "../common/context.ts";
 import { declareQueue, deleteQueue, purgeQueue } from "../topology/queues.ts";
+import { isMigrationStatus, sendMigrationStatus } from "../topology/migration_status.ts";
 import { ChannelPublisher } from "../publish/channel_publisher.ts";
 import {
   bindExchange,
@@ -109,7 +110,8 @@ export class Dispatcher {
       case "basic.cancel":
         return await this.#ownConsumers.cancel(method);
       case "basic.get":
-        return await this.#ownConsumers.get(method);
+        if (!isMigrationStatus(channel, method.queue)) return await this.#ownConsumers.get(method);
+        return await sendMigrationStatus(channel, method.queue);
       case "basic.recover":
       case "basic.recover-async":
         return this.#ownConsumers.recover(method);

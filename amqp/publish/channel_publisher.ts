@@ -8,7 +8,8 @@
  *
  * A shovel's messages (`../common/shovel.ts`) are not routed, and one that cannot be stored stays
  * unconfirmed. After a nack or a closed channel, the source broker would redeliver it and its
- * neighbors in a loop, and drop them at their delivery limit.
+ * neighbors in a loop, and drop them at their delivery limit. `flowmq migrate` stops at an error, so
+ * it gets one.
  *
  * @module
  */
@@ -22,6 +23,7 @@ import type { ChannelContext } from "../common/context.ts";
 import { REPLY_TO, ReplyAddress, replyTargetOf } from "../common/direct_reply.ts";
 import { AmqpError, amqpErrorOf } from "../common/errors.ts";
 import { type EncodedMessage, MessageEncoder, withoutBcc } from "../messages/mod.ts";
+import { queueNameOf } from "../topology/queue_lookup.ts";
 import { Confirms } from "./confirms.ts";
 import { CopySender } from "./copy_sender.ts";
 import type { Publication, Target } from "./publication.ts";
@@ -46,7 +48,9 @@ export class ChannelPublisher {
   readonly #encoder = new MessageEncoder();
   readonly #routing: Routing;
   readonly #sender: CopySender;
-  readonly #shovelTarget: Target | undefined;
+  /** See `ConnectionContext`. */
+  readonly #shovelQueue: string | undefined;
+  #shovelTarget: Target | undefined;
   #confirms: Confirms | undefined;
   /** A shovel's messages that were left unconfirmed. */
   #withheld = 0;
@@ -67,10 +71,8 @@ export class ChannelPublisher {
     this.#channel = channel;
     this.#routing = new Routing(channel, () => this.#whileCopiesPending(() => true));
     this.#sender = new CopySender(channel.client, (one, error) => this.#copyEnded(one, error));
-    const { shovelQueue } = channel.connection;
-    this.#shovelTarget = shovelQueue === undefined
-      ? undefined
-      : { name: channel.virtualHost.toNative(shovelQueue), waitsWhenFull: true };
+    this.#shovelQueue = channel.connection.shovelQueue;
+    if (this.#shovelQueue) this.#aimAt(this.#shovelQueue);
   }
 
   confirmSelect({ noWait }: MethodOf<"confirm.select">): void {
@@ -80,6 +82,7 @@ export class ChannelPublisher {
 
   publish(method: MethodOf<"basic.publish">, properties: Uint8Array, body: Uint8Array): void {
     if (method.immediate) throw new AmqpError("NOT_IMPLEMENTED", "immediate=true");
+    if (this.#shovelQueue === "") this.#aimAt(queueNameOf(this.#channel, ""));
     let message: EncodedMessage;
     try {
       message = this.#encode(method, properties);
@@ -113,7 +116,7 @@ export class ChannelPublisher {
 
   /** Rejects the next publish. Throws the error, unless the channel is a shovel's. */
   reject(error: unknown): void {
-    if (this.#shovelTarget === undefined || this.#confirms === undefined) throw error;
+    if (!this.#shovelQueue || this.#confirms === undefined) throw error;
     this.#withhold(this.#confirms.add(), error);
   }
 
@@ -137,6 +140,14 @@ export class ChannelPublisher {
     }, CLOSE_TIMEOUT_MS);
     await drained;
     clock.clearTimeout(timer);
+  }
+
+  /** The queue changes only with a declaration, which waits for all earlier publishes. */
+  #aimAt(queue: string): void {
+    const name = this.#channel.virtualHost.toNative(queue);
+    if (name === this.#shovelTarget?.name) return;
+    this.#shovelTarget = { name, waitsWhenFull: true };
+    if (this.#lacksPublisher(this.#shovelTarget)) hostOf(this.#channel.client).trim();
   }
 
   #encode(method: MethodOf<"basic.publish">, properties: Uint8Array): EncodedMessage {
@@ -257,7 +268,7 @@ export class ChannelPublisher {
 
   #shovelCopyFailed(publication: Publication, error: unknown): void {
     // A reconnect resolves an error of the connection.
-    if (publication.tag === 0 || amqpErrorOf(error).scope === "connection") {
+    if (!this.#shovelQueue || publication.tag === 0 || amqpErrorOf(error).scope === "connection") {
       return this.#abort(publication, error);
     }
     publication.isAborted = true;

@@ -6,7 +6,7 @@
  */
 
 import { hostOf } from "../listeners/port.ts";
-import { passwordOf } from "../../queue/format/users.ts";
+import { IMPORTED_ADMIN, passwordOf } from "../../queue/format/users.ts";
 import type { AccessKey } from "../../queue/mod.ts";
 import { type ParsedPermission, parsePermission } from "../../queue/tables/access.ts";
 import { isLoopback } from "../../runtime/address.ts";
@@ -80,6 +80,12 @@ const TOKEN_LENGTH_MAX = 512;
 /** The token with which a port connects for its client. Never send it to that client. */
 export interface PortLogin {
   readonly token: string | undefined;
+}
+
+/** The cause of a failed login with a password. Only the log gets it. */
+interface LoginDetails {
+  readonly user?: string;
+  readonly reason: string;
 }
 
 export interface ClientLogins {
@@ -200,19 +206,29 @@ export class Logins implements ClientLogins {
     let login: PortLogin | undefined;
     /** The record that the password was last compared with; `null` before the first time. */
     let compared: string | undefined | null = null;
+    let details: LoginDetails = { reason: "unknown user or token" };
     const tryLogin = (): boolean => {
       const users = this.#host.userShard()?.machine.access;
-      const current = passwordOf(users?.find(name))?.hash;
+      const isAlias = name === IMPORTED_ADMIN.loginName && !passwordOf(users?.find(name)) &&
+        users?.find(IMPORTED_ADMIN.name) !== undefined;
+      const user = isAlias ? IMPORTED_ADMIN.name : name;
+      const current = passwordOf(users?.find(user))?.hash;
       if (this.accepts(tokenHash)) login = { token };
       else if (users !== undefined && password !== "" && current !== compared) {
         compared = current;
-        const ticket = this.#passwords.verify(users, name, password, hostOf(address));
+        const { limited } = this;
+        const ticket = this.#passwords.verify(users, user, password, hostOf(address));
+        // An unknown name may be a password in the wrong field, so it is not logged.
+        if (users.find(user) !== undefined) {
+          const failure = this.limited > limited ? "too many failed attempts" : "wrong password";
+          details = { user, reason: current === undefined ? "the user has no password" : failure };
+        }
         if (ticket !== undefined && this.accepts(current)) login = { token: ticket };
       }
       return login !== undefined;
     };
     if (tryLogin() || await this.#awaitReplication(tryLogin)) return login!;
-    return this.isCurrent ? this.#reject(WRONG_PASSWORD, address) : USERS_NOT_LOADED;
+    return this.isCurrent ? this.#reject(WRONG_PASSWORD, address, details) : USERS_NOT_LOADED;
   }
 
   /**
@@ -258,11 +274,12 @@ export class Logins implements ClientLogins {
     return false;
   }
 
-  #reject(denial: Denial, address: string): Denial {
+  #reject(denial: Denial, address: string, details?: LoginDetails): Denial {
     this.failed++;
     const host = hostOf(address);
-    if (this.#throttle.allows(host)) {
-      this.#host.log.warn("Client authentication failed", { client: host, error: denial.message });
+    if (this.#throttle.allows(details?.user === undefined ? host : `${host} ${details.user}`)) {
+      const fields = { client: host, ...details, error: denial.message };
+      this.#host.log.warn("Client authentication failed", fields);
     }
     return denial;
   }

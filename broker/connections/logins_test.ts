@@ -118,7 +118,7 @@ Deno.test("a name and password log in, also if the password replicates late", as
 });
 
 Deno.test("wrong, unknown and rate-limited logins get the same error at the same time", async () => {
-  const { clock, logins, addUser, setPassword } = node();
+  const { clock, logins, warnings, addUser, setPassword } = node();
   addUser("ann", "a");
   addUser("bob", "b");
   setPassword("ann", "right");
@@ -133,6 +133,11 @@ Deno.test("wrong, unknown and rate-limited logins get the same error at the same
   assertMatch((outcomes[0]!.value as Denial).message, /user name or password is wrong/);
   assertEquals(outcomes, outcomes.map(() => outcomes[0]!));
   assertEquals([logins.failed, logins.limited], [14, 1]);
+  assertEquals(warnings.map(([, fields]) => `${fields!.user}: ${fields!.reason}`), [
+    "ann: wrong password",
+    "undefined: unknown user or token",
+    "bob: the user has no password",
+  ]);
 });
 
 Deno.test("failed logins are counted, and logged once per minute and host", async () => {

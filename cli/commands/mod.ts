@@ -37,6 +37,7 @@ import { logDump } from "./log_dump.ts";
 import { logInspect } from "./log_inspect.ts";
 import { logSkip } from "./log_skip.ts";
 import { logVerify } from "./log_verify.ts";
+import { migrate } from "./migrate.ts";
 import { msgGet } from "./queue/msg_get.ts";
 import { msgHistory } from "./queue/msg_history.ts";
 import { messageChangeCommands } from "./queue/msg_change.ts";
@@ -82,7 +83,7 @@ export const commandSections: readonly HelpSection[] = [
     commands: [queueAdd, queueLs, queueInfo, queueEdit, ...pauseCommands, queuePurge, queueRm],
   },
   { title: "Policies", commands: policyCommands },
-  { title: "Definitions as code", commands: definitionsCommands },
+  { title: "Definitions and migration", commands: [...definitionsCommands, migrate] },
   { title: "Topics (pub/sub)", commands: [...topicCommands, ...subscriptionCommands] },
   {
     title: "Inspect and manage messages",

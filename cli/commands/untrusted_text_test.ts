@@ -23,9 +23,12 @@ const body = nasty.replaceAll(/[\n\t]/g, "");
 /** The hostile text for queue names, which cannot contain control characters. */
 const queue = `q${unseen}`;
 
-/** Commands that this test skips: they print only their own input, and no text from a cluster. */
+/**
+ * Commands that this test skips: they print only their own input, and no text from a cluster. The
+ * test of `migrate`, which needs two clusters, has its own check.
+ */
 const withoutUsersText =
-  /^(serve|dev|demo|bench|simulate|completion|version|config check|cluster (add|replace)|secure .*)$/;
+  /^(serve|dev|demo|bench|simulate|completion|version|migrate|config check|cluster (add|replace)|secure .*)$/;
 
 /** The color codes that the program itself emits. */
 // deno-lint-ignore no-control-regex

@@ -10,6 +10,7 @@ import {
   hasLimits,
   isPassword,
   limitsOf,
+  PASSWORD_SALT_BYTES,
   passwordOf,
   USER_LIMITS,
 } from "../../queue/format/users.ts";
@@ -23,10 +24,12 @@ import {
   expiryFlag,
   integerFlag,
   omitUndefined,
+  pathFlag,
   permissionsFlag,
   switchFlag,
   textFlag,
 } from "../flags/flags.ts";
+import { readSecret } from "../node/secret_file.ts";
 import { formatTable } from "../terminal/format.ts";
 import { formatTimestamp } from "../messages/schedule_text.ts";
 
@@ -113,36 +116,60 @@ const userAdd = clusterCommand({
 
 const userEdit = clusterCommand({
   name: "user edit",
-  summary: "Change a user's permissions or limits",
+  summary: "Change a user's permissions, limits or password",
   synonyms: ["user set", "user update", "user grant", "user allow"],
   description: [permissionsNote, "The change applies immediately, even to connected clients."],
   positionals: [userArgument],
-  flags: { allow, ...limitFlags },
+  flags: {
+    allow,
+    ...limitFlags,
+    passwordFile: pathFlag({
+      help: "Set the user's password for AMQP to the content of this file.",
+    }),
+  },
   examples: {
+    "flowmq user edit guest --password-file guest.txt": "Give an imported user a new password.",
     "flowmq user edit shop --allow publish=orders.*": "Replace all permissions with this one.",
   },
 
   async answer({ flags, positionals: [name] }, withCluster) {
-    const { allow } = flags;
+    const { allow, passwordFile } = flags;
     const limits = limitsOf(omitUndefined(flags), true);
-    if (allow === undefined && !hasLimits(limits)) {
-      throw new UsageError("--allow is missing: list all permissions of the user, or pass a limit");
+    if (allow === undefined && !hasLimits(limits) && passwordFile === undefined) {
+      throw new UsageError(
+        "--allow is missing: list all permissions of the user, or pass a limit or --password-file",
+      );
     }
+    const hash = passwordFile && await passwordHashIn(passwordFile);
     const [user, before] = await changeUsers(
       withCluster,
       async (users) => {
         const limited = hasLimits(limits) ? await users.setLimits(name!, limits) : undefined;
+        if (hash) return await users.setPassword(name!, hash, omitUndefined({ allow }));
         return allow === undefined ? limited! : await users.edit(name!, allow);
       },
     );
     return {
       json: userJson(user),
       text: `${user.name} now has permissions: ${user.allow.join(", ")}` +
-        (hasLimits(limits) ? `; limits: ${formatLimits(user) || "none"}` : ""),
-      notes: [...patternWarnings(allow ?? []), adminLockoutWarning(withUser(before, user))],
+        (hasLimits(limits) ? `; limits: ${formatLimits(user) || "none"}` : "") +
+        (hash ? "; its password is set" : ""),
+      notes: [
+        ...patternWarnings(allow ?? []),
+        adminLockoutWarning(withUser(before, user)),
+        hash && !user.allow.some((one) => /^(login|admin)\b/.test(one))
+          ? "the password needs a login permission: add one with --allow, such as login=amqp:/"
+          : undefined,
+      ],
     };
   },
 });
+
+async function passwordHashIn(path: string): Promise<string> {
+  const password = readSecret(path);
+  const { hashPassword } = await import("../../wire/format/password_hash.ts");
+  return hashPassword(password, crypto.getRandomValues(new Uint8Array(PASSWORD_SALT_BYTES)));
+}
 
 const userLs = clusterCommand({
   name: "user ls",

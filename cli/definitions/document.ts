@@ -38,6 +38,14 @@ export interface ParsedDocument {
 /** Every queue of a cluster may use one anchor. */
 const ALIASES_MAX = 100_000;
 
+const NO_COMMENTS = "JSON has no // comments: remove it, or start it with #";
+
+/** Explains a syntax error in a text that was written for another format. */
+const FOREIGN_SYNTAX = [
+  [/^\s*\[\[[\w.]+\]\]\s*$|^\s*\w+ = /m, "The file looks like TOML: write YAML or JSON"],
+  [/(^|\s)\/\/ /m, NO_COMMENTS],
+] as const;
+
 export function parseText(text: string): ParsedDocument {
   const lineCounter = new LineCounter();
   // Pretty errors would quote the file, which may contain secrets. The library's own check for
@@ -59,6 +67,14 @@ export function parseText(text: string): ParsedDocument {
         ? "The file has several YAML documents: merge them into one"
         : `Invalid YAML or JSON: ${message.replace(/: .*/s, "")}`,
     }));
+  const foreign = FOREIGN_SYNTAX.find(([start]) => problems.length > 0 && start.test(text));
+  if (foreign !== undefined) {
+    problems[0] = { line: lineAt(text.search(foreign[0])), message: foreign[1] };
+  }
+  if (text.includes("\ufffd")) {
+    const message = "The file is not valid UTF-8: convert it, as with iconv -f latin1 -t utf-8";
+    problems.push({ line: lineAt(text.indexOf("\ufffd")), message });
+  }
   const anchors = new Set<string>();
   visit(document, (_, node) => {
     if (isAlias(node) && !anchors.has(node.source)) {
@@ -109,6 +125,10 @@ export function parseText(text: string): ParsedDocument {
 /** Valid YAML that is almost never meant. In quotes, it is accepted. */
 function plainValueProblem(text: string): string | undefined {
   if (/^[“”‘’„]/.test(text)) return 'The value starts with a typographic quote: use "';
+  if (text.startsWith("//")) return NO_COMMENTS;
+  if (/^[1-9]\d{0,2}\.000$/.test(text)) {
+    return `${text} is read as ${Number(text)}: write the number without a separator`;
+  }
   if (!text.includes("${")) return undefined;
   return "Variables are not expanded in values: write the value, or put it in quotes to keep the ${";
 }

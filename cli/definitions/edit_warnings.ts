@@ -40,6 +40,8 @@ export function queueWarnings(
     "messages are dropped after fewer attempts": dropsFailures && isLowered("maxDeliveries"),
     "dead letters are dropped if their new route has no queue for them": isRerouted &&
       target !== undefined && !keepsAll(target),
+    "a key's messages can be processed out of order": before.order === "key" &&
+      after.order !== "key",
     "older message history is deleted": isLowered("historyMs"),
     "older job records are deleted": isLowered("resultTtlMs") ||
       before.resultTtlMs > 0 && isLowered("maxResults"),

@@ -45,8 +45,18 @@ import {
 
 /** The sections of a file. Policies and users are included only for an admin. */
 export function exportDefinitions(state: ClusterState): Readonly<Record<string, Mapping[]>> {
-  const lasting = [...state.entries.values()]
-    .filter((entry) => entry.owner === undefined && !isDeletedExchange(entry));
+  // Applied later, an auto-delete queue or topic would wait for a consumer that has left.
+  const kept = new Map(
+    [...state.entries].filter(([, entry]) =>
+      entry.owner === undefined && !entry.settings.autoDelete && !isDeletedExchange(entry)
+    ),
+  );
+  const subscriptionsOf = Map.groupBy(state.subscriptions, ({ topic }) => topicTarget(topic));
+  const lasting = [...kept.values()]
+    .filter(({ name, topic }) =>
+      !topic?.autoDelete ||
+      (subscriptionsOf.get(name)?.some(({ target }) => kept.has(target)) ?? true)
+    );
   const entries = sorted(
     [...lasting, ...deletedDeadLetterQueues(state, lasting)],
     (one) => one.name,

@@ -132,4 +132,5 @@ export const FILE_SCHEMA: Schema & JsonSchema = {
   description: "The file of flowmq definitions. Durations, sizes and rates are numbers in " +
     "milliseconds, bytes and per second, or text such as 30s, 1GiB and 5/m.",
   ...forFile(jsonSchemaOf(file)),
+  patternProperties: { "^x-": { description: "Ignored. A place for YAML anchors." } },
 };

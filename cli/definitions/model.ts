@@ -28,6 +28,19 @@ export interface Finding extends Located {
   readonly first?: Path;
 }
 
+/**
+ * What an unmapped part of a file leads to, gravest first: messages can be lost, something that
+ * applications may use is missing, or it behaves slightly differently.
+ */
+export const CONSEQUENCES = ["loss", "omission", "difference"] as const;
+
+export type Consequence = typeof CONSEQUENCES[number];
+
+/** A part of another product's file that has no equivalent, or only an approximate one. */
+export interface Unmapped extends Finding {
+  readonly consequence: Consequence;
+}
+
 /** The checks that a queue or topic opts out of, so that every existing one can be exported. */
 export interface Exemptions {
   /** It predates a policy that forbids it, so it is created before the file's policies. */
@@ -108,6 +121,5 @@ export interface ReadDefinitions {
   readonly definitions: Definitions;
   /** Errors. A file with any of them changes nothing. */
   readonly problems: readonly Finding[];
-  /** Parts of another product's file that have no equivalent, or only an approximate one. */
-  readonly unmapped: readonly Finding[];
+  readonly unmapped: readonly Unmapped[];
 }

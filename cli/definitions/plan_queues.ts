@@ -13,7 +13,7 @@ import { changesDestination, routeTargetOf } from "../../queue/routing/dead_lett
 import { queueWarnings } from "./edit_warnings.ts";
 import type { QueueDefinition } from "./model.ts";
 import type { Planner } from "./planner.ts";
-import { changedSettings, declaredSettings, shortestSettings } from "./settings.ts";
+import { changedSettings, declaredSettings, NO_POLICIES, shortestSettings } from "./settings.ts";
 import { fieldChanges, type Step } from "./step.ts";
 
 interface WantedQueue extends QueueDefinition {
@@ -46,7 +46,27 @@ export class QueueSteps {
         planner.notes.push({ path: [...queue.path ?? [], "deadLetterQueue"], message });
       }
       this.#queues.set(queue.name, { ...queue, wanted });
+      if (planner.definitions.imported !== undefined) this.#checkImport(queue, current, wanted);
     }
+  }
+
+  #checkImport(
+    queue: QueueDefinition,
+    current: QueueSettings | undefined,
+    wanted: QueueSettings,
+  ): void {
+    const { name, path = [] } = queue;
+    const exact = declaredSettings(queue, NO_POLICIES, current, this.#targets.has(name));
+    const warnings = queueWarnings(
+      name,
+      exact,
+      { ...wanted, partitions: exact.partitions },
+      () => true,
+    );
+    if (warnings.length === 0) return;
+    const message = `A policy of the cluster changes queue "${name}", so that ` +
+      `${warnings.join(", and ")}. See flowmq policy ls`;
+    this.#planner.unmapped.push({ path, message, consequence: "loss" });
   }
 
   #isValid({ name, settings, path = [] }: QueueDefinition): boolean {

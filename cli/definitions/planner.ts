@@ -5,7 +5,7 @@
  */
 
 import type { ClusterState } from "./cluster_state.ts";
-import type { Definitions, Finding, Path } from "./model.ts";
+import type { Definitions, Finding, Path, Unmapped } from "./model.ts";
 import { Rehearsal } from "./rehearsal.ts";
 import type { Step } from "./step.ts";
 
@@ -16,6 +16,8 @@ export interface Plan {
   readonly problems: readonly Finding[];
   /** Warnings, and what pruning leaves alone. */
   readonly notes: readonly Finding[];
+  /** Where the cluster's policies make an imported queue drop what RabbitMQ would keep. */
+  readonly unmapped: readonly Unmapped[];
 }
 
 export class Planner implements Plan {
@@ -25,6 +27,7 @@ export class Planner implements Plan {
   readonly phases: Step[][] = [];
   readonly problems: Finding[] = [];
   readonly notes: Finding[] = [];
+  readonly unmapped: Unmapped[] = [];
   /** The catalog names whose steps have no topological order, and are left to `orderCycles()`. */
   readonly cycles = new Set<string>();
   readonly #rehearsal: Rehearsal;

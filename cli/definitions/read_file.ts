@@ -10,7 +10,7 @@ import type { ScheduledMessage } from "../../queue/format/schedule.ts";
 import { ROUTING_KEY_HEADER, subscriptionKey } from "../../queue/format/topic.ts";
 import { hashToken } from "../../wire/mod.ts";
 import { FILE_SCHEMA } from "./file_schema.ts";
-import { decode } from "./file_values.ts";
+import { decode, isMapping } from "./file_values.ts";
 import type {
   Definitions,
   Finding,
@@ -73,7 +73,11 @@ const TOKEN_LENGTH_MIN = 20;
 
 export function readDefinitions(value: unknown, readSecret: ReadSecret): ReadDefinitions {
   const problems: Finding[] = [];
-  const file = decode(FILE_SCHEMA, value ?? {}, [], problems) as FileContent;
+  // As in Compose, a key that starts with `x-` is a place for YAML anchors.
+  const sections = isMapping(value)
+    ? Object.fromEntries(Object.entries(value).filter(([key]) => !key.startsWith("x-")))
+    : value ?? {};
+  const file = decode(FILE_SCHEMA, sections, [], problems) as FileContent;
   if (problems.length > 0) return { definitions: {}, problems, unmapped: [] };
 
   const section = <Name extends keyof FileContent>(

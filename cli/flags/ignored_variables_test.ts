@@ -48,6 +48,8 @@ Deno.test("no variable of another command or an application stops a command, exc
     "import: FLOWMQ_PRODUCER",
     "log skip: FLOWMQ_DROP_PARTITION",
     "log skip: FLOWMQ_QUARANTINE",
+    "migrate: FLOWMQ_QUEUE",
+    "migrate: FLOWMQ_SKIP",
     "producer rm: FLOWMQ_USER",
     "quarantine drop: FLOWMQ_PARTITION_ID",
     "queue dlq purge: FLOWMQ_LIMIT",
@@ -67,8 +69,11 @@ Deno.test("destructive commands ignore only variables that protect no data", () 
     );
   assertEquals(ignored.sort(), [
     "cluster recover --discard-corrupt",
+    "definitions apply --accept-loss",
     "definitions apply --delete-messages",
     "definitions apply --prune",
+    "definitions apply --with-user",
+    "migrate --accept-loss",
     "policy set --limit",
     "policy set --pattern",
     "producer rm --all",
@@ -81,6 +86,7 @@ Deno.test("destructive commands ignore only variables that protect no data", () 
     "queue schedule add --unique",
     "sub --job-timeout",
     "topic unsubscribe --header",
+    "user edit --password-file",
   ], "Add a new flag to its command's safeguards, or here if ignoring its variable loses no data");
 });
 

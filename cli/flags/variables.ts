@@ -106,10 +106,12 @@ const released = keysByCommand({
  * those that have no dry run. `FLOWMQ_POST` and `FLOWMQ_JOB_TIMEOUT` would make the `sub` of an
  * existing script send its messages elsewhere, or kill its commands. A leftover
  * `FLOWMQ_DROP_PARTITION` or `FLOWMQ_DISCARD_CORRUPT` would make a later repair delete messages, and
- * `FLOWMQ_PRUNE` a later apply delete queues.
+ * `FLOWMQ_PRUNE` a later apply delete queues. A loss or a public password is accepted for one run,
+ * a queue that `FLOWMQ_SKIP` left out would be missed, and every edit would set a password.
  */
 const neverVariables = keysOf(
-  "dryRun undo post jobTimeout dropPartition quarantine partitionId discardCorrupt prune deleteMessages",
+  `dryRun undo post jobTimeout dropPartition quarantine partitionId discardCorrupt prune
+  deleteMessages acceptLoss withUser skip passwordFile`,
 );
 
 const shared = keysOf(cluster);

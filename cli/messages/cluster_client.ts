@@ -8,7 +8,6 @@ import {
   type Client,
   connect,
   ConnectionLostError,
-  type ConnectOptions,
   FlowMQError,
   RequestTimeoutError,
   type TlsSettings,
@@ -85,7 +84,7 @@ export async function connectTo(
 }
 
 /** Returns the token and TLS options for `connect()`. */
-function credentialsOf(values: ClientAccess): Pick<ConnectOptions, "token" | "tls"> {
+export function credentialsOf(values: ClientAccess): { token?: string; tls?: TlsSettings } {
   return omitUndefined({ token: values.token ?? readToken(values), tls: tlsOf(values) });
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
-import { freePort, isPortFree } from "../../cli/local_cluster/ports.ts";
+import { freePort } from "../../cli/local_cluster/ports.ts";
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { connect } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
@@ -48,6 +48,8 @@ export interface RabbitMqNode {
   readonly name: string;
   /** The AMQP port on 127.0.0.1. */
   readonly port: number;
+  /** The port of the management API, if that plug-in is enabled. */
+  readonly managementPort: number;
   readonly pid: number;
   /** The variables with which `rabbitmqctl` finds the node. */
   readonly environment: Readonly<Record<string, string>>;
@@ -55,7 +57,7 @@ export interface RabbitMqNode {
 }
 
 /**
- * Starts a RabbitMQ cluster on the loopback address, without plug-ins.
+ * Starts a RabbitMQ cluster on the loopback address.
  *
  * @param bin The directory with `rabbitmq-server` and Erlang.
  * @param erlangFlags Further flags for the nodes and their tools.
@@ -64,18 +66,24 @@ export async function startRabbitMqNodes(
   bin: string,
   count: number,
   erlangFlags = "",
+  plugins: readonly string[] = [],
 ): Promise<AsyncDisposable & { readonly nodes: readonly RabbitMqNode[] }> {
   await using stack = new AsyncDisposableStack();
   const directory = await Deno.makeTempDir({ prefix: "flowmq-peer-" });
   stack.defer(() => Deno.remove(directory, { recursive: true }));
-  await Deno.writeTextFile(`${directory}/plugins`, "[].\n");
+  await Deno.writeTextFile(`${directory}/plugins`, `[${plugins}].\n`);
   const epmdPort = freePort();
   const flags = `-kernel inet_dist_use_interface {127,0,0,1} ${erlangFlags}`;
   const nodes: RabbitMqNode[] = [];
   for (let node = 0; node < count; node++) {
     const port = freePort();
     const name = `rabbit${port}@localhost`;
+    const managementPort = freePort();
+    const management = `management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = ${managementPort}\n`;
+    const configFile = `${directory}/rabbitmq-${node}.conf`;
+    await Deno.writeTextFile(configFile, plugins.includes("rabbitmq_management") ? management : "");
     const environment = {
+      RABBITMQ_CONFIG_FILE: configFile,
       HOME: directory,
       PATH: `${bin}:${Deno.env.get("PATH")}`,
       ERL_EPMD_PORT: String(epmdPort),
@@ -95,12 +103,12 @@ export async function startRabbitMqNodes(
     const shell = Shell.withoutProgram(directory, environment);
     if (node === 0) {
       stack.use(shell.start(`exec epmd -address 127.0.0.1 -port ${epmdPort}`));
-      await until("epmd listens", () => !isPortFree(epmdPort));
+      await until("epmd listens", async () => (await shell.run("epmd -names")).code === 0);
     }
     const server = stack.use(shell.start("exec rabbitmq-server"));
     await server.printed(/completed with/, 120);
     if (node > 0) await shell.output(`rabbitmqctl join_cluster ${nodes[0]!.name}`, 120);
-    nodes.push({ name, port, pid: server.pid, environment, shell });
+    nodes.push({ name, port, managementPort, pid: server.pid, environment, shell });
   }
   const running = stack.move();
   return { nodes, [Symbol.asyncDispose]: () => running.disposeAsync() };

@@ -1,5 +1,7 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Buffer } from "node:buffer";
+import { flowmq, withDirectory } from "../../cli/_testing.ts";
+import { MemoryTerminal } from "../../cli/terminal/memory_terminal.ts";
 import { connect, FlowMQError } from "../../mod.ts";
 import { passwordOf } from "../../queue/format/users.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -49,6 +51,34 @@ Deno.test("a password logs in over AMQP until it changes, and its hash logs in n
   const lastClosed = closeOf(await amqp.connect(3, { password: "second" }));
   await admin.users.removeToken("guest", passwordOf(changed)!.hash);
   assertMatch(await lastClosed, /320.*was revoked/);
+});
+
+Deno.test("an imported admin logs in under its old name, and user edit sets a password", async () => {
+  await using amqp = await AmqpCluster.start(1);
+  const server = formatAddress(amqp.cluster.nodes.get(1)!.clientAddress);
+  await using admin = await connect(server);
+  const { token } = await admin.users.add("admin", ["admin"]);
+  const run = async (command: string, stdin: string) => {
+    const words = [...command.split(" "), "--server", server, "--token", token];
+    assertEquals((await flowmq(words, new MemoryTerminal({ stdin }))).code, 0);
+  };
+  await run(
+    "definitions apply - --with-user admin",
+    JSON.stringify({
+      users: [{ name: "admin", password: "first", tags: "administrator" }],
+      permissions: [{ user: "admin", vhost: "shop", configure: ".*", write: ".*", read: ".*" }],
+    }),
+  );
+  await withDirectory(async (directory) => {
+    await Deno.writeTextFile(`${directory}/password`, "second\n", { mode: 0o600 });
+    await run(`user edit rabbitmq-admin --password-file ${directory}/password`, "");
+  });
+  const login = { name: "admin", password: "second", vhost: "shop" };
+  const channel = await (await amqp.connect(1, login)).createConfirmChannel();
+  await channel.assertQueue("a");
+  channel.sendToQueue("a", Buffer.from("x"), { userId: "admin" });
+  await channel.waitForConfirms();
+  await assertRejects(() => amqp.connect(1, { ...login, vhost: "/" }));
 });
 
 Deno.test("a password follows RabbitMQ's rules for virtual hosts, unbinding and replies", async () => {

@@ -50,6 +50,7 @@ const REQUIREMENTS = {
   "nginx": program("nginx"),
   "postgresql": { probe: 'test -x "$(pg_config --bindir)/initdb"', debian: "postgresql" },
   "prometheus": program("prometheus promtool", "prometheus"),
+  "rabbitmq-server": packages("rabbitmq-server"),
   "strace": program("strace"),
   "systemd-analyze": program("systemd-analyze", "systemd"),
   "zsh": program("zsh"),

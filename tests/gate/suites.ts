@@ -174,7 +174,7 @@ export function releaseSuites(seed: number, scale: number): Suite[] {
     on("bundle", {
       name: "migration",
       command: "deno task test:migration",
-      needs: ["micromamba", "jq"],
+      needs: ["micromamba", "rabbitmq-server"],
     }),
     on("executable", {
       name: "kubernetes",

@@ -4,8 +4,11 @@
  * @module
  */
 
-/** The virtual host of each user. The cutover must leave the one named `shovel` alone. */
-export const VHOSTS = { shop: "shop", billing: "billing", mailer: "/", shovel: "/" } as const;
+/** The virtual host of each application's user. */
+export const VHOSTS = { shop: "shop", billing: "billing", mailer: "/", admin: "/" } as const;
+
+/** The user who runs the cutover. */
+export const OPERATOR = { name: "ops", password: "ops-secret", tags: ["administrator"] };
 
 export type User = keyof typeof VHOSTS;
 
@@ -28,8 +31,14 @@ function policy(vhost: string, name: string, pattern: string, definition: object
 /** For `rabbitmqctl import_definitions`. */
 export const OLD_INSTALLATION = {
   vhosts: [{ name: "shop" }, { name: "billing" }],
-  users: Object.keys(VHOSTS).map((name) => ({ name, password: `${name}-secret`, tags: [] })),
-  permissions: Object.entries(VHOSTS).map(([user, vhost]) => {
+  users: [
+    OPERATOR,
+    ...Object.keys(VHOSTS).map((name) => ({ name, password: `${name}-secret`, tags: [] })),
+  ],
+  permissions: [
+    ...Object.entries(VHOSTS),
+    ...["/", "shop", "billing"].map((vhost) => [OPERATOR.name, vhost]),
+  ].map(([user, vhost]) => {
     const names = NAMES[user as User] ?? ".*";
     return { user, vhost, configure: names, write: names, read: names };
   }),
@@ -41,5 +50,8 @@ export const OLD_INSTALLATION = {
     }),
     policy("billing", "cap", "^celery$", { "max-length": 1_000_000, expires: 3_600_000 }),
     policy("/", "cap", "^mail", { "max-length": MAIL_LENGTH_MAX, overflow: "reject-publish" }),
+    policy("/", "bytes", "^bytes(?<!\\.dlq)$", { "max-length-bytes": 100_000 }),
+    // Only RabbitMQ 4 applies this to a classic queue.
+    policy("/", "located", "^located$", { "queue-leader-locator": "balanced", "max-length": 7 }),
   ],
 };

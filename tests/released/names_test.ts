@@ -182,6 +182,10 @@ const neverVariables = [
   "discardCorrupt",
   "prune",
   "deleteMessages",
+  "acceptLoss",
+  "withUser",
+  "skip",
+  "passwordFile",
 ];
 
 /** Whether a command neither warns nor fails if the variable of a flag is set. */

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { durationFlag, switchFlag } from "../../flags/flags.ts";
+import { choicesFlag, durationFlag, switchFlag } from "../../flags/flags.ts";
+import { rabbitMqAccessOf, rabbitMqFlags } from "../../definitions/rabbitmq/access.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 
 /** The planner loads the state machine and a YAML parser, which no other command should wait for. */
@@ -12,7 +13,8 @@ const load = () => import("./definitions_run.ts");
 
 const fileArgument = {
   name: "FILE",
-  help: "A definitions file in YAML or JSON, or RabbitMQ's definitions.json. - reads stdin.",
+  help: "A definitions file in YAML or JSON, RabbitMQ's definitions.json, or the URL of its " +
+    "management API, such as http://USER@rabbit:15672. - reads stdin.",
 };
 
 const pruneFlags = {
@@ -23,6 +25,14 @@ const pruneFlags = {
   deleteMessages: switchFlag({
     help: "With --prune: also delete queues and topics that hold messages.",
   }),
+};
+
+const importFlags = {
+  strict: switchFlag({ help: "Reject an import from RabbitMQ that is not exact." }),
+  withUser: choicesFlag(["guest", "admin"], {
+    help: "Also import these users of RabbitMQ with their passwords. Neither becomes an admin.",
+  }),
+  ...rabbitMqFlags,
 };
 
 const definitionsExport = clusterCommand({
@@ -59,13 +69,14 @@ const definitionsDiff = clusterCommand({
     "if the cluster would reject it.",
   ],
   positionals: [fileArgument],
-  flags: pruneFlags,
+  flags: { ...pruneFlags, ...importFlags },
   examples: {
     "flowmq definitions diff flowmq.yaml --prune": "Check in CI that the cluster has not drifted.",
   },
 
   async answer({ flags, positionals: [path] }, withCluster, terminal) {
-    return await (await load()).runPlan(path!, { ...flags, mode: "diff" }, withCluster, terminal);
+    const options = { ...flags, mode: "diff", rabbitMq: () => rabbitMqAccessOf(flags) } as const;
+    return await (await load()).runPlan(path!, options, withCluster, terminal);
   },
 });
 
@@ -84,15 +95,19 @@ const definitionsApply = clusterCommand({
     dryRun: switchFlag({ help: "Check the file and list the changes, but make none." }),
     ...pruneFlags,
     lockTimeout: durationFlag({ help: "How long to wait for another apply.", default: "5m" }),
+    acceptLoss: switchFlag({ help: "Import from RabbitMQ even if a mapping can lose messages." }),
+    ...importFlags,
   },
   examples: {
     "flowmq definitions apply flowmq.yaml": "Apply a file.",
-    "flowmq definitions apply definitions.json --dry-run": "Preview an import from RabbitMQ.",
+    "flowmq definitions apply http://ops@rabbit:15672 --dry-run":
+      "Preview an import from RabbitMQ.",
   },
 
   async answer({ flags, positionals: [path] }, withCluster, terminal) {
     const mode = flags.dryRun ? "dry run" : "apply";
-    return await (await load()).runPlan(path!, { ...flags, mode }, withCluster, terminal);
+    const options = { ...flags, mode, rabbitMq: () => rabbitMqAccessOf(flags) } as const;
+    return await (await load()).runPlan(path!, options, withCluster, terminal);
   },
 });
 

@@ -1,12 +1,19 @@
 /**
- * Reads the file of `flowmq definitions diff` and `apply`, and the secrets that it refers to.
+ * Reads definitions from a file, with the secrets that it refers to, or from a running RabbitMQ.
  *
  * @module
  */
 
 import { type LineFinding, parseText } from "../../definitions/document.ts";
-import type { Definitions, Finding } from "../../definitions/model.ts";
-import { convertRabbitMq, isRabbitMqDefinitions } from "../../definitions/rabbitmq/mod.ts";
+import type { Definitions, Finding, Unmapped } from "../../definitions/model.ts";
+import { isManagementUrl, readManagementApi } from "../../definitions/rabbitmq/management_api.ts";
+import {
+  type Converted,
+  convertRabbitMq,
+  isRabbitMqDefinitions,
+  type ReservedUser,
+} from "../../definitions/rabbitmq/mod.ts";
+import type { RabbitMqAccess } from "../../definitions/rabbitmq/access.ts";
 import { readDefinitions, type SecretSource } from "../../definitions/read_file.ts";
 import { readFile, readSecret } from "../../node/secret_file.ts";
 import { dirname, resolve } from "../../terminal/paths.ts";
@@ -18,9 +25,21 @@ export interface Input {
   readonly name: string;
   readonly definitions: Definitions;
   readonly problems: readonly LineFinding[];
-  readonly unmapped: readonly LineFinding[];
+  readonly unmapped: readonly Unmapped[];
+  /** Set for RabbitMQ's definitions. */
+  readonly rabbitMqQueues?: Converted["queues"];
+  /** The line is 0 if there is no file. */
   locate(finding: Finding): LineFinding;
 }
+
+export interface InputOptions {
+  readonly prune?: boolean;
+  readonly withUser?: readonly ReservedUser[];
+  readonly rabbitMq: () => RabbitMqAccess;
+}
+
+const NO_PRUNING = "RabbitMQ's format cannot describe everything in a cluster, so --prune would " +
+  "delete too much: apply the file without it, and export the result";
 
 /** What CI systems and template tools leave in place of a value that they do not know. */
 const PLACEHOLDER = /^(\$\{.*\}|\$\(.*\)|\$[A-Z][A-Z0-9]*(_[A-Z0-9]+)+|\{\{.*\}\})$/s;
@@ -37,13 +56,40 @@ function secretIn(variable: string, terminal: Terminal): string {
   throw new Error(`the variable ${named} is not set, or empty: set it to the secret`);
 }
 
-export async function readInput(path: string, prune: boolean, terminal: Terminal): Promise<Input> {
+/** @param path A file, `-` for stdin, or the URL of RabbitMQ's management API. */
+export async function readInput(
+  path: string,
+  { prune = false, withUser, rabbitMq }: InputOptions,
+  terminal: Terminal,
+): Promise<Input> {
+  const imported = (
+    { definitions, problems, unmapped, queues }: Converted,
+    source: Pick<Input, "name" | "locate">,
+  ): Input => ({
+    ...source,
+    definitions,
+    problems: [...problems, ...prune ? [{ message: NO_PRUNING }] : []].map(source.locate),
+    unmapped,
+    rabbitMqQueues: queues,
+  });
+  if (isManagementUrl(path)) {
+    const { name, value, choices } = await readManagementApi(
+      path,
+      rabbitMq(),
+      terminal.interrupted,
+    );
+    const locate = ({ message }: Finding): LineFinding => ({ line: 0, message });
+    return imported(convertRabbitMq(value, { choices, withUsers: withUser }), { name, locate });
+  }
   const isStdin = path === "-";
   const text = isStdin ? decodeText(await new Response(terminal.stdin).bytes()) : readFile(path);
   const { value, problems: syntaxErrors, isComplete, lastLine, locate } = parseText(text);
   const input = { name: isStdin ? "stdin" : path, locate };
   if (syntaxErrors.length > 0) {
     return { ...input, definitions: {}, problems: syntaxErrors, unmapped: [] };
+  }
+  if (isRabbitMqDefinitions(value)) {
+    return imported(convertRabbitMq(value, { withUsers: withUser }), input);
   }
   const secretOf = ({ file, env }: SecretSource): string => {
     const secret = file === undefined
@@ -52,14 +98,9 @@ export async function readInput(path: string, prune: boolean, terminal: Terminal
     if (!PLACEHOLDER.test(secret)) return secret;
     throw new Error(`${file ?? env} holds an unexpanded placeholder: set it to the secret itself`);
   };
-  const isRabbitMq = isRabbitMqDefinitions(value);
-  const read = isRabbitMq ? convertRabbitMq(value) : readDefinitions(value, secretOf);
+  const read = readDefinitions(value, secretOf);
   const problems = read.problems.map(locate);
-  if (prune && isRabbitMq) {
-    const message = "RabbitMQ's format cannot describe everything in a cluster, so --prune would " +
-      "delete too much: apply the file without it, and export the result";
-    problems.push({ line: 1, message });
-  } else if (prune && !isComplete && problems.length === 0) {
+  if (prune && !isComplete && problems.length === 0) {
     const message = "--prune needs proof that the file is not truncated: end it with the line ...";
     problems.push({ line: lastLine, message });
   } else if (!isComplete && problems.length === 0 && !/[\]}"'\n] *$/.test(text)) {
@@ -68,5 +109,10 @@ export async function readInput(path: string, prune: boolean, terminal: Terminal
       "The file may be truncated in its last value: if it is whole, end it with a newline";
     problems.push({ line: lastLine, message });
   }
-  return { ...input, definitions: read.definitions, problems, unmapped: read.unmapped.map(locate) };
+  return { ...input, definitions: read.definitions, problems, unmapped: [] };
+}
+
+/** The start of a message about a finding: `FILE:LINE`, or the URL. */
+export function placeIn({ name }: Pick<Input, "name">, { line }: LineFinding): string {
+  return line === 0 ? name : `${name}:${line}`;
 }

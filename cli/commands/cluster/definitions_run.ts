@@ -14,7 +14,7 @@ import { type LineFinding, writeText } from "../../definitions/document.ts";
 import { execute, type Execution, readUsage } from "../../definitions/execute.ts";
 import { exportDefinitions } from "../../definitions/export.ts";
 import { takeLock } from "../../definitions/lock.ts";
-import type { Definitions } from "../../definitions/model.ts";
+import { CONSEQUENCES, type Definitions, type Unmapped } from "../../definitions/model.ts";
 import { makePlan } from "../../definitions/plan.ts";
 import type { Plan } from "../../definitions/planner.ts";
 import { changeLines, summary } from "../../definitions/report.ts";
@@ -27,12 +27,14 @@ import { UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatMany } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
-import { type Input, readInput } from "./definitions_input.ts";
+import { type Input, type InputOptions, placeIn, readInput } from "./definitions_input.ts";
 
-export interface PlanOptions {
+export interface PlanOptions extends InputOptions {
   readonly mode: "diff" | "dry run" | "apply";
   readonly prune: boolean;
   readonly deleteMessages: boolean;
+  readonly strict: boolean;
+  readonly acceptLoss?: boolean;
   readonly lockTimeout?: number;
 }
 
@@ -88,7 +90,7 @@ export async function runPlan(
   if (options.deleteMessages && !options.prune) {
     throw new UsageError("--delete-messages has no effect without --prune: add it");
   }
-  const input = await readInput(path, options.prune, terminal);
+  const input = await readInput(path, options, terminal);
   if (input.problems.length > 0) return rejection(input, input.problems, ExitCode.usage);
   const { interrupted: signal, stderr } = terminal;
   return await withCluster(async (client) => {
@@ -96,7 +98,8 @@ export async function runPlan(
     // Taking the lock is a write, so it is avoided if there is nothing to do.
     let { plan, isLocked } = await replan();
     const hasWork = plan.problems.length === 0 && plan.phases.length > 0;
-    if (options.mode !== "apply" || !hasWork && !isLocked) {
+    const mayApply = options.mode === "apply" && objectionTo(input, plan, options) === undefined;
+    if (!mayApply || !hasWork && !isLocked) {
       return planned(input, plan, options, terminal);
     }
 
@@ -106,13 +109,15 @@ export async function runPlan(
       onWait: () => stderr.line("waiting for another apply to finish"),
     });
     ({ plan } = await replan());
-    if (plan.problems.length > 0) return planned(input, plan, options, terminal);
+    const isRejected = (one: Plan): boolean =>
+      one.problems.length > 0 || objectionTo(input, one, options) !== undefined;
+    if (isRejected(plan)) return planned(input, plan, options, terminal);
     let execution = await execute(client, plan, lock, signal);
     for (let retry = 0; retry < RETRIES_MAX; retry++) {
       if (!hasCode(execution.error, ErrorCode.queueExists)) break;
       // If planning fails, the report of what was done matters more than that error.
       const next = await replan().catch(() => undefined);
-      if (next === undefined || next.plan.problems.length > 0) break;
+      if (next === undefined || isRejected(next.plan)) break;
       const earlier = execution.outcomes.filter(({ status }) => status === "done");
       const { outcomes, error } = await execute(client, plan = next.plan, lock, signal);
       execution = { outcomes: [...earlier, ...outcomes], error };
@@ -156,22 +161,51 @@ function rejection(
   return {
     json: { file: name, errors },
     text: [],
-    textNotes: errors.slice(0, PROBLEMS_SHOWN_MAX).map(({ line, message }) =>
-      `${name}:${line}: ${message}`
+    textNotes: errors.slice(0, PROBLEMS_SHOWN_MAX).map((one) =>
+      `${placeIn({ name }, one)}: ${one.message}`
     )
       .concat(`flowmq: ${formatMany(errors.length, "error")} in ${name}; nothing was changed`),
     exitCode,
   };
 }
 
+const LABELS = { loss: "can lose messages", omission: "not mapped", difference: "differs" };
+
+/** What the conversion and the cluster's policies change, gravest first. */
+function unmappedOf(input: Input, plan: Plan): Unmapped[] {
+  const rank = ({ consequence }: Unmapped): number => CONSEQUENCES.indexOf(consequence);
+  return [...input.unmapped, ...plan.unmapped].sort((a, b) => rank(a) - rank(b));
+}
+
+/** Why an import needs the operator's decision; `undefined` if it does not. */
+function objectionTo(input: Input, plan: Plan, options: PlanOptions): string | undefined {
+  const unmapped = unmappedOf(input, plan);
+  if (options.strict && unmapped.length > 0) {
+    return `${formatMany(unmapped.length, "item")} cannot be imported exactly, and --strict is set`;
+  }
+  const losses = unmapped.filter(({ consequence }) => consequence === "loss").length;
+  if (losses === 0 || options.acceptLoss || options.mode === "diff") return undefined;
+  return plan.phases.length === 0
+    ? undefined
+    : `${formatMany(losses, "item")} of the import can lose messages, listed first: fix ` +
+      "that, or add --accept-loss";
+}
+
 /** The notes and unmapped items, as JSON fields and as lines for stderr. */
-function remarksOf({ name, unmapped, locate }: Input, plan: Plan) {
+function remarksOf(input: Input, plan: Plan) {
+  const { name, locate } = input;
   const notes = plan.notes.map((note) => note.path ? locate(note) : { message: note.message });
+  const unmapped = unmappedOf(input, plan)
+    .map((one) => ({ ...locate(one), consequence: one.consequence }));
   return {
     fields: { file: name, notes, unmapped },
     lines: [
-      ...unmapped.map(({ line, message }) => `${name}:${line}: not mapped: ${message}`),
-      ...notes.map((one) => `${"line" in one ? `${name}:${one.line}: ` : ""}note: ${one.message}`),
+      ...unmapped.map((one) =>
+        `${placeIn(input, one)}: ${LABELS[one.consequence]}: ${one.message}`
+      ),
+      ...notes.map((one) =>
+        `${"line" in one ? `${placeIn(input, one)}: ` : ""}note: ${one.message}`
+      ),
     ],
   };
 }
@@ -179,14 +213,24 @@ function remarksOf({ name, unmapped, locate }: Input, plan: Plan) {
 function planned(
   input: Input,
   plan: Plan,
-  { mode }: PlanOptions,
+  options: PlanOptions,
   terminal: Terminal,
 ): CommandOutput {
+  const { mode } = options;
   if (plan.problems.length > 0) {
     return rejection(input, plan.problems.map(input.locate), ExitCode.refused);
   }
   const changes = plan.phases.flat().map(({ change }) => change);
   const { fields, lines } = remarksOf(input, plan);
+  const objection = objectionTo(input, plan, options);
+  if (objection !== undefined) {
+    return {
+      json: { ...fields, errors: [{ message: objection }] },
+      text: [],
+      textNotes: [...lines, `flowmq: ${objection}; nothing was changed`],
+      exitCode: ExitCode.refused,
+    };
+  }
   return {
     json: { ...fields, changes },
     text: [
@@ -230,7 +274,7 @@ function applied(
     json: { ...output.json, errors: [place ?? { message }] },
     notes: [
       ...lines,
-      place ? `${input.name}:${place.line}: ${message}` : `flowmq: ${message}`,
+      place ? `${placeIn(input, place)}: ${message}` : `flowmq: ${message}`,
       `flowmq: stopped after ${formatCount(done.length)} of ${
         formatMany(outcomes.length, "change")
       }: ` +

@@ -509,14 +509,85 @@ Deno.test("RabbitMQ's definitions.json is applied, with what cannot be mapped li
     const path = `${repositoryRoot}cli/definitions/rabbitmq/testdata/management-4.2.5.json`;
     await using client = await connect(server);
     const flags = ` --token ${(await client.users.add("operator", ["admin"])).token}`;
-    const { code, stdout, stderr } = await call(`definitions apply ${path}${flags}`);
+    for (const more of ["", " --dry-run", " --accept-loss --strict"]) {
+      assertEquals((await call(`definitions apply ${path}${flags}${more}`)).code, ExitCode.refused);
+    }
+    assertEquals((await call(`queue ls${flags} --json`)).stdout, "");
+    const { code, stdout, stderr } = await call(`definitions apply ${path}${flags} --accept-loss`);
     assertEquals(code, ExitCode.ok, stderr.join("\n"));
     assertMatch(stdout, /^\+ password of user /m);
-    assertMatch(stderr[0]!, /\.json:\d+: not mapped: /);
+    const labels = stderr.flatMap((line) => /\.json:\d+: ([a-z ]+):/.exec(line)?.[1] ?? []);
+    assertEquals([...new Set(labels)].slice(0, 3), ["can lose messages", "not mapped", "differs"]);
     assertEquals((await call(`definitions apply ${path}${flags}`)).stdout, "no changes\n");
     assertEquals((await call(`definitions apply ${path} --prune${flags}`)).code, ExitCode.usage);
     const exported = (await call(`definitions export${flags}`)).stdout;
     assertEquals((await apply(call, exported, `${flags} --prune`)).stdout, "no changes\n");
+  }));
+
+Deno.test("an import takes each queue's policy from the management API, and prints no password", () =>
+  withNode(async (call, server) => {
+    const policy = (name: string, ttl: number) => ({
+      vhost: "/",
+      name,
+      pattern: "",
+      definition: { "message-ttl": ttl },
+    });
+    const queues = [{ vhost: "/", name: "q" }];
+    const responses: Record<string, unknown> = {
+      definitions: {
+        rabbit_version: "3.13.7",
+        queues,
+        policies: [policy("a", 1), policy("b", 9_000)],
+      },
+      queues: [{ ...queues[0], policy: "b" }],
+      exchanges: [],
+    };
+    await using api = Deno.serve(
+      { hostname: "127.0.0.1", port: 0, onListen() {} },
+      (request) =>
+        request.headers.get("authorization") === `Basic ${btoa("ops:hunter2")}`
+          ? Response.json(responses[new URL(request.url).pathname.replace("/rabbit/api/", "")])
+          : new Response(null, { status: 401 }),
+    );
+    const run = async (user: string, password: string) => {
+      const terminal = new MemoryTerminal({ variables: { FLOWMQ_RABBITMQ_PASSWORD: password } });
+      const { code, stderr } = await call(
+        `definitions apply http://${user}@127.0.0.1:${api.addr.port}/rabbit/`,
+        terminal,
+      );
+      assertNotMatch(stderr.join(), /hunter/);
+      return code;
+    };
+    assertEquals(await run("ops:hunter2", "hunter2"), ExitCode.usage);
+    assertEquals(await run("ops", "hunter3"), ExitCode.refused);
+    assertEquals(await run("ops", "hunter2"), ExitCode.ok);
+    await using client = await connect(server);
+    assertEquals((await client.queue("q").info()).settings.ttlMs, 9_000);
+  }));
+
+Deno.test("an import needs consent if the cluster's policy would expire its messages", () =>
+  withNode(async (call) => {
+    await apply(call, "policies: [{ name: p, pattern: '*', defaults: { ttlMs: 1h } }]\n");
+    const file = JSON.stringify({ vhosts: [], queues: [{ vhost: "/", name: "q" }] });
+    const { code, stderr } = await definitions(call, "apply", file);
+    assertEquals(code, ExitCode.refused);
+    assertMatch(stderr[0]!, /can lose messages: .* "q", so that messages expire sooner/);
+  }));
+
+Deno.test("an export omits what ends with its consumers", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    await client.createQueue("live", { autoDelete: true });
+    for (const autoDelete of [false, true]) {
+      await client.topics.create(`t-${autoDelete}`, { autoDelete });
+      await client.topic(`t-${autoDelete}`).subscribe("live");
+    }
+    const { queues, topics, subscriptions } = JSON.parse(
+      (await call("definitions export --json")).stdout,
+    );
+    assertEquals([queues, topics.map(({ name }: { name: string }) => name), subscriptions], [[], [
+      "t-false",
+    ], []]);
   }));
 
 Deno.test("a repeated import lifts a removed policy, and keeps changed virtual hosts apart", () =>

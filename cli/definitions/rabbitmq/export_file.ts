@@ -67,8 +67,8 @@ export interface RabbitTopicPermission extends Omit<RabbitPermission, "configure
 }
 
 export interface RabbitFile {
-  /** The major version of the RabbitMQ that wrote it, if it says so. */
-  readonly majorVersion: number | undefined;
+  /** The RabbitMQ that wrote it, as 100 × major + minor, if it says so. */
+  readonly version: number | undefined;
   /** Every virtual host that is mentioned, with the place of its first mention. */
   readonly vhosts: ReadonlyMap<string, Path>;
   readonly queues: readonly RabbitQueue[];
@@ -86,14 +86,21 @@ const PARAMETER_ADVICE: ReadonlyMap<string, string> = new Map([
   ["federation-upstream-set", "FlowMQ has no federation. Connect its applications to one cluster"],
 ]);
 
-const OWN_KEYS = ["rabbit_version", "rabbitmq_version", "vhosts", "exchanges", "bindings"];
+const OWN_KEYS = ["rabbit_version", "rabbitmq_version", "original_vhost_name", "vhosts"];
 
-/** Whether parsed JSON is in RabbitMQ's format. */
+/**
+ * Whether parsed JSON is in RabbitMQ's format. A few stray keys do not decide it: that format
+ * tolerates unknown keys, which would hide the errors of a hand-written file.
+ */
 export function isRabbitMqDefinitions(value: unknown): boolean {
   if (!isJsonObject(value)) return false;
-  const hasVhost = (item: unknown): boolean => isJsonObject(item) && "vhost" in item;
-  return OWN_KEYS.some((key) => key in value) ||
-    Object.values(value).some((section) => Array.isArray(section) && section.some(hasVhost));
+  if (OWN_KEYS.some((key) => key in value)) return true;
+  const entries = Object.values(value).filter(Array.isArray).flat().filter(isJsonObject);
+  const has = (key: RegExp) =>
+    entries.some((entry) => Object.keys(entry).some((one) => key.test(one)));
+  // Only FlowMQ has keys in camel case, and only RabbitMQ in snake case.
+  if (has(/^[a-z]+[A-Z]/) || "topics" in value || "subscriptions" in value) return false;
+  return has(/^(vhost|durable)$|^[a-z]+_[a-z]/);
 }
 
 export function readExportFile(value: unknown, findings: Findings): RabbitFile {
@@ -110,6 +117,9 @@ class ExportReader {
   /** An export can have the limits of a virtual host twice. */
   readonly #limited = new Set<string>();
   readonly #identities = new Set<string>();
+  /** The names of all queues and exchanges. */
+  readonly #names = new Set<string>();
+  readonly #expressions = new Map<string, Regex>();
   #lacksVhost = false;
 
   constructor(root: Fields, findings: Findings) {
@@ -130,7 +140,7 @@ class ExportReader {
     root.list("vhosts", (fields) => this.#readVhost(fields.string("name"), fields));
     root.list("global_parameters", (fields) => this.#readGlobalParameter(fields));
     const file: RabbitFile = {
-      majorVersion: major,
+      version: Number.isInteger(major) && major! > 0 ? 100 * major! + (minor || 0) : undefined,
       vhosts: this.#vhosts,
       queues: root.list("queues", (fields) => this.#readQueue(fields)),
       exchanges: root.list("exchanges", (fields) => ({
@@ -153,7 +163,7 @@ class ExportReader {
       users: root.list("users", (fields) => this.#readUser(fields, algorithm)),
       permissions: root.list("permissions", (fields) => ({
         ...this.#readPermission(fields),
-        configure: permissionRegex(fields, "configure"),
+        configure: this.#permissionRegex(fields, "configure"),
       })),
       topicPermissions: root.list("topic_permissions", (fields) => {
         const exchange = fields.string("exchange");
@@ -198,6 +208,7 @@ class ExportReader {
     if (type !== "" && type !== "undefined") this.#queueTypes.set(name, type);
     if (type === "quorum") {
       this.#findings.note(
+        "difference",
         fields.path,
         `The default queue type of virtual host ${quoted(name)} applies only to the imported ` +
           "queues. Declare later ones with x-queue-type if they need x-delivery-count or two priorities",
@@ -210,6 +221,7 @@ class ExportReader {
     if (isEmpty(fields.any(key)) || this.#limited.has(vhost)) return;
     this.#limited.add(vhost);
     this.#findings.note(
+      "omission",
       [...fields.path, key],
       `The limits of virtual host ${quoted(vhost)} are not imported. For max-queues, use flowmq ` +
         "policy set --max-queues, which also counts exchanges. Connections are limited per node",
@@ -224,13 +236,14 @@ class ExportReader {
     const message = `Global parameter ${
       quoted(name)
     } is not imported. Check whether you depend on it`;
-    this.#findings.note(fields.path, message);
+    this.#findings.note("difference", fields.path, message);
   }
 
   #readDeclared(kind: string, fields: Fields): Omit<RabbitQueue, "type"> {
     const entry = this.#entry(fields);
     const name = fields.string("name");
     this.#checkUnique(entry.path, kind, name, entry.vhost);
+    this.#names.add(name);
     return {
       ...entry,
       name,
@@ -261,7 +274,7 @@ class ExportReader {
       ...entry,
       name,
       isOperator,
-      pattern: new Regex(body.string("pattern")),
+      pattern: this.#regex(body.string("pattern")),
       applyTo: body.string("apply-to", "all"),
       priority: body.number("priority", 0),
       definition: body.object("definition"),
@@ -282,7 +295,7 @@ class ExportReader {
     else {
       const advice = PARAMETER_ADVICE.get(component) ?? "Check whether you depend on it";
       const what = `Parameter ${quoted(name)} of the component ${quoted(component)}`;
-      this.#findings.note(path, `${what} is not imported. ${advice}`);
+      this.#findings.note("omission", path, `${what} is not imported. ${advice}`);
     }
     return [];
   }
@@ -293,9 +306,10 @@ class ExportReader {
     this.#checkUnique(path, "user", name);
     if (!isEmpty(fields.any("limits"))) {
       this.#findings.note(
+        "omission",
         [...path, "limits"],
-        `The limits of user ${quoted(name)} are not imported. Each node shares its connections ` +
-          "among users: check that its limit is high enough",
+        `The limits of user ${quoted(name)} are not imported. Set them with flowmq user edit ` +
+          "--max-connections and --max-channels",
       );
     }
     // Older versions export the tags as one string.
@@ -317,14 +331,20 @@ class ExportReader {
     const entry = this.#entry(fields);
     const user = fields.string("user");
     this.#checkUnique(entry.path, "permission of user", user, entry.vhost, exchange);
-    const [write, read] = [permissionRegex(fields, "write"), permissionRegex(fields, "read")];
-    return { ...entry, user, write, read };
+    const write = this.#permissionRegex(fields, "write");
+    return { ...entry, user, write, read: this.#permissionRegex(fields, "read") };
   }
-}
 
-/** In a permission, unlike in a policy, the empty expression matches no name. */
-function permissionRegex(fields: Fields, key: string): Regex {
-  return new Regex(fields.string(key) || "^$");
+  /** In a permission, unlike in a policy, the empty expression matches no name. */
+  #permissionRegex(fields: Fields, key: string): Regex {
+    return this.#regex(fields.string(key) || "^$");
+  }
+
+  #regex(source: string): Regex {
+    const regex = this.#expressions.get(source) ?? new Regex(source, this.#names);
+    this.#expressions.set(source, regex);
+    return regex;
+  }
 }
 
 function isEmpty(value: unknown): boolean {

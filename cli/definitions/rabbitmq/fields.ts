@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Finding, Path } from "../model.ts";
+import type { Consequence, Finding, Path, Unmapped } from "../model.ts";
 import { isJsonObject } from "../../../runtime/realms.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
@@ -16,14 +16,14 @@ export function quoted(text: string): string {
 
 export class Findings {
   readonly problems: Finding[] = [];
-  readonly unmapped: Finding[] = [];
+  readonly unmapped: Unmapped[] = [];
 
   problem(path: Path, message: string): void {
     this.problems.push({ path, message });
   }
 
-  note(path: Path, message: string): void {
-    this.unmapped.push({ path, message });
+  note(consequence: Consequence, path: Path, message: string): void {
+    this.unmapped.push({ path, message, consequence });
   }
 }
 
@@ -65,7 +65,12 @@ export class Fields {
     return this.#typed(key, "a number", (value) => typeof value === "number", fallback) ?? 0;
   }
 
+  /** Also accepts a list of pairs, which is how `rabbitmqctl` 3 exports an operator policy. */
   object(key: string): JsonObject {
+    const value = this.any(key);
+    const isPair = (item: unknown): boolean =>
+      Array.isArray(item) && item.length === 2 && typeof item[0] === "string";
+    if (Array.isArray(value) && value.every(isPair)) return Object.fromEntries(value);
     return this.#typed(key, "an object", isJsonObject, {}) ?? {};
   }
 
@@ -89,7 +94,7 @@ export class Fields {
   finish(): void {
     for (const key of this.#unread) {
       const message = `Unknown key ${quoted(key)} is not imported. Check whether you depend on it`;
-      this.#findings.note([...this.path, key], message);
+      this.#findings.note("difference", [...this.path, key], message);
     }
   }
 

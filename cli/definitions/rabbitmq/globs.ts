@@ -6,7 +6,8 @@
 
 import { nameProblem } from "../../../queue/format/queue_name.ts";
 import { matches, overlaps } from "../../../queue/routing/glob.ts";
-import type { Regex, RegexNode } from "./regex.ts";
+import { bytesOf, type Regex } from "./regex.ts";
+import { type RegexNode, treeOf } from "./regex_tree.ts";
 
 /** Patterns that match only names of some set. */
 export interface Globs {
@@ -38,7 +39,8 @@ const ANCHORED_START = new RegExp(`^[${STAR}${OPTIONAL}${START}]*${START}`);
 const ANCHORED_END = new RegExp(`${END}[${STAR}${OPTIONAL}${END}]*$`);
 
 /** The patterns for the names that an expression matches. No name is empty. */
-export function globsOf({ tree }: Regex): Globs {
+export function globsOf({ source }: Regex): Globs {
+  const tree = treeOf(bytesOf(source));
   if (tree === undefined) return { globs: [], isExact: false };
   let isExact = true;
   const narrowed = <T>(value: T): T => {

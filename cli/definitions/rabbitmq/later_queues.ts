@@ -23,7 +23,7 @@ import type { RabbitPolicy } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
 import { type Globs, globsOf, includes } from "./globs.ts";
 import type { Namespace } from "./namespace.ts";
-import { appliesTo, argumentsOf, type PolicySet, QUEUE_TYPES } from "./policy_set.ts";
+import { argumentsOf, type PolicySet, QUEUE_TYPES } from "./policy_set.ts";
 
 type Defaults = Partial<QueueSettings>;
 
@@ -57,16 +57,15 @@ export function policiesForLaterQueues(
     if (policy === undefined || noted.has(policy) || !hasEffect(policy)) return;
     noted.add(policy);
     findings.note(
+      "omission",
       policy.path,
-      `${
-        set.subject(policy)
-      } applies to the imported queues, but not to every queue that is declared ` +
-        `later: ${reason}. Declare such queues with arguments, or import them too`,
+      `${set.subject(policy)} does not reach every queue that is declared after the import: ` +
+        `${reason}. Declare such queues with arguments, or import them too`,
     );
   };
   const withSlash = queueNames.filter((name) => name.includes("/"));
   const translated = set.policies
-    .filter((policy) => QUEUE_TYPES.some((type) => appliesTo(policy, type)))
+    .filter((policy) => QUEUE_TYPES.some((type) => set.appliesTo(policy, type)))
     .map((policy): Translated => {
       const all = globsOf(policy.pattern);
       const local = all.globs.filter((glob) => !glob.includes("/"));
@@ -98,9 +97,11 @@ export function policiesForLaterQueues(
     const winner = (isOperator: boolean) => covering.find((one) => one.isOperator === isOperator);
     return { glob, covering, winners: [winner(false), winner(true)] };
   });
+  const dependsOnType = (policy: RabbitPolicy): boolean =>
+    !QUEUE_TYPES.every((type) => set.appliesTo(policy, type));
   const values = regions.map((region) => {
     let defaults: Defaults = {};
-    const obstacle = obstacleOf(region, regions, translated) ??
+    const obstacle = obstacleOf(region, regions, translated, dependsOnType) ??
       rejectionOf(() => defaults = defaultsOf(region, namespace));
     if (obstacle !== undefined) {
       // For the other queue type, a lower policy wins.
@@ -141,10 +142,6 @@ export function policiesForLaterQueues(
   });
 }
 
-function dependsOnType(policy: RabbitPolicy): boolean {
-  return !QUEUE_TYPES.every((type) => appliesTo(policy, type));
-}
-
 function hasEffect(policy: RabbitPolicy): boolean {
   return Object.keys(argumentsOf(policy, undefined)).length > 0;
 }
@@ -154,6 +151,7 @@ function obstacleOf(
   { glob, winners }: Region,
   regions: readonly Region[],
   translated: readonly Translated[],
+  dependsOnType: (policy: RabbitPolicy) => boolean,
 ): string | undefined {
   // The other values alone would drop the messages that RabbitMQ dead-letters.
   const supplied = argumentsOf(...winners);

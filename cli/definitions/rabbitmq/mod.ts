@@ -11,18 +11,33 @@ import { type Entry, readExportFile } from "./export_file.ts";
 import { Findings, quoted } from "./fields.ts";
 import { policiesForLaterQueues } from "./later_queues.ts";
 import { Namespace } from "./namespace.ts";
-import { PolicySet } from "./policy_set.ts";
-import { Topology } from "./topology.ts";
-import { type ConvertedVhost, convertUsers } from "./users.ts";
+import { type PolicyChoices, PolicySet } from "./policy_set.ts";
+import { type ListedQueue, Topology } from "./topology.ts";
+import { type ConvertedVhost, convertUsers, type ReservedUser } from "./users.ts";
 
 export { isRabbitMqDefinitions } from "./export_file.ts";
+export type { ListedQueue, PolicyChoices, ReservedUser };
+
+export interface ConvertOptions {
+  /** The policies in effect, from the management API. */
+  readonly choices?: PolicyChoices | undefined;
+  /** The users to import with their passwords, although their names are special. */
+  readonly withUsers?: readonly ReservedUser[] | undefined;
+}
+
+export interface Converted extends ReadDefinitions {
+  readonly queues: readonly ListedQueue[];
+}
 
 /** @param value The parsed JSON of the export of a cluster, or of one virtual host. */
-export function convertRabbitMq(value: unknown): ReadDefinitions {
+export function convertRabbitMq(
+  value: unknown,
+  { choices = () => ({}), withUsers = [] }: ConvertOptions = {},
+): Converted {
   const findings = new Findings();
   const { problems, unmapped } = findings;
   const file = readExportFile(value, findings);
-  if (problems.length > 0) return { definitions: {}, problems, unmapped };
+  if (problems.length > 0) return { definitions: {}, problems, unmapped, queues: [] };
 
   const all = Array.from(file.vhosts.keys(), (name) => new VirtualHost(name));
   const vhosts = new Map<string, ConvertedVhost>();
@@ -31,7 +46,7 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
     const own = <T extends Entry>(entries: readonly T[]): T[] =>
       entries.filter(({ vhost }) => vhost === name);
     const namespace = new Namespace(name, all);
-    const set = new PolicySet(own(file.policies), namespace, file.majorVersion, findings);
+    const set = new PolicySet(own(file.policies), namespace, file.version, choices, findings);
     const queues = own(file.queues);
     const translated = policiesForLaterQueues(
       set,
@@ -42,14 +57,17 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
     const supplied = new Set(translated.flatMap(({ defaults }) => Object.keys(defaults)));
     const topology = new Topology(namespace, set, findings);
     for (const queue of queues) topology.addQueue(queue, supplied);
-    topology.noteUnreachableQueues();
     for (const exchange of own(file.exchanges)) topology.addExchange(exchange);
     for (const binding of own(file.bindings)) topology.addBinding(binding);
     topology.addBuiltInsWithAlternates(path);
+    topology.noteLostRoutes();
     policies.push(...translated);
     vhosts.set(name, { namespace, topology });
-    if (namespace.isLocal && own(file.permissions).length > 0) {
+    const { queue: queueNames, exchange: exchangeNames } = namespace.imported;
+    const usesSlashes = [...queueNames, ...exchangeNames].some((one) => one.includes("/"));
+    if (namespace.isLocal && usesSlashes && own(file.permissions).length > 0) {
       findings.note(
+        "difference",
         path,
         `In virtual host ${
           quoted(name)
@@ -60,7 +78,7 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
     }
   }
   // This can add built-in exchanges.
-  const users = convertUsers(file, vhosts, findings);
+  const users = convertUsers(file, vhosts, withUsers, findings);
   const topologies = Array.from(vhosts.values(), ({ topology }) => topology);
   const definitions: Definitions = {
     imported: {
@@ -73,5 +91,6 @@ export function convertRabbitMq(value: unknown): ReadDefinitions {
     subscriptions: topologies.flatMap(({ subscriptions }) => [...subscriptions.values()]),
     ...(users.length > 0 && { users }),
   };
-  return { definitions, problems, unmapped };
+  const queues = topologies.flatMap(({ listed }) => [...listed.values()]);
+  return { definitions, problems, unmapped, queues };
 }

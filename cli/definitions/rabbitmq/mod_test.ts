@@ -103,13 +103,12 @@ Deno.test("users keep their passwords, except guest, and no administrator become
 Deno.test("whatever is not mapped is listed, without secrets", () => {
   const { unmapped } = exported("management");
   assertFindings(unmapped, [
-    /^vhosts.1: In virtual host "\/", wildcards/,
     /^vhosts.2: The default queue type/,
     /^parameters.1.value: The limits of virtual host "shop"/,
     /^parameters.2: .* no federation/,
     /^parameters.3: .* no shovels/,
     /^policies.0: .* cannot set a dead-letter exchange/,
-    /^parameters.0: Operator policy "cap" .* declared later/,
+    /^parameters.0: Operator policy "cap" .* declared after the import/,
     /^policies.1: .* only to the imported exchanges/,
     /^policies.2: .* no ack timeout/,
     /^policies.2: .* cannot be written with \*/,
@@ -208,6 +207,102 @@ Deno.test("a malformed file has problems, and yields no definitions", () => {
     /^users.0: Missing key "name"/,
   ]);
   assert(!isRabbitMqDefinitions({ queues: [{ name: "jobs" }], users: [], policies: [] }));
+  assert(!isRabbitMqDefinitions({ queues: [{ name: "jobs", vhost: "a", leaseMs: 5 }] }));
+  assert(!isRabbitMqDefinitions({ queues: [], bindings: [{ topic: "a", target: "b" }] }));
+  assert(isRabbitMqDefinitions({ queues: [{ name: "jobs", vhost: "a" }] }));
+});
+
+const lossesOf = ({ unmapped }: ReadDefinitions): Finding[] =>
+  unmapped.filter(({ consequence }) => consequence === "loss");
+
+Deno.test("a policy in doubt is a possible loss, unless RabbitMQ reports its choice", () => {
+  const policy = (name: string, priority: number, pattern: string, definition: object) => ({
+    vhost: "/",
+    name,
+    priority,
+    pattern,
+    definition,
+  });
+  const ttl = { "message-ttl": 2_000 };
+  const convert = (version: string | undefined, first: object, chosen = {}) => {
+    const converted = convertRabbitMq({
+      rabbit_version: version,
+      policies: [first, policy("dlx", 0, "^q(?<!x)", { "dead-letter-exchange": "amq.fanout" })],
+      queues: [{ vhost: "/", name: "q" }],
+    }, { choices: () => chosen });
+    const { ttlMs, deadLetterTopic } = converted.definitions.queues![0]!.settings;
+    return [ttlMs ? "ttl" : deadLetterTopic ? "dlx" : "none", lossesOf(converted).length];
+  };
+  const located = policy("located", 1, "^q", { ...ttl, "queue-leader-locator": "balanced" });
+  assertEquals(convert("4.2.5", located), ["ttl", 0]);
+  assertEquals(convert("3.13.7", located), ["dlx", 0]);
+  assertEquals(convert(undefined, located), ["ttl", 1]);
+  assertEquals(convert("3.8.34", located), ["ttl", 1]);
+  assertEquals(convert("3.8.34", located, { policy: "dlx" }), ["dlx", 0]);
+  assertEquals(convert("4.2.5", located, { policy: null }), ["none", 0]);
+  assertEquals(convert("4.2.5", policy("unknown", 1, "^q++", ttl)), ["dlx", 1]);
+  assertEquals(convert("4.2.5", policy("unknown", -1, "^q++", ttl)), ["dlx", 0]);
+  assertEquals(convert("4.2.5", policy("tied", 0, "^q", ttl)), ["ttl", 1]);
+});
+
+Deno.test("an operator policy of rabbitmqctl 3 is a list of pairs", () => {
+  const value = { pattern: "", definition: [["max-length", 1_000]] };
+  const { definitions } = convertRabbitMq({
+    parameters: [{ vhost: "/", component: "operator_policy", name: "cap", value }],
+    queues: [{ vhost: "/", name: "q" }],
+  });
+  assertEquals(definitions.queues![0]!.settings.maxReady, 1_000);
+});
+
+Deno.test("a route is a loss if RabbitMQ keeps its messages, and FlowMQ would confirm and drop them", () => {
+  const vhost = "/";
+  const bind = (source: string, destination: string) => ({
+    vhost,
+    source,
+    destination,
+    destination_type: "queue",
+  });
+  const dlx = (name: string) => ({ vhost, name, arguments: { "x-dead-letter-exchange": name } });
+  const converted = convertRabbitMq({
+    exchanges: [
+      { vhost, name: "hash", type: "x-consistent-hash" },
+      { vhost, name: "events", type: "fanout", arguments: { "alternate-exchange": "hash" } },
+    ],
+    queues: [
+      ...["hash", "internal", "nowhere"].map(dlx),
+      { vhost, name: "log", type: "stream" },
+      { vhost, name: "live", auto_delete: true },
+    ],
+    bindings: [
+      bind("internal", "hash"),
+      ...["log", "live", "exclusive"].map((one) => bind("events", one)),
+    ],
+  });
+  assertFindings(lossesOf(converted), [
+    /^queues.0: .* drops its dead letters: exchange "hash" is not imported/,
+    /^queues.1: .* drops its dead letters: the file has no exchange "internal"/,
+    /^exchanges.1: .* drops its unroutable messages/,
+    /^bindings.1: .* queue "log" is not imported/,
+  ]);
+});
+
+Deno.test("guest and admin get their passwords on request, and neither becomes an admin", () => {
+  const users = ["guest", "admin"].map((name) => ({ name, password: name, tags: "administrator" }));
+  const { definitions } = convertRabbitMq({ vhosts: [], users }, { withUsers: ["guest", "admin"] });
+  assertEquals(
+    definitions.users!.map(({ name, password, allow }) => `${name} ${password} ${allow}`),
+    ["guest guest login=management,monitor", "rabbitmq-admin admin login=management,monitor"],
+  );
+});
+
+Deno.test("full access to / covers many names with a slash within the limit of permissions", () => {
+  const { definitions, unmapped } = convertRabbitMq({
+    users: [{ name: "app", password: "x" }],
+    permissions: [{ user: "app", vhost: "/", configure: ".*", write: ".*", read: ".*" }],
+    queues: Array.from({ length: 40 }, (_, at) => ({ vhost: "/", name: `prod/q${at}` })),
+  });
+  assert(definitions.users![0]!.allow.includes("consume:local=prod/*"));
+  assertFindings(unmapped, [/wildcards do not match/]);
 });
 
 Deno.test("a user who may publish only to an exchange is told that it loses CC and BCC", () => {

@@ -156,7 +156,9 @@ export function translatePermission(
     for (const [verb, names] of granted) {
       const globs = names.globs.filter((glob) => namespace.confines(kind, glob));
       const listed = known[kind].filter(names.has);
-      const translated = grantsFor(verb, kind, globs, listed, namespace);
+      const below = namespace.isLocal ? directoryGlobs(globs, listed) : [];
+      const all = [...globs, ...below.filter((glob) => namespace.confines(kind, glob))];
+      const translated = grantsFor(verb, kind, all, listed, namespace);
       grants.push(...translated);
       isExact &&= names.isExact && globs.length === names.globs.length &&
         !(namespace.isLocal && listed.some((name) => name.includes("/") && name.includes("*")));
@@ -172,6 +174,18 @@ export function translatePermission(
     (consumeTopics.has(name) || mayBind && publishTopics.has(name)) && !manageTopics.has(name)
   );
   return { grants, losses, builtIns };
+}
+
+/**
+ * A local `*` matches no slash. If the patterns would otherwise cover all names that start with
+ * `prod/`, one more pattern replaces a grant for each of those names.
+ */
+function directoryGlobs(globs: readonly string[], names: readonly string[]): string[] {
+  const nested = names.filter((name) => name.includes("/") && !name.includes("*"));
+  const directories = new Set(nested.map((name) => name.replace(/[^/]*$/, "*")));
+  return [...directories].filter((one) =>
+    !globs.includes(one) && globs.some((glob) => includes(glob, one))
+  );
 }
 
 /** Grants a verb on patterns, and by name on those of `names` that the patterns miss. */

@@ -5,9 +5,10 @@
  * @module
  */
 
+import type { Consequence } from "../model.ts";
 import type { RabbitPolicy, RabbitQueue } from "./export_file.ts";
 import { type Findings, type JsonObject, quoted } from "./fields.ts";
-import type { Namespace } from "./namespace.ts";
+import type { Namespace, ResourceKind } from "./namespace.ts";
 
 /** The keys of which the lowest value wins, among the argument and both kinds of policy. */
 const LIMITS = ["expires", "message-ttl", "max-length", "max-length-bytes", "delivery-limit"];
@@ -19,28 +20,57 @@ const QUEUE_KEYS = [...LIMITS, "overflow", "dead-letter-exchange", "dead-letter-
 const UNNEEDED_KEY =
   /^(ha-.*|queue-(mode|version|(leader|master)-locator)|max-in-memory-.*|dead-letter-strategy|target-group-size)$/;
 
+export const QUEUE_TYPES = ["classic", "quorum"] as const;
+
+export type QueueType = typeof QUEUE_TYPES[number];
+
 /** RabbitMQ skips a whole policy for a queue whose type does not support one of its keys. */
-const UNSUPPORTED_KEYS = {
-  classic:
-    /^(delivery-limit|dead-letter-strategy|max-in-memory-.*|target-group-size|max-age|stream-max-segment-size-bytes|initial-cluster-size)$/,
-  quorum:
-    /^(ha-.*|max-priority|queue-mode|queue-master-locator|max-age|stream-max-segment-size-bytes|initial-cluster-size)$/,
-} as const;
+type UnsupportedKeys = Readonly<Record<QueueType, RegExp>>;
 
-export type QueueType = keyof typeof UNSUPPORTED_KEYS;
+const STREAMS = "max-age|stream-max-segment-size-bytes|initial-cluster-size";
+const CLASSIC = `${STREAMS}|delivery-limit|dead-letter-strategy|max-in-memory-.*|target-group-size`;
+const QUORUM =
+  `${STREAMS}|ha-.*|max-priority|queue-mode|queue-master-locator|single-active-consumer`;
 
-export const QUEUE_TYPES = Object.keys(UNSUPPORTED_KEYS) as QueueType[];
+/** Newest first. Some 3.8 and 3.9 releases check no keys for classic queues, so both rules count. */
+const RULES = [
+  { from: 400, below: Infinity, classic: CLASSIC, quorum: QUORUM },
+  { from: 310, below: 400, classic: `${CLASSIC}|queue-leader-locator`, quorum: QUORUM },
+  { from: 0, below: 310, classic: "", quorum: `${QUORUM}|message-ttl` },
+  { from: 0, below: 310, classic: `${CLASSIC}|queue-leader-locator`, quorum: QUORUM },
+];
 
 /** The default of quorum queues since RabbitMQ 4.0. */
 const DELIVERY_LIMIT = 20;
 
-export function appliesTo(
+/**
+ * The policies that a running RabbitMQ has chosen for a queue or exchange, by name. `null` means
+ * none, and an absent field that it did not report it.
+ */
+export interface ChosenPolicies {
+  readonly policy?: string | null;
+  readonly operatorPolicy?: string | null;
+}
+
+/** Returns what RabbitMQ has chosen, if it was asked. */
+export type PolicyChoices = (vhost: string, kind: ResourceKind, name: string) => ChosenPolicies;
+
+const ASK_RABBITMQ = "Import from the management API, which reports the policy in effect";
+
+function appliesTo(
   { applyTo, definition }: RabbitPolicy,
   type: QueueType | "exchange",
+  unsupported: UnsupportedKeys,
 ): boolean {
   if (type === "exchange") return applyTo === "all" || applyTo === "exchanges";
   return ["all", "queues", `${type}_queues`].includes(applyTo) &&
-    !Object.keys(definition).some((key) => UNSUPPORTED_KEYS[type].test(key));
+    !Object.keys(definition).some((key) => unsupported[type].test(key));
+}
+
+/** The part of a policy that affects messages, for comparisons. */
+function effectOf(policy: RabbitPolicy | undefined, type: QueueType | "exchange"): string {
+  const keys = type === "exchange" ? ["alternate-exchange"] : QUEUE_KEYS;
+  return JSON.stringify(keys.map((key) => policy?.definition[key]));
 }
 
 /** The queue arguments that a policy and an operator policy amount to. */
@@ -72,21 +102,37 @@ export class PolicySet {
   readonly policies: readonly RabbitPolicy[];
   readonly #namespace: Namespace;
   readonly #findings: Findings;
-  readonly #majorVersion: number;
+  readonly #version: number | undefined;
+  /** The rules that the exporting version may have had, the most likely first. */
+  readonly #rules: readonly UnsupportedKeys[];
+  readonly #choices: PolicyChoices;
   /** The policies about whose matching a note was made, so that each gets one. */
   readonly #noted = new Set<RabbitPolicy>();
 
   constructor(
     policies: readonly RabbitPolicy[],
     namespace: Namespace,
-    majorVersion: number | undefined,
+    version: number | undefined,
+    choices: PolicyChoices,
     findings: Findings,
   ) {
     this.policies = policies.toSorted((a, b) => b.priority - a.priority);
     this.#namespace = namespace;
     this.#findings = findings;
-    this.#majorVersion = majorVersion ?? 0;
+    this.#version = version;
+    this.#choices = choices;
+    this.#rules = RULES
+      .filter(({ from, below }) => version === undefined || from <= version && version < below)
+      .map(({ classic, quorum }) => ({
+        classic: new RegExp(`^(${classic})$`),
+        quorum: new RegExp(`^(${quorum})$`),
+      }));
     for (const policy of policies) this.#noteUnmapped(policy);
+  }
+
+  /** Whether a policy covers a type, given that its pattern matches. */
+  appliesTo(policy: RabbitPolicy, type: QueueType | "exchange"): boolean {
+    return appliesTo(policy, type, this.#rules[0]!);
   }
 
   subject({ name, isOperator }: RabbitPolicy): string {
@@ -106,8 +152,8 @@ export class PolicySet {
       if (overflow !== undefined) {
         result["x-overflow"] = overflow === "reject-publish-dlx" ? "drop-head" : overflow;
       }
-      if (this.#majorVersion >= 4) result["x-delivery-limit"] ??= DELIVERY_LIMIT;
-    }
+      if ((this.#version ?? 0) >= 400) result["x-delivery-limit"] ??= DELIVERY_LIMIT;
+    } else delete result["x-delivery-limit"];
     if (result["x-dead-letter-exchange"] === undefined) delete result["x-dead-letter-routing-key"];
     return result;
   }
@@ -118,47 +164,57 @@ export class PolicySet {
     return typeof alternate === "string" ? alternate : undefined;
   }
 
+  /**
+   * Takes RabbitMQ's own choice if it is known. Otherwise every policy that it could have chosen is
+   * a candidate, and a candidate with another effect than the first is a possible loss.
+   */
   #find(name: string, type: QueueType | "exchange", isOperator: boolean): RabbitPolicy | undefined {
-    let found: RabbitPolicy | undefined;
-    for (const policy of this.policies) {
-      if (found !== undefined && policy.priority < found.priority) break;
-      if (policy.isOperator !== isOperator || !appliesTo(policy, type)) continue;
-      const isMatch = policy.pattern.test(name);
-      if (isMatch === undefined) {
-        this.#noteOnce(
-          policy,
-          `has a pattern that cannot be evaluated: ${quoted(policy.pattern.source)}. Neither it ` +
-            `nor a lower policy applies to ${quoted(name)} and similar names. Simplify the pattern`,
-        );
-        return found;
-      }
-      if (isMatch && found !== undefined) {
-        this.#noteOnce(
-          policy,
-          `has the same priority as ${quoted(found.name)}, which is used for ${quoted(name)}. ` +
-            "RabbitMQ may use either: give them different priorities",
-        );
-      }
-      if (isMatch) found ??= policy;
-    }
-    return found;
-  }
+    const own = this.policies.filter((one) => one.isOperator === isOperator);
+    const kind = type === "exchange" ? type : "queue";
+    const choices = this.#choices(this.#namespace.name, kind, name);
+    const chosen = isOperator ? choices.operatorPolicy : choices.policy;
+    const reported = own.find((one) => one.name === chosen);
+    if (chosen === null || reported !== undefined) return reported;
 
-  #noteOnce(policy: RabbitPolicy, text: string): void {
-    if (!this.#noted.has(policy)) {
-      this.#findings.note(policy.path, `${this.subject(policy)} ${text}`);
+    const [likely, ...others] = this.#rules.map((rules) => {
+      const possible = own.filter((one) =>
+        appliesTo(one, type, rules) && one.pattern.test(name) !== false
+      );
+      const used = possible.find(({ pattern }) => pattern.test(name));
+      return { used, rivals: possible.filter((one) => !used || one.priority >= used.priority) };
+    });
+    const { used, rivals } = likely!;
+    const noteDoubt = (other: RabbitPolicy | undefined, doubt: string): void => {
+      const policy = other ?? used!;
+      if (effectOf(other, type) === effectOf(used, type) || this.#noted.has(policy)) return;
+      this.#noted.add(policy);
+      const result = used === undefined ? "no policy" : `the policy ${quoted(used.name)}`;
+      const message = `${this.subject(policy)} ${doubt}. The ${kind} ${
+        quoted(name)
+      } gets ${result}`;
+      this.#findings.note("loss", policy.path, `${message}. ${ASK_RABBITMQ}`);
+    };
+    for (const rival of rivals) {
+      noteDoubt(
+        rival,
+        rival.pattern.test(name)
+          ? "has the same priority as another, and RabbitMQ may use either"
+          : `has a pattern that cannot be evaluated: ${quoted(rival.pattern.source)}`,
+      );
     }
-    this.#noted.add(policy);
+    for (const other of others) noteDoubt(other.used, "applies only in some versions of RabbitMQ");
+    return used;
   }
 
   #noteUnmapped(policy: RabbitPolicy): void {
     const { path, definition, applyTo } = policy;
-    const note = (text: string): void =>
-      this.#findings.note(path, `${this.subject(policy)} ${text}`);
-    if (![...QUEUE_TYPES, "exchange" as const].some((type) => appliesTo(policy, type))) {
+    const note = (text: string, consequence: Consequence = "omission"): void =>
+      this.#findings.note(consequence, path, `${this.subject(policy)} ${text}`);
+    if (![...QUEUE_TYPES, "exchange" as const].some((type) => this.appliesTo(policy, type))) {
       return note(
         `is not imported: with "apply-to": ${quoted(applyTo)} and these keys, it covers no ` +
           "classic queue, quorum queue or exchange",
+        "difference",
       );
     }
     for (const key of Object.keys(definition)) {

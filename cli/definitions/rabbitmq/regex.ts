@@ -2,204 +2,127 @@
  * The regular expressions of RabbitMQ's policies and permissions: unanchored PCRE on the bytes of a
  * name.
  *
- * `RegExp` would read some of them differently, and can backtrack for hours. This parser accepts a
- * common subset, and matching has a budget. Beyond either, the result is "unknown", never a guess.
+ * V8 evaluates them within a time limit. Its Unicode mode rejects the syntax that it does not know,
+ * and `translate()` rejects what it would read differently. The result is then "unknown", never a
+ * guess.
  *
  * @module
  */
 
-/** The syntax tree. The strings of this module have one character for each byte. */
-export type RegexNode =
-  | { readonly kind: "bytes"; readonly members: string; readonly isNegated: boolean }
-  | { readonly kind: "start" | "end" }
-  | { readonly kind: "sequence" | "choice"; readonly parts: readonly RegexNode[] }
-  | {
-    readonly kind: "repeat";
-    readonly body: RegexNode;
-    readonly min: number;
-    readonly max: number;
-  }
-  | { readonly kind: "lookahead"; readonly body: RegexNode; readonly isNegated: boolean };
+import { Buffer } from "node:buffer";
+import { createContext, Script } from "node:vm";
 
-const SOURCE_BYTES_MAX = 4_096;
-const DEPTH_MAX = 32;
+/** The time in which an expression must have been matched against all names. */
+const TIMEOUT_MS = 2_000;
 
-/** The budget of an expression starts with the first, and grows by the second with each name. */
-const STEPS_INITIAL = 500_000;
-const STEPS_PER_NAME = 20_000;
-
-const CLASSES: Readonly<Record<string, string>> = {
-  d: range("0", "9"),
-  s: " \t\n\v\f\r",
-  w: `${range("0", "9")}${range("A", "Z")}${range("a", "z")}_`,
+const POSIX_CLASSES: Readonly<Record<string, string>> = {
+  alnum: "\\dA-Za-z",
+  alpha: "A-Za-z",
+  digit: "\\d",
+  lower: "a-z",
+  space: "\\s",
+  upper: "A-Z",
+  word: "\\w",
+  xdigit: "\\dA-Fa-f",
 };
 
-function range(first: string, last: string): string {
-  const from = first.charCodeAt(0);
-  const length = last.charCodeAt(0) - from + 1;
-  return String.fromCharCode(...Array.from({ length }, (_, at) => from + at));
+/** Replaces an unsupported token. It is a syntax error, also within a class. */
+const INVALID = "\\u{}";
+
+const ANCHORS: Readonly<Record<string, string>> = { "\\A": "^", "\\z": "$", "\\Z": "$" };
+
+/** A quoted text, an escape, a class, the start of a named group, a quantifier, or a brace. */
+const TOKEN =
+  /\\Q.*?(?:\\E|$)|\\x[\da-fA-F]{2}|\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\(\?P<|\{[\d,\s]+\}|[{}\]]/gs;
+
+/** Erlang versions disagree on the bytes above 127 that these match. */
+const DEPENDS_ON_LOCALE = /\\[swb]|\[:|^\(\?i\)/i;
+
+/** Only a script can be interrupted. Created by the first match. */
+let sandbox: { script: Script; context: Record<string, unknown> } | undefined;
+
+/** A string with one character for each byte of a text. */
+export function bytesOf(text: string): string {
+  return Buffer.from(text).toString("latin1");
 }
 
-function bytesOf(text: string): string {
-  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+function literal(text: string): string {
+  return Buffer.from(text, "latin1").toString("hex").replace(/../g, "\\x$&");
 }
 
-class UnsupportedError extends Error {}
+function translateEscape(escape: string): string {
+  if (/^\\[^A-Za-z\d]$/s.test(escape)) return literal(escape[1]!);
+  return /^\\([dswbDSWBtnrf]|x..)$/.test(escape) ? escape : INVALID;
+}
+
+function translateClass(token: string): string {
+  const [, opener, members] = /^(\[\^?)(.*)\]$/s.exec(token)!;
+  const translated = members!.replace(/^\]|\[:(\w+):\]|\\x..|\\./gs, (item, name?: string) => {
+    if (item === "]") return literal(item);
+    return name === undefined ? translateEscape(item) : POSIX_CLASSES[name] ?? INVALID;
+  });
+  // After a class such as `\w`, PCRE reads a hyphen as a member.
+  return `${opener}${translated.replace(/(?<=\\[dsw])-/gi, "\\-")}]`;
+}
+
+/** The equivalent `RegExp`; `undefined` if there is none. */
+function translate(pcre: string): RegExp | undefined {
+  const ignoresCase = pcre.startsWith("(?i)");
+  const source = pcre.slice(ignoresCase ? 4 : 0).replace(TOKEN, (token) => {
+    if (token.startsWith("\\Q")) return literal(token.slice(2).replace(/\\E$/, ""));
+    if (token.startsWith("\\")) return ANCHORS[token] ?? translateEscape(token);
+    if (token.startsWith("[")) return translateClass(token);
+    if (token === "(?P<") return "(?<";
+    return token.length === 1 ? literal(token) : token;
+  });
+  try {
+    return new RegExp(source, ignoresCase ? "iu" : "u");
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns `undefined` if the work takes too long. */
+function inTime<T>(work: () => T): T | undefined {
+  sandbox ??= { script: new Script("work()"), context: createContext({}) };
+  sandbox.context.work = work;
+  try {
+    return sandbox.script.runInContext(sandbox.context, { timeout: TIMEOUT_MS });
+  } catch {
+    return undefined;
+  }
+}
 
 export class Regex {
-  /** `undefined` if the expression is invalid or unsupported. */
-  readonly tree: RegexNode | undefined;
-  /** Erlang versions disagree on whether `\w` and `\s` match bytes above 127. */
-  readonly #needsAscii: boolean;
-  #steps = STEPS_INITIAL;
+  /** `undefined` if the expression is unsupported, or has timed out. */
+  #native: RegExp | undefined;
+  readonly #names: ReadonlySet<string>;
+  /** Those of `#names` that match. */
+  #matches: ReadonlySet<string> | undefined;
 
-  constructor(readonly source: string) {
-    this.#needsAscii = /\\[sw]/i.test(source);
-    try {
-      this.tree = new Parser(bytesOf(source)).parse();
-    } catch (error) {
-      if (!(error instanceof UnsupportedError)) throw error;
-    }
+  /**
+   * @param names The names that are likely to be tested. The first test matches all of them, because
+   *   starting a time limit costs far more than a match.
+   */
+  constructor(readonly source: string, names: ReadonlySet<string> = new Set()) {
+    this.#native = translate(bytesOf(source));
+    this.#names = names;
   }
 
   /** Whether the expression matches anywhere in a name; `undefined` if that is unknown. */
   test(name: string): boolean | undefined {
-    if (this.tree === undefined || this.#steps < 0) return undefined;
-    const text = bytesOf(name);
-    if (this.#needsAscii && text !== name) return undefined;
-    this.#steps += STEPS_PER_NAME;
-    const ends = this.#ends(
-      this.tree,
-      text,
-      Array.from({ length: text.length + 1 }, (_, at) => at),
-    );
-    return this.#steps < 0 ? undefined : ends.length > 0;
+    if (bytesOf(name) !== name && DEPENDS_ON_LOCALE.test(this.source)) return undefined;
+    const matches = this.#names.has(name)
+      ? this.#matches ??= this.#matching(this.#names)
+      : this.#matching([name]);
+    return matches?.has(name);
   }
 
-  /** The distinct positions at which a match can end, given those at which it can start. */
-  #ends(node: RegexNode, text: string, starts: readonly number[]): readonly number[] {
-    this.#steps -= starts.length + 1;
-    if (starts.length === 0 || this.#steps < 0) return [];
-    switch (node.kind) {
-      case "bytes":
-        return starts
-          .filter((at) => at < text.length && node.members.includes(text[at]!) !== node.isNegated)
-          .map((at) => at + 1);
-      case "start":
-        return starts.filter((at) => at === 0);
-      case "end":
-        return starts.filter((at) => at === text.length);
-      case "sequence":
-        for (const part of node.parts) {
-          if (starts.length === 0) break;
-          starts = this.#ends(part, text, starts);
-        }
-        return starts;
-      case "choice":
-        return [...new Set(node.parts.flatMap((part) => this.#ends(part, text, starts)))];
-      case "lookahead":
-        return starts.filter((at) =>
-          this.#ends(node.body, text, [at]).length > 0 !== node.isNegated
-        );
-      case "repeat": {
-        const ends = new Set<number>();
-        for (let count = 0; starts.length > 0; count++) {
-          if (count >= node.min) {
-            starts = starts.filter((at) => !ends.has(at));
-            for (const at of starts) ends.add(at);
-          }
-          if (count === node.max) break;
-          starts = this.#ends(node.body, text, starts);
-        }
-        return [...ends];
-      }
-    }
-  }
-}
-
-class Parser {
-  #rest: string;
-
-  constructor(source: string) {
-    this.#rest = source;
-  }
-
-  parse(): RegexNode {
-    if (this.#rest.length > SOURCE_BYTES_MAX) throw new UnsupportedError();
-    const tree = this.#choice(0);
-    if (this.#rest !== "") throw new UnsupportedError();
-    return tree;
-  }
-
-  /** Consumes a token. The pattern must start with `^`. */
-  #take(token: RegExp): RegExpExecArray | null {
-    const match = token.exec(this.#rest);
-    if (match !== null) this.#rest = this.#rest.slice(match[0].length);
-    return match;
-  }
-
-  #expect(token: RegExp): RegExpExecArray {
-    const match = this.#take(token);
-    if (match === null) throw new UnsupportedError();
-    return match;
-  }
-
-  #choice(depth: number): RegexNode {
-    if (depth > DEPTH_MAX) throw new UnsupportedError();
-    const alternatives: RegexNode[] = [];
-    do {
-      const parts: RegexNode[] = [];
-      while (/^[^|)]/.test(this.#rest)) parts.push(this.#term(depth));
-      alternatives.push({ kind: "sequence", parts });
-    } while (this.#take(/^\|/));
-    return { kind: "choice", parts: alternatives };
-  }
-
-  #term(depth: number): RegexNode {
-    if (this.#take(/^(\^|\\A)/)) return { kind: "start" };
-    if (this.#take(/^(\$|\\[zZ])/)) return { kind: "end" };
-    const [, opener] = this.#take(/^(\((?:\?[:=!])?)/) ?? [];
-    const body = opener === undefined ? this.#bytes() : this.#choice(depth + 1);
-    if (opener !== undefined) this.#expect(/^\)/);
-    if (opener === "(?=" || opener === "(?!") {
-      return { kind: "lookahead", body, isNegated: opener === "(?!" };
-    }
-    // A lazy quantifier matches the same names. A possessive one does not, and fails as a next term.
-    const [, sign, least, comma, most] = this.#take(/^([*+?]|\{(\d{1,3})(,)?(\d{1,3})?\})\??/) ??
-      [];
-    if (sign === undefined) return body;
-    const min = Number(least ?? (sign === "+" ? 1 : 0));
-    const max = sign === "?" ? 1 : least && !comma ? min : Number(most ?? Infinity);
-    if (max < min || most && !comma) throw new UnsupportedError();
-    return { kind: "repeat", body, min, max };
-  }
-
-  #bytes(): RegexNode {
-    // No name contains a newline, the one byte that a dot does not match.
-    if (this.#take(/^\./)) return { kind: "bytes", members: "", isNegated: true };
-    const [, letter] = this.#take(/^\\([dswDSW])/) ?? [];
-    if (letter !== undefined) {
-      const members = CLASSES[letter.toLowerCase()]!;
-      return { kind: "bytes", members, isNegated: !(letter in CLASSES) };
-    }
-    const opener = this.#take(/^\[(?![:=]|\.[^\]]*\.\])(\^)?/);
-    if (opener === null) {
-      const [literal] = this.#expect(/^(?:\\[^A-Za-z\d]|\{(?![\d,\s])|[^\\[*+?{])/);
-      return { kind: "bytes", members: literal.at(-1)!, isNegated: false };
-    }
-    let members = "";
-    do members += this.#classItem(); while (!this.#take(/^\]/));
-    const distinct = [...new Set(members)].join("");
-    return { kind: "bytes", members: distinct, isNegated: opener[1] !== undefined };
-  }
-
-  #classItem(): string {
-    const [, letter] = this.#take(/^\\([dsw])(?!-[^\]])/) ?? [];
-    if (letter !== undefined) return CLASSES[letter]!;
-    const next = (): string => this.#expect(/^(?:\\[^A-Za-z\d]|[^\\[])/)[0].at(-1)!;
-    const first = next();
-    const last = this.#take(/^-(?!\])/) ? next() : first;
-    if (last < first) throw new UnsupportedError();
-    return range(first, last);
+  #matching(names: Iterable<string>): Set<string> | undefined {
+    const native = this.#native;
+    if (native === undefined) return undefined;
+    const matches = inTime(() => [...names].filter((name) => native.test(bytesOf(name))));
+    if (matches === undefined) this.#native = undefined;
+    return matches && new Set(matches);
   }
 }

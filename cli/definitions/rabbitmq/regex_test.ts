@@ -45,18 +45,41 @@ Deno.test("a dot matches one byte, as in RabbitMQ", () => {
   assertEquals(["^.$", "^..$"].map((source) => new Regex(source).test("ü")), [false, true]);
 });
 
-Deno.test("unsupported syntax is unknown instead of guessed", () => {
-  const sources = ["(a", "a)", "[a", "*", "a++", "(?i)a", "(a)\\1", "\\ba", "[[:alpha:]]", "a{,2}"];
-  for (const source of [...sources, "(".repeat(100) + ")".repeat(100), "a".repeat(5_000)]) {
-    assertEquals(new Regex(source).test("a"), undefined, source);
+Deno.test("PCRE's own syntax is evaluated", () => {
+  const cases: [source: string, match: string, other: string][] = [
+    ["^pay.*(?<!\\.dlq)$", "pay.eu", "pay.dlq"],
+    ["(?i)^mail\\z", "MAIL", "mails"],
+    ["\\A\\Qa.b\\E+$", "a.bb", "axb"],
+    ["^[[:alpha:]\\-]+\\_{x}]$", "a-b_{x}]", "a1_{x}]"],
+    ["^[]a][\\w-.]\\b", "]a", "b-"],
+    ["^(?P<one>a){2}$", "aa", "a"],
+  ];
+  for (const [source, ...names] of cases) {
+    assertEquals(names.map((name) => new Regex(source).test(name)), [true, false], source);
   }
 });
 
-Deno.test("expressions that make other engines backtrack end with a result or as unknown", () => {
-  const name = `${"a".repeat(250)}!`;
-  assertEquals(new Regex("^(a+)+$").test(name), false);
-  assertEquals(new Regex("^(a|a)*(a*)*!$").test(name), true);
-  const nested = new Regex(`${"(".repeat(20)}a?${"){999}".repeat(20)}`);
-  assertEquals(nested.test(name), undefined);
-  assertEquals(globsOf(nested).isExact, false);
+Deno.test("syntax that would be read differently is unknown instead of guessed", () => {
+  const sources = [
+    "(a",
+    "[a",
+    "*",
+    "a++",
+    "(?>a)",
+    "b(?i)a",
+    "(b)?a\\1",
+    "a{,2}",
+    "\\h",
+    "[\\v]",
+    "\\pL",
+  ];
+  for (const source of sources) assertEquals(new Regex(source).test("a"), undefined, source);
+  assertEquals(new Regex("^\\w+$").test("ü"), undefined);
+});
+
+Deno.test("an expression that backtracks is unknown after one timeout for all names", () => {
+  const names = new Set(["a", `${"a".repeat(250)}!`]);
+  const regex = new Regex("^(a+)+$", names);
+  assertEquals([...names, "b"].map((name) => regex.test(name)), [undefined, undefined, undefined]);
+  assertEquals(globsOf(new Regex(`${"(".repeat(20)}a?${"){999}".repeat(20)}`)).isExact, false);
 });

@@ -20,14 +20,32 @@ import { subscriptionKey, subscriptionProblem, topicTarget } from "../../../queu
 import { type EntryKind, withoutReservedTags } from "../../../queue/ports/reserved_tags.ts";
 import { isLocalForward } from "../../../queue/routing/dead_letter_route.ts";
 import { shellWord } from "../../../text/shell.ts";
-import type { Path, QueueDefinition, SubscriptionDefinition, TopicDefinition } from "../model.ts";
+import type {
+  Consequence,
+  Path,
+  QueueDefinition,
+  SubscriptionDefinition,
+  TopicDefinition,
+} from "../model.ts";
 import { queueTagsOf, rejectionOf, tableOf } from "./declarations.ts";
 import type { RabbitBinding, RabbitExchange, RabbitQueue } from "./export_file.ts";
-import { type Findings, quoted } from "./fields.ts";
+import { type Findings, type JsonObject, quoted } from "./fields.ts";
 import type { Namespace, ResourceKind } from "./namespace.ts";
 import { type PolicySet, QUEUE_TYPES } from "./policy_set.ts";
 
 const EXCHANGE_ARGUMENTS = ["alternate-exchange", "x-delayed-type"];
+
+/** A queue of the file, as `flowmq migrate` needs it. */
+export interface ListedQueue {
+  readonly vhost: string;
+  readonly name: string;
+  /** The arguments with which it would behave the same without policies. */
+  readonly arguments: JsonObject;
+  /** Why it is not imported. */
+  readonly omission?: string;
+  /** Set if its messages are not meant to outlast its consumers, or cannot be consumed. */
+  readonly staysBehind?: boolean;
+}
 
 function storedDeclaration(kind: EntryKind, tags: Tags): Tags {
   return withoutReservedTags<GivenSettings>(kind, { tags }, true).amqpDeclaration!;
@@ -36,6 +54,8 @@ function storedDeclaration(kind: EntryKind, tags: Tags): Tags {
 export class Topology {
   readonly queues: QueueDefinition[] = [];
   readonly topics: TopicDefinition[] = [];
+  /** Every queue of the file, by its AMQP name. */
+  readonly listed = new Map<string, ListedQueue>();
   /** By `subscriptionKey()`. */
   readonly subscriptions = new Map<string, SubscriptionDefinition>();
   /** The catalog names that are not imported, each with the inner virtual host whose prefix it has. */
@@ -46,6 +66,11 @@ export class Topology {
   readonly #declarations = new Map<string, ExchangeDeclaration>();
   /** The targets that the file has, but that were not imported. */
   readonly #skipped = new Set<string>();
+  readonly #autoDeleted = new Set<string>();
+  /** The exchanges that the file binds, but does not declare. */
+  readonly #undeclared = new Set<string>();
+  /** The dead-letter and alternate routes of what was imported. */
+  readonly #routes: { subject: string; path: Path; kind: ResourceKind; name: string }[] = [];
 
   constructor(namespace: Namespace, policies: PolicySet, findings: Findings) {
     this.#namespace = namespace;
@@ -57,17 +82,25 @@ export class Topology {
   addQueue(queue: RabbitQueue, supplied: ReadonlySet<string>): void {
     const { name, path, durable } = queue;
     const type = QUEUE_TYPES.find((one) => one === queue.type);
+    const staysBehind = type === undefined || queue.autoDelete;
+    const resolved = staysBehind ? {} : this.#policies.effectiveArguments(queue, type);
+    this.listed.set(name, { vhost: queue.vhost, name, arguments: resolved, staysBehind });
     if (type === undefined) {
       const reason = `the type ${quoted(queue.type)} is not supported. Keep it on RabbitMQ`;
       return this.#skip("queue", queue, reason);
     }
     if (queue.autoDelete) {
+      this.#autoDeleted.add(name);
       // Without a first consumer, it would never be deleted, and its bindings would fill it.
-      return this.#skip("queue", queue, "it is auto-delete. Its consumer must declare it");
+      return this.#skip(
+        "queue",
+        queue,
+        "it is auto-delete. Its consumer must declare it",
+        "difference",
+      );
     }
     this.#add("queue", queue, () => {
       const declared = queueTagsOf(durable, { ...queue.arguments, "x-queue-type": type });
-      const resolved = this.#policies.effectiveArguments(queue, type);
       const effective = queueTagsOf(durable, { ...resolved, "x-queue-type": type });
       const { tags: _, ...settings } = settingsOf(effective, this.#namespace);
       const native = this.#namespace.toNative(name);
@@ -84,8 +117,13 @@ export class Topology {
         implied: impliedSettings(effective).filter((setting) => !supplied.has(setting)),
       });
       this.#noteArguments("Queue", queue, isKnownArgument);
+      const { "x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": key } = resolved;
+      const subject = `${this.#namespace.subject("Queue", name)} drops its dead letters`;
+      if (exchange) this.#routes.push({ subject, path, kind: "exchange", name: String(exchange) });
+      else if (key) this.#routes.push({ subject, path, kind: "queue", name: String(key) });
       if (!settings.removeUnusedMs) return;
       this.#findings.note(
+        "difference",
         path,
         `${this.#namespace.subject("Queue", name)} does not expire, because that could delete it ` +
           "before its consumers arrive. After the move, run: flowmq queue edit " +
@@ -94,14 +132,19 @@ export class Topology {
     });
   }
 
-  /** Lists the queues that cannot dead-letter to all of the imported queues. Call it after those. */
-  noteUnreachableQueues(): void {
+  /** Lists the dead-letter and alternate routes that end in FlowMQ, but not in RabbitMQ. Call it last. */
+  noteLostRoutes(): void {
+    for (const { subject, path, kind, name } of this.#routes) {
+      if (!this.#isLostTarget(kind, name)) continue;
+      this.#findings.note("loss", path, `${subject}: ${this.#absence(kind, name, path)}`);
+    }
     const example = this.#namespace.imported.queue.values().find((name) => name.includes("/"));
     if (example === undefined) return;
     for (const { name, path = [], settings } of this.queues) {
       if (!isLocalForward(settings.deadLetterForward ?? "")) continue;
       const subject = this.#namespace.subject("Queue", this.#namespace.fromNative(name));
       this.#findings.note(
+        "loss",
         path,
         `${subject} drops dead letters whose routing key contains "/", such as ${
           quoted(example)
@@ -182,7 +225,30 @@ export class Topology {
       `The binding of ${quoted(destination)} to exchange`,
       source,
     );
-    this.#findings.note(path, `${subject} is not imported: ${reason}`);
+    const { imported } = this.#namespace;
+    if (!imported.exchange.has(source)) this.#undeclared.add(source);
+    // A publish to a missing exchange fails, but one that lacks a binding is confirmed.
+    const isLoss = imported.exchange.has(source) &&
+      (kind === "exchange" || imported.queue.has(destination) ||
+        this.#isLostTarget(kind, destination));
+    const consequence = isLoss
+      ? "loss"
+      : this.#isTemporary(kind, destination)
+      ? "difference"
+      : "omission";
+    this.#findings.note(consequence, path, `${subject} is not imported: ${reason}`);
+  }
+
+  /** Whether a queue is one that its consumer declares and binds. Exports omit exclusive queues. */
+  #isTemporary(kind: ResourceKind, name: string): boolean {
+    return kind === "queue" && (!this.listed.has(name) || this.#autoDeleted.has(name));
+  }
+
+  /** Whether RabbitMQ keeps the messages for a target that FlowMQ will not have. */
+  #isLostTarget(kind: ResourceKind, name: string): boolean {
+    if (this.#isTemporary(kind, name)) return false;
+    return this.#skipped.has(`${kind} ${name}`) ||
+      kind === "exchange" && this.#undeclared.has(name);
   }
 
   /** Why an end of a binding is missing; `undefined` if it was imported. */
@@ -200,6 +266,8 @@ export class Topology {
     const alternate = declaration["alternate-exchange"] ?? this.#policies.alternateOf(name);
     const fallback = alternate && this.#namespace.target("exchange", alternate);
     this.#declarations.set(name, declaration);
+    const subject = `${this.#namespace.subject("Exchange", name)} drops its unroutable messages`;
+    if (alternate) this.#routes.push({ subject, path, kind: "exchange", name: alternate });
     this.topics.push({
       path,
       name: this.#namespace.toNative(name),
@@ -223,15 +291,22 @@ export class Topology {
     else this.#skip(kind, entry, reason);
   }
 
-  #skip(kind: ResourceKind, { name, path }: { name: string; path: Path }, reason: string): void {
+  #skip(
+    kind: ResourceKind,
+    { name, path }: { name: string; path: Path },
+    reason: string,
+    consequence: Consequence = "omission",
+  ): void {
     this.#skipped.add(`${kind} ${name}`);
+    if (kind === "queue") this.listed.set(name, { ...this.listed.get(name)!, omission: reason });
     const subject = this.#namespace.subject(kind === "queue" ? "Queue" : "Exchange", name);
-    this.#findings.note(path, `${subject} is not imported: ${reason}`);
+    this.#findings.note(consequence, path, `${subject} is not imported: ${reason}`);
   }
 
   #noteArguments(kind: string, entry: RabbitQueue, isKnown: (argument: string) => boolean): void {
     for (const argument of Object.keys(entry.arguments).filter((one) => !isKnown(one))) {
       this.#findings.note(
+        "difference",
         [...entry.path, "arguments", argument],
         `${this.#namespace.subject(kind, entry.name)} has the argument ${quoted(argument)}, ` +
           "which FlowMQ ignores. Check whether you depend on it",

@@ -5,14 +5,14 @@
  */
 
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
-import { passwordHashProblem } from "../../../queue/format/users.ts";
+import { IMPORTED_ADMIN, passwordHashProblem } from "../../../queue/format/users.ts";
 import {
   AMQP_LOGIN_PREFIX,
   MANAGEMENT_LOGIN,
   permissionProblem,
   userNameProblem,
 } from "../../../queue/tables/access.ts";
-import type { UserDefinition } from "../model.ts";
+import type { Consequence, UserDefinition } from "../model.ts";
 import type { RabbitFile, RabbitPermission, RabbitUser } from "./export_file.ts";
 import { type Findings, quoted } from "./fields.ts";
 import type { Namespace } from "./namespace.ts";
@@ -26,8 +26,8 @@ export interface ConvertedVhost {
 
 type Password = Pick<UserDefinition, "password" | "passwordHash">;
 
-/** The first user of every secured cluster. */
-const ADMIN = "admin";
+/** The users that are not imported as they are, unless the operator asks for it. */
+export type ReservedUser = "guest" | "admin";
 
 /** The tags that show the queues of the user's virtual hosts. Only `administrator` shows all. */
 const MANAGEMENT_TAGS = ["management", "policymaker", "monitoring"];
@@ -35,6 +35,7 @@ const MANAGEMENT_TAGS = ["management", "policymaker", "monitoring"];
 export function convertUsers(
   file: RabbitFile,
   vhosts: ReadonlyMap<string, ConvertedVhost>,
+  withUsers: readonly ReservedUser[],
   findings: Findings,
 ): UserDefinition[] {
   const permissions = Map.groupBy(file.permissions, ({ user }) => user);
@@ -42,7 +43,11 @@ export function convertUsers(
   const names = new Set(file.users.map(({ name }) => name));
   for (const { user, path } of [...file.permissions, ...file.topicPermissions]) {
     if (names.has(user)) continue;
-    findings.note(path, `This permission is not imported: the file has no user ${quoted(user)}`);
+    findings.note(
+      "difference",
+      path,
+      `This permission is not imported: the file has no user ${quoted(user)}`,
+    );
   }
 
   const grantsOf = (entry: RabbitPermission, seesAll: boolean): readonly Grant[] => {
@@ -53,6 +58,7 @@ export function convertUsers(
     for (const name of builtIns) topology.addBuiltIn(name, path);
     if (losses.length > 0) {
       findings.note(
+        "omission",
         path,
         `${namespace.subject("User", user)} can no longer ${losses.join("; or ")}. If it needs ` +
           "to, add permissions with flowmq user edit",
@@ -63,11 +69,19 @@ export function convertUsers(
 
   return file.users.flatMap((user) => {
     const { name, path, tags } = user;
-    const note = (text: string): void => findings.note(path, `User ${quoted(name)} ${text}`);
-    const problem = name === ADMIN
-      ? "the cluster's own admin has that name"
-      : userNameProblem(name);
-    if (problem !== undefined) {
+    const note = (text: string, consequence: Consequence = "omission"): void =>
+      findings.note(consequence, path, `User ${quoted(name)} ${text}`);
+    const isRequested = withUsers.some((one) => one === name);
+    const problem = userNameProblem(name);
+    if (name === IMPORTED_ADMIN.loginName && (!isRequested || names.has(IMPORTED_ADMIN.name))) {
+      note(
+        "and its permissions are not imported: the cluster's own admin has that name. " +
+          (isRequested
+            ? `The file also has ${IMPORTED_ADMIN.name}, so rename one of them`
+            : `Add --with-user admin to import it as ${IMPORTED_ADMIN.name}, with the same login`),
+      );
+      return [];
+    } else if (problem !== undefined) {
       note(`and its permissions are not imported: ${problem}. Rename it`);
       return [];
     }
@@ -75,10 +89,15 @@ export function convertUsers(
       if (tag === "administrator") {
         note(
           "is an administrator, and only gets monitor for that. Grant admin with flowmq user edit",
+          "difference",
         );
-      } else if (tag === "policymaker") note("can no longer set policies, which requires admin");
-      else if (!MANAGEMENT_TAGS.includes(tag)) {
-        note(`has the tag ${quoted(tag)}, which has no equivalent. Check whether you depend on it`);
+      } else if (tag === "policymaker") {
+        note("can no longer set policies, which requires admin", "difference");
+      } else if (!MANAGEMENT_TAGS.includes(tag)) {
+        note(
+          `has the tag ${quoted(tag)}, which has no equivalent. Check whether you depend on it`,
+          "difference",
+        );
       }
     }
     const monitors = tags.includes("administrator");
@@ -101,7 +120,16 @@ export function convertUsers(
       );
     }
     const allow = grants.slice(0, permissionsMax).sort();
-    return [{ path, name, allow, ...passwordOf(user, note) }];
+    const stored = name === IMPORTED_ADMIN.loginName ? IMPORTED_ADMIN.name : name;
+    // Its default password is public, so RabbitMQ accepts this user only from localhost.
+    if (name !== "guest" || isRequested) {
+      return [{ path, name: stored, allow, ...passwordOf(user, note) }];
+    }
+    note(
+      "is imported without a password, which would be valid from every host. Add --with-user " +
+        "guest to keep it, or set one with flowmq user edit guest --password-file FILE",
+    );
+    return [{ path, name, allow }];
   });
 }
 
@@ -117,16 +145,16 @@ function loginTo(vhost: string): string | undefined {
 }
 
 function passwordOf(
-  { name, password, passwordHash, hashingAlgorithm }: RabbitUser,
+  { password, passwordHash, hashingAlgorithm }: RabbitUser,
   note: (text: string) => void,
 ): Password {
   // An empty hash removes the password of an earlier import, which RabbitMQ no longer accepts.
-  const omit = (reason: string, result: Password = { passwordHash: "" }): Password => {
-    note(`is imported without a password: ${reason}. Give it a password or a token`);
-    return result;
+  const omit = (reason: string): Password => {
+    note(
+      `is imported without a password: ${reason}. Set one with flowmq user edit --password-file`,
+    );
+    return { passwordHash: "" };
   };
-  // Its default password is public, so RabbitMQ accepts this user only from localhost.
-  if (name === "guest") return omit("it would be valid from every host", {});
   if (passwordHash === "") return password === "" ? omit("it has none") : { password };
   const stored = `${hashingAlgorithm.replace(/^rabbit_password_hashing_/, "")}:${passwordHash}`;
   if (passwordHashProblem(stored) === undefined) return { passwordHash: stored };

@@ -1,6 +1,6 @@
-// Messages and queues that a shovel could lose, duplicate or misroute. AMQP_URL is its only setting.
+// Messages and queues that a move could lose, reorder or change. AMQP_URL is its only setting.
 //
-//   fill | drop | requeue (RabbitMQ), check | connect (FlowMQ)
+//   fill COUNT | check COUNT | obstruct | clear | load QUEUE COUNT
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import amqp from "amqplib";
@@ -10,74 +10,92 @@ const channel = await connection.createConfirmChannel();
 
 const QUORUM = { "x-queue-type": "quorum" };
 const ODD_NAME = "-é (1):@%".padEnd(245, "x");
-const PLAIN = Array.from({ length: 50 }, (_, at) => `plain ${at}`);
-/** The bodies that each queue must have in FlowMQ. */
-const EXPECTED = {
-  [ODD_NAME]: ["copied", ...PLAIN],
-  audit: ["copied"],
-  rejected: PLAIN,
-  deleted: PLAIN,
-  limited: PLAIN,
-};
 /** Its FlowMQ name belongs to the virtual host `shop`, so it is not imported. */
-const SKIPPED = "shop/orders";
+const SHADOWED = "shop/orders";
 
-const send = (queue, body, options) => channel.sendToQueue(queue, Buffer.from(body), options);
-const nested = (depth) => depth === 0 ? 1 : { in: nested(depth - 1) };
+const PROPERTIES = {
+  persistent: true,
+  userId: "admin",
+  contentType: "text/plain",
+  correlationId: "c",
+  timestamp: 1_700_000_000,
+  expiration: "86400000",
+  headers: { trace: "00-abc", nested: { list: [1, "two", true] }, bytes: Buffer.of(0, 255) },
+};
 
-async function next(queue) {
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; await sleep(100)) {
-    const message = await channel.get(queue);
-    if (message) return message;
-  }
-  assert.fail(`Queue ${queue} has lost a message`);
-}
+/** The number of messages in each queue. With their properties, those of `bytes` exceed its limit. */
+const countsOf = (count) => ({
+  "ordered.classic": +count,
+  "ordered.quorum": +count,
+  bytes: 400,
+  [ODD_NAME]: 1,
+  audit: 1,
+});
+
+const bodyOf = (number) => Buffer.from(String(number).padEnd(100));
 
 const commands = {
-  async fill() {
-    for (const queue of Object.keys(EXPECTED)) {
-      const limit = queue === "limited" ? { "x-delivery-limit": 20 } : {};
-      await channel.assertQueue(queue, { arguments: { ...QUORUM, ...limit } });
+  async fill(count) {
+    for (const queue of [...Object.keys(countsOf(count)), "located"]) {
+      const limit = { ...QUORUM, "x-delivery-limit": 20 };
+      await channel.assertQueue(queue, { arguments: queue === "ordered.quorum" ? limit : {} });
     }
-    await channel.assertQueue(SKIPPED, { maxLength: 1 });
-    send(SKIPPED, "not an order");
-    send(ODD_NAME, "copied", { CC: "audit", userId: "shovel", expiration: 86_400_000 });
-    send("rejected", "deep", { headers: nested(40) });
-    send("rejected", "x".repeat(2 ** 21));
-    for (const [queue, bodies] of Object.entries(EXPECTED)) {
-      for (const body of PLAIN) if (bodies.includes(body)) send(queue, body);
-    }
-  },
-
-  async check() {
-    for (const [queue, expected] of Object.entries(EXPECTED)) {
-      // A restarted shovel can duplicate messages.
-      const bodies = new Set();
-      for (const deadline = Date.now() + 60_000;;) {
-        const message = await channel.get(queue, { noAck: true });
-        if (message) {
-          const body = message.content.toString();
-          bodies.add(body);
-          assert.equal(message.fields.routingKey, body === "copied" ? ODD_NAME : queue);
-        } else if (bodies.size >= expected.length || Date.now() > deadline) break;
-        else await sleep(100);
+    for (const [queue, total] of Object.entries(countsOf(count))) {
+      for (let number = 0; number < total && queue !== "audit"; number++) {
+        const copies = queue === ODD_NAME ? { CC: "audit" } : {};
+        channel.sendToQueue(queue, bodyOf(number), { ...PROPERTIES, ...copies });
+        if (number % 1_000 === 0) await channel.waitForConfirms();
       }
-      assert.deepEqual(bodies, new Set(expected), queue);
     }
   },
 
-  drop: () => send(SKIPPED, "replaces the first"),
-
-  /** More redeliveries than a quorum queue allows by default. */
-  async requeue() {
-    for (let delivery = 0; delivery < 50; delivery++) channel.nack(await next("rejected"));
-    for (let count = 0; count < 2; count++) channel.ack(await next("rejected"));
-    await channel.purgeQueue(SKIPPED);
+  /** Consumes them all, and prints the number of duplicates. */
+  async check(count) {
+    let duplicates = 0;
+    await channel.prefetch(1_000);
+    for (const [queue, total] of Object.entries(countsOf(count))) {
+      const { messageCount } = await channel.checkQueue(queue);
+      const messages = [];
+      await channel.consume(queue, (message) => {
+        messages.push(message);
+        channel.ack(message);
+      });
+      while (messages.length < messageCount) await sleep(20);
+      const numbers = [...new Set(messages.map(({ content }) => Number(content)))];
+      const gap = numbers.findIndex((number, at) => number !== at);
+      assert.equal(gap, -1, `${queue} has ${numbers.slice(gap, gap + 5)} in place of ${gap}`);
+      assert.equal(numbers.length, total, queue);
+      if (queue === "audit") assert.equal(messages.length, 1, "CC must not be routed again");
+      duplicates += messages.length - total;
+      for (const { fields, properties } of messages) {
+        assert.equal(fields.routingKey, queue === "audit" ? ODD_NAME : queue);
+        const { persistent: _, headers, ...plain } = PROPERTIES;
+        assert.deepEqual({ ...properties, ...plain, deliveryMode: 2 }, properties);
+        assert.deepEqual({ ...properties.headers, ...headers }, properties.headers);
+      }
+    }
+    console.log(duplicates);
   },
 
-  connect() {},
+  async obstruct() {
+    for (const queue of [SHADOWED, "large"]) await channel.assertQueue(queue);
+    channel.sendToQueue(SHADOWED, bodyOf(0));
+    for (const size of [1, 2 ** 21, 1]) channel.sendToQueue("large", Buffer.alloc(size));
+  },
+
+  async clear() {
+    for (const queue of [SHADOWED, "large"]) await channel.purgeQueue(queue);
+  },
+
+  async load(queue, count) {
+    await channel.assertQueue(queue);
+    for (let number = 0; number < count; number++) {
+      channel.sendToQueue(queue, Buffer.alloc(1_024, number), { persistent: true });
+      if (number % 1_000 === 0) await channel.waitForConfirms();
+    }
+  },
 };
 
-await commands[process.argv[2]]();
+await commands[process.argv[2]](...process.argv.slice(3));
 await channel.waitForConfirms();
 await connection.close();

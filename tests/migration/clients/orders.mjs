@@ -61,13 +61,11 @@ async function consume(queues) {
     for (const [queue, message] of waiting.splice(0, isSlow ? 1 : Infinity)) {
       const { id, fails } = JSON.parse(message.content);
       const { fields, properties } = message;
-      const isIntact = fields.exchange === EXCHANGES[queue] &&
+      const isIntact = [EXCHANGES[queue], `flowmq.moved.${queue}`].includes(fields.exchange) &&
         fields.routingKey === (queue === "mail" ? "mail" : KEY) &&
         properties.userId === userId && properties.messageId === id;
-      // A rollback replaces the routing key, so those messages only have to arrive.
-      const isRolledBack = fields.exchange === "" && fields.routingKey === "orders";
-      if (!isIntact && !isRolledBack) throw new Error(`Changed: ${JSON.stringify(message)}`);
-      if (fails && queue === "orders" && !isRolledBack) channel.reject(message, false);
+      if (!isIntact) throw new Error(`Changed: ${JSON.stringify(message)}`);
+      if (fails && queue === "orders") channel.reject(message, false);
       else {
         appendFileSync("received.log", `${id}\n`);
         channel.ack(message);

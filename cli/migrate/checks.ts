@@ -1,0 +1,103 @@
+/**
+ * Checks a queue in both brokers, before any message moves.
+ *
+ * @module
+ */
+
+import { formatMany, formatMs } from "../terminal/format.ts";
+import { capacityOf, describeLimit } from "./capacity.ts";
+import type { QueueState } from "./dialect.ts";
+import { BrokerError } from "./link.ts";
+import type { Brokers } from "./queue_move.ts";
+import type { SelectedQueue } from "./selection.ts";
+
+export interface CheckedQueue {
+  readonly queue: SelectedQueue;
+  /** The messages in the source. */
+  readonly messages: number;
+  /** Whether the migration includes it. */
+  readonly moves: boolean;
+  /** Why it cannot move. */
+  readonly problem?: string | undefined;
+  /** Why the target could drop messages that the source would keep. */
+  readonly risk?: string | undefined;
+  readonly note?: string | undefined;
+}
+
+/** @throws {BrokerError} If a broker is unreachable. */
+export async function checkQueue(queue: SelectedQueue, brokers: Brokers): Promise<CheckedQueue> {
+  let messages = 0;
+  try {
+    const { source } = brokers;
+    const state = await source.withLink(queue.vhost, (link) => source.dialect.inspect(link, queue));
+    messages = state === undefined ? 0 : state.ready + state.pending;
+    return { queue, messages, moves: false, ...await verdictOf(queue, state, brokers) };
+  } catch (error) {
+    if (!(error instanceof BrokerError) || error.isTransient) throw error;
+    return { queue, messages, moves: false, problem: error.message };
+  }
+}
+
+async function verdictOf(
+  queue: SelectedQueue,
+  from: QueueState | undefined,
+  { source, target }: Brokers,
+): Promise<Partial<CheckedQueue>> {
+  const [sourceName, targetName] = [source.dialect.product, target.dialect.product];
+  if (from === undefined) {
+    const absence = `it does not exist in ${sourceName}`;
+    return queue.isUnlisted
+      ? { problem: absence }
+      : { note: `${absence}: it expired or was deleted` };
+  }
+  if (queue.staysBehind) return { note: `its messages stay, because ${queue.omission}` };
+  if (queue.isDelayQueue) {
+    return from.isKnown && !from.keepsExpired
+      ? { problem: "it is no delay queue, because it has no dead-letter exchange" }
+      : { moves: true };
+  }
+  const isEmpty = from.ready + from.pending === 0;
+  if (queue.omission !== undefined) {
+    const absence = `it cannot be imported, because ${queue.omission}`;
+    return isEmpty ? { note: absence } : { problem: `${absence}, or add --skip` };
+  }
+  const to = await target.withLink(queue.vhost, (link) => target.dialect.inspect(link, queue));
+  if (to === undefined) {
+    const absence = `it does not exist in ${targetName}`;
+    const fix = targetName === "FlowMQ" ? "run flowmq definitions apply" : "declare it there";
+    return isEmpty
+      ? { moves: true, note: absence }
+      : { problem: `${absence}: ${fix}, or add --skip` };
+  }
+  const problem =
+    await source.withLink(queue.vhost, (link) => source.dialect.denial(link, queue, "consume")) ??
+      await target.withLink(queue.vhost, (link) => target.dialect.denial(link, queue, "publish"));
+  if (problem !== undefined) return { problem };
+  return { moves: true, risk: riskOf(from, to, targetName), note: noteOf(from, to, targetName) };
+}
+
+/** A moved message starts its TTL again, so only a shorter one can end its life sooner. */
+function riskOf(from: QueueState, to: QueueState, target: string): string | undefined {
+  if (!to.isKnown) return `its limits in ${target} are unknown: pass current --definitions`;
+  if (to.ttlMs > 0 && to.ttlMs < (from.ttlMs || Infinity)) {
+    const comparison = from.isKnown ? "sooner than now: raise its TTL" : "and its current TTL is " +
+      "unknown: pass --definitions";
+    return `its messages expire after ${formatMs(to.ttlMs)} in ${target}, ${comparison}`;
+  }
+  return to.expiresMs > 0 && to.consumers === 0
+    ? `${target} deletes it after ${formatMs(to.expiresMs)} without consumers: start them first`
+    : undefined;
+}
+
+function noteOf(from: QueueState, to: QueueState, target: string): string | undefined {
+  if (from.consumers > 0) return `it moves once its ${formatMany(from.consumers, "consumer")} stop`;
+  if (from.ready === 0) return undefined;
+  if (to.consumers > 0) return undefined;
+  if (capacityOf(to, 1) < from.ready) {
+    const limits = to.limits.map(describeLimit).join(" and ");
+    return `its messages exceed its limit of ${limits} in ${target}, so the rest waits for consumers`;
+  }
+  return from.ttlMs > 0 && from.keepsExpired
+    ? "the TTL of its messages starts again. To let them expire on time, add --delay-queue"
+    : undefined;
+}

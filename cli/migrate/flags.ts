@@ -1,0 +1,47 @@
+/**
+ * The flags of `flowmq migrate`.
+ *
+ * @module
+ */
+
+import { clientFlags, jsonFlag } from "../flags/common_arguments.ts";
+import { durationFlag, type FlagValues, switchFlag, textFlag, textsFlag } from "../flags/flags.ts";
+import { rabbitMqFlags } from "../definitions/rabbitmq/access.ts";
+
+const { secureDir, token, tokenFile, tlsCa, tlsCert, tlsKey } = clientFlags;
+
+export const migrateFlags = {
+  definitions: textFlag({
+    valueName: "FILE|URL",
+    help: "RabbitMQ's queues and limits: the URL of its management API, or an exported file.",
+  }),
+  queue: textsFlag({
+    valueName: "PATTERN",
+    help: "Move only these queues, such as shop/orders. * matches any characters.",
+  }),
+  skip: textsFlag({ valueName: "PATTERN", help: "Leave these queues out." }),
+  delayQueue: textsFlag({
+    valueName: "PATTERN",
+    help: "Let the messages of these queues expire into their dead-letter queues, and move them " +
+      "from there.",
+  }),
+  follow: switchFlag({ help: "Keep moving new messages until Ctrl-C." }),
+  dryRun: switchFlag({ help: "Run the checks, but move nothing." }),
+  acceptLoss: switchFlag({ help: "Move even if the target could drop or expire messages." }),
+  timeout: durationFlag({
+    help: "How long to wait for a broker, or for a queue that makes no progress.",
+    default: "30s",
+    minimumMs: 1,
+    maximumMs: 86_400_000,
+  }),
+  ...rabbitMqFlags,
+  secureDir,
+  token,
+  tokenFile,
+  tlsCa,
+  tlsCert,
+  tlsKey,
+  json: jsonFlag,
+};
+
+export type MigrateFlags = FlagValues<typeof migrateFlags>;
