@@ -5,7 +5,7 @@
  */
 
 import { type Command, ShardMachine, taskCommand } from "../../queue/mod.ts";
-import { missingPartitions } from "./orphans.ts";
+import type { MissingPartition } from "./orphans.ts";
 
 /** The last entry that {@linkcode emptyShard} applies. */
 export const EMPTY_SHARD_INDEX = 2;
@@ -43,10 +43,21 @@ export function emptyShard(
   return machine;
 }
 
-/** Creates the partitions that the catalog lists in a shard, but whose creation the shard has lost. */
-export function recreatePartitions(machine: ShardMachine, { catalog }: ShardMachine): void {
-  for (const { name, number } of missingPartitions(catalog!, machine)) {
+/** Creates the missing partitions that belong in a shard, and lets the others move to it later. */
+export function recreatePartitions(
+  machine: ShardMachine,
+  { catalog }: ShardMachine,
+  missing: readonly MissingPartition[],
+): void {
+  for (const { name, number, id, shards } of missing) {
+    if (!shards.includes(machine.shard)) continue;
+    const endOffset = machine.endOffsetOf(id);
+    machine.forgetPartition(id);
     const command = taskCommand(catalog!.creationOf(name, number));
-    if (command.kind === "createPartition") machine.createPartition(command);
+    if (shards[0] !== machine.shard || command.kind !== "createPartition") continue;
+    machine.createPartition({
+      ...command,
+      firstOffset: Math.max(command.firstOffset ?? 0, endOffset),
+    });
   }
 }

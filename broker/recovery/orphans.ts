@@ -40,14 +40,54 @@ export function countOrphans(
   }
 }
 
-/** The opposite case: the partitions that the catalog lists in a shard that has lost their creation. */
-export function missingPartitions(
-  catalog: RolledBackCatalog,
-  machine: ShardMachine,
-): { readonly name: string; readonly number: number }[] {
-  return catalog.list().filter(({ state }) => state === "ready").flatMap(({ name, partitions }) =>
-    partitions.filter(({ id, shard }) =>
-      shard === machine.shard && !machine.identity(id) && machine.locationOf(id) === undefined
-    ).map(({ number }) => ({ name, number }))
-  );
+/** A partition of the catalog that no shard has. */
+export interface MissingPartition {
+  readonly name: string;
+  readonly number: number;
+  readonly id: number;
+  /** Its shard in the catalog, followed by those that it has moved to. */
+  readonly shards: readonly number[];
+}
+
+/**
+ * Finds the opposite case: partitions that the catalog lists, but that a request would not reach. It
+ * does not matter why: a shard may have lost their creation or arrival, or shard 0 their deletion.
+ */
+export class Placements {
+  readonly #catalog: RolledBackCatalog;
+  /** By shard and partition: the shard that has it, as far as that one knows. */
+  readonly #places = new Map<number, Map<number, number>>();
+
+  constructor(catalog: RolledBackCatalog) {
+    this.#catalog = catalog;
+  }
+
+  add(machine: ShardMachine): void {
+    const places = new Map<number, number>();
+    for (const { id } of this.#catalog.list().flatMap(({ partitions }) => partitions)) {
+      const place = machine.identity(id) ? machine.shard : machine.locationOf(id);
+      if (typeof place === "number") places.set(id, place);
+    }
+    this.#places.set(machine.shard, places);
+  }
+
+  /** A shard that was not added may have any partition. */
+  missing(): MissingPartition[] {
+    const queues = this.#catalog.list().filter(({ state }) => state === "ready");
+    return queues.flatMap(({ name, partitions }) =>
+      partitions.flatMap(({ id, number, shard: home }) => {
+        const shards: number[] = [];
+        for (
+          let shard: number | undefined = home;
+          shard !== undefined && !shards.includes(shard);
+        ) {
+          const places = this.#places.get(shard);
+          if (places === undefined || places.get(id) === shard) return [];
+          shards.push(shard);
+          shard = places.get(id);
+        }
+        return [{ name, number, id, shards }];
+      })
+    );
+  }
 }

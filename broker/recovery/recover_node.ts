@@ -136,7 +136,11 @@ export async function recoverNode(
         await makeDirectoryDurable(files, shardPath);
       }
     }
-    if (shard > 0 && first !== undefined) recreatePartitions(found, first);
+    // Another survivor may have what is missing here.
+    const missing = losses?.missing.filter((one) =>
+      one.shards.every((at) => sources[at] === nodeId)
+    );
+    if (first !== undefined) recreatePartitions(found, first, missing ?? []);
     const list = shard === 0 ? members : undefined;
     const machine = machineAfterLoss(found, term, clock.now(), list, sources.length);
     await makeSoleMember(files, shardPath, shard, replica, {

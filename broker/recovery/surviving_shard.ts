@@ -79,10 +79,16 @@ export function replayShard(
   const fatal = findFatalDamage(files, path)?.path ?? journal;
   const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
   let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
-  const names = new Map(
-    catalog?.list().flatMap(({ name, partitions }) => partitions.map(({ id }) => [id, name])),
-  );
-  const nameOf = (id: number) => replay.machine.identity(id)?.queueName ?? names.get(id);
+  const namesIn = (of: ShardContext["catalog"]): [number, string][] =>
+    of?.list().flatMap(({ name, partitions }) =>
+      partitions.map(({ id }): [number, string] => [id, name])
+    ) ?? [];
+  const names = new Map(namesIn(catalog));
+  /** The names in shard 0's own catalog, as it was before the lost entry. */
+  let ownNames: Map<number, string> | undefined;
+  const nameOf = (id: number) =>
+    replay.machine.identity(id)?.queueName ?? names.get(id) ??
+      (ownNames ??= new Map(namesIn(replay.machine.catalog))).get(id);
   const readable = new IndexSet();
   const unapplied = new Map<string, number>();
   let lastRead = 0;
@@ -95,6 +101,10 @@ export function replayShard(
     } else if (command !== undefined) {
       for (const { target, count } of messageRuns(entry.index, command, entry.data, nameOf)) {
         add(unapplied, `${target}`, count);
+      }
+      // A move or a restore has brought these. Their source no longer has them.
+      if (command.kind === "arriveMessages") {
+        add(unapplied, nameOf(command.partitionId) ?? `${command.partitionId}`, command.count);
       }
     }
   }

@@ -16,7 +16,7 @@ import {
   shardsIn,
 } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
-import { countOrphans, missingPartitions } from "./orphans.ts";
+import { countOrphans, type MissingPartition, Placements } from "./orphans.ts";
 import { type LostMessages, replayShard, type SurvivingShard } from "./surviving_shard.ts";
 
 export interface Survivor {
@@ -46,8 +46,8 @@ export interface Losses {
   readonly unapplied: readonly LostMessages[];
   /** The live messages whose entries are corrupt or missing. */
   readonly unreadable: readonly LostMessages[];
-  /** The queues that have lost a whole partition, which the recovery creates again. */
-  readonly brokenQueues: readonly string[];
+  /** The partitions that are lost entirely, which the recovery creates again. */
+  readonly missing: readonly MissingPartition[];
   /** All corrupt or missing files. */
   readonly damagedFiles: readonly string[];
   /** Whether shard 0 resumes without users, so that no client needs a token. */
@@ -124,7 +124,7 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
   const orphans = new Map<string, number>();
   const unapplied: LostMessages[] = [];
   const unreadable: LostMessages[] = [];
-  const brokenQueues: string[] = [];
+  let placements: Placements | undefined;
   const damagedFiles: string[] = [];
   for (const shard of new Set([...required, ...shardsIn(files, directory)])) {
     const path = replicaDirectory(files, directory, shard);
@@ -140,10 +140,10 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
     unapplied.push(...replayed.unapplied);
     unreadable.push(...replayed.unreadable);
     damagedFiles.push(...replayed.damagedFiles);
-    if (shard === 0) first = machine;
+    if (shard === 0) [first, placements] = [machine, new Placements(machine.catalog!)];
+    placements?.add(machine);
     if (catalog === undefined) continue;
     if (isRolledBack(shards[0]!)) countOrphans(catalog, machine, orphans);
-    for (const { name } of missingPartitions(catalog, machine)) brokenQueues.push(name);
   }
   const isListLost = first === undefined || shards[0]!.corruption?.isFatal;
   return {
@@ -157,7 +157,7 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
       })),
       unapplied,
       unreadable,
-      brokenQueues: [...new Set(brokenQueues)],
+      missing: placements?.missing() ?? [],
       damagedFiles: [...new Set(damagedFiles)],
       hasNoUsers: first?.access.isOpen ?? false,
     },

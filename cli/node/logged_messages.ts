@@ -172,6 +172,15 @@ function additionOf(
       const count = publishCount(entry.data);
       return { partitionId, count, ...placementOf(replayed, partitionId, before) };
     }
+    case "arriveMessages": {
+      const { partitionId, count, firstOffset } = command;
+      return {
+        partitionId,
+        count,
+        firstOffset,
+        fate: replayed.isUnapplied ? "unapplied" : "stored",
+      };
+    }
     case "settleAndPublish":
       if (replayed.isUnapplied) return undefined;
       return directRepliesOf(replayed, command, machine, before);

@@ -772,6 +772,12 @@ export class ShardMachine {
     this.#tables.dispatch();
   }
 
+  /** Forgets that an absent partition was deleted or has moved. For offline repairs. */
+  forgetPartition(id: number): void {
+    this.#tables.tombstones.remove(id);
+    this.#tables.departures.remove(id);
+  }
+
   /** Creates a partition without a log entry. For offline repairs. */
   createPartition(command: CommandOf<"createPartition">): void {
     createPartition(this.#tables, command);

@@ -42,6 +42,10 @@ export class Tombstones {
     this.#endOffsets.delete(this.#endOffsets.keys().next().value!);
   }
 
+  remove(id: number): void {
+    this.#endOffsets.delete(id);
+  }
+
   capture(): TombstonesPart {
     const offsets = Float64Array.from(this.#endOffsets.values());
     return {

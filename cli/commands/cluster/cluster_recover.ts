@@ -20,7 +20,13 @@ import { formatTimestamp } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { shellWord } from "../../../text/shell.ts";
 import { formatNodeIds } from "../../../text/node_names.ts";
-import { corruptSources, earlierLosses, lossLines, recordLosses } from "./recovery_losses.ts";
+import {
+  brokenQueuesOf,
+  corruptSources,
+  earlierLosses,
+  lossLines,
+  recordLosses,
+} from "./recovery_losses.ts";
 import { audited } from "./offline_audit.ts";
 
 const flags = {
@@ -321,8 +327,10 @@ function checkLost(
 
 function jsonOf({ texts, plan, answering, earlier }: Recovery, isDone: boolean): object {
   return {
-    survivors: Array.from(texts, ([{ node, directory, shards, losses }, text]) => {
-      const { orphans, unapplied, unreadable, brokenQueues } = losses ?? {};
+    survivors: Array.from(texts, ([survivor, text]) => {
+      const { node, directory, shards, losses } = survivor;
+      const { orphans, unapplied, unreadable } = losses ?? {};
+      const brokenQueues = brokenQueuesOf(survivor);
       const lists = Object.entries({ orphans, unapplied, unreadable, brokenQueues })
         .filter(([, list]) => list?.length);
       return { node, directory, text, shards, ...Object.fromEntries(lists) };

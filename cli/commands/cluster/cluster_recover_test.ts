@@ -334,6 +334,51 @@ Deno.test("discarding the end of shard 0 names the newer queues of other shards,
   }
 });
 
+for (const change of ["moved to shard 0", "moved from shard 0", "created again"]) {
+  Deno.test(`a queue that was ${change} after a corrupt entry is usable, and its losses can be imported`, async () => {
+    await using machines = await Machines.start(1);
+    const damagedShard = change === "moved from shard 0" ? 1 : 0;
+    {
+      await using client = await machines.cluster.connect();
+      const moveTo = async (name: string, shard: number) => {
+        await client.queue(name).move({ shards: [shard] });
+        await until(
+          "it has moved",
+          async () =>
+            (await client.queue(name).info()).partitions.every((one) =>
+              one.shard === shard && !one.moving
+            ),
+        );
+      };
+      for (const [name, shard] of [["marker", damagedShard], ["jobs", 1 - damagedShard]] as const) {
+        await client.createQueue(name);
+        await moveTo(name, shard);
+      }
+      if (change !== "created again") await client.queue("jobs").publish("earlier");
+      await client.queue("marker").publish("corrupt");
+      if (change !== "created again") await moveTo("jobs", damagedShard);
+      else await client.deleteQueue("jobs");
+      await client.queue("jobs").publish("later");
+    }
+    await machines.stop(1);
+    const path = machines.path(1);
+    await corruptRecord(path);
+    const lost = change === "created again" ? ["later"] : ["earlier", "later"];
+    const unapplied = (await dumpOf(path)).filter(({ state }) => state === "unapplied");
+    assertEquals(
+      unapplied.map(({ queue, body }) => `${queue} ${body}`),
+      lost.map((one) => `jobs ${one}`),
+    );
+    const { stdout } = await flowmq(["cluster", "recover", path, "--discard-corrupt"]);
+    assertStringIncludes(stdout, `"jobs": ${lost.length} message`);
+    assertStringIncludes(stdout, 'queue "jobs" has lost a partition');
+    await machines.cluster.startNode(1);
+    await using client = await machines.cluster.connect();
+    await client.queue("jobs").publish("new");
+    assertEquals((await client.queue("jobs").info()).ready, 1);
+  });
+}
+
 Deno.test("status and recover prefer a corrupt replica's longer log to an intact one that lags", async () => {
   await using machines = await Machines.start(3);
   {

@@ -144,6 +144,11 @@ function countLine({ queue, messages }: Omit<LostMessages, "shard">): string {
   return `     ${JSON.stringify(queue)}: ${formatMany(messages, "message")}`;
 }
 
+/** The queues that have lost a whole partition. */
+export function brokenQueuesOf(survivor: Survivor | undefined): string[] {
+  return [...new Set(survivor?.losses?.missing.map(({ name }) => name))];
+}
+
 function brokenQueueLines(
   survivors: readonly Survivor[],
   plan: RecoveryPlan,
@@ -151,7 +156,7 @@ function brokenQueueLines(
 ): string[] {
   // With several sources, another node may have the partitions.
   const source = survivors.find(({ node }) => plan.sources.every((one) => one === node));
-  return (source?.losses?.brokenQueues ?? []).map((queue) =>
+  return brokenQueuesOf(source).map((queue) =>
     `Warning: queue ${JSON.stringify(queue)} has lost a partition with all its messages and ` +
     `schedules. ${isDone ? "The recovery created" : "A recovery creates"} it again, empty.`
   );
@@ -176,7 +181,7 @@ function rollbackLines(
   if (orphans.length === 0) return [rollback];
   return [
     rollback,
-    `Warning: these queues, or some of their partitions, were created later in other shards. Their messages ${
+    `Warning: these queues, or some of their partitions, were later created in other shards, or moved there. Up to these messages ${
       isDone ? "are now" : "would be"
     } undeliverable:`,
     ...orphans.map(countLine),
@@ -185,7 +190,7 @@ function rollbackLines(
       : `Before the recovery, flowmq log dump ${
         shellWord(directory)
       } --json on node ${node} lists them as unapplied.`,
-    'After the start, create the queues again, and import them: see "Corrupt log files" in docs/RECOVERY.md.',
+    'After the start, create those that are missing, and import the messages: see "Corrupt log files" in docs/RECOVERY.md.',
   ];
 }
 
