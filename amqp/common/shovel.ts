@@ -17,7 +17,7 @@ export const MIGRATION_LOGIN = "flowmq-shovel/";
 /** For `flowmq migrate`, a `basic.get` on this returns the last queue's {@linkcode QueueStatus} as JSON. */
 export const STATUS_QUEUE = "amq.flowmq.status";
 
-/** The same for the full names of all lasting queues that were declared over AMQP or imported. */
+/** The same for the full names of all queues that outlast their consumers. */
 export const LIST_QUEUE = "amq.flowmq.queues";
 
 /** A size limit, for the partition that is closest to it. */
@@ -37,7 +37,8 @@ export interface QueueStatus {
   /** The total number of dropped messages. Only present if a limit drops messages. */
   readonly dropped?: number;
   readonly limits: readonly QueueLimit[];
-  /** 0 means none, here and in the next two fields. */
+  /** 0 means none, here and in the next three fields. */
+  readonly deliveriesMax: number;
   readonly messageBytesMax: number;
   readonly ttlMs: number;
   readonly expiresMs: number;

@@ -31,9 +31,7 @@ export async function sendMigrationStatus(channel: ChannelContext, queue: string
 
 async function lastingQueues({ client }: ChannelContext): Promise<string[]> {
   return (await client.queues())
-    .filter(({ owner, settings: { autoDelete, amqpDeclaration } }) =>
-      owner === undefined && !autoDelete && Object.keys(amqpDeclaration).length > 0
-    )
+    .filter(({ owner, settings }) => owner === undefined && !settings.autoDelete)
     .map(({ name }) => name);
 }
 
@@ -49,6 +47,7 @@ async function statusOf(channel: ChannelContext): Promise<QueueStatus> {
     consumers: consumersOf(report),
     ...limits.length > 0 && settings.overflow === "dropOldest" && { dropped },
     limits,
+    deliveriesMax: settings.maxDeliveries,
     messageBytesMax: settings.messageBytesMax,
     ttlMs: settings.ttlMs,
     expiresMs: settings.removeUnusedMs,

@@ -8,6 +8,7 @@ import { tokenHashOf } from "../../client/internal.ts";
 import { tokenId, tokenJson, userJson } from "../../http/common/json_forms.ts";
 import {
   hasLimits,
+  IMPORTED_ADMIN,
   isPassword,
   limitsOf,
   PASSWORD_SALT_BYTES,
@@ -157,6 +158,11 @@ const userEdit = clusterCommand({
       notes: [
         ...patternWarnings(allow ?? []),
         adminLockoutWarning(withUser(before, user)),
+        hash && name === IMPORTED_ADMIN.loginName &&
+          before.some((one) => one.name === IMPORTED_ADMIN.name)
+          ? `applications that log in as ${name} now get this user instead of ${IMPORTED_ADMIN.name}: ` +
+            `if you meant that one, remove this password with flowmq token rm`
+          : undefined,
         hash && !user.allow.some((one) => /^(login|admin)\b/.test(one))
           ? "the password needs a login permission: add one with --allow, such as login=amqp:/"
           : undefined,

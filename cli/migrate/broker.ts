@@ -122,8 +122,8 @@ export class Broker implements AsyncDisposable {
 
   /** Tries each address once, starting with the last that worked. */
   async #connect(vhost: string | undefined): Promise<Link> {
-    const { addresses, user } = this.url;
-    const { dialer, clock, timeoutMs, signal, credentialsOf } = this.#options;
+    const { addresses } = this.url;
+    const { dialer, clock, timeoutMs, signal } = this.#options;
     const failures: BrokerError[] = [];
     for (const first = this.#addressIndex; failures.length < addresses.length;) {
       const index = (first + failures.length) % addresses.length;
@@ -147,7 +147,7 @@ export class Broker implements AsyncDisposable {
           throw new BrokerError(`${error.message}: ${advice}`);
         });
         this.#check(identityOf(properties, name), name);
-        if (vhost !== undefined) await link.logIn(credentialsOf(this.dialect, user), vhost);
+        if (vhost !== undefined) await this.#logIn(link, vhost);
         this.#addressIndex = index;
         return link;
       } catch (error) {
@@ -157,6 +157,17 @@ export class Broker implements AsyncDisposable {
       }
     }
     throw failures[0];
+  }
+
+  async #logIn(link: Link, vhost: string): Promise<void> {
+    const credentials = this.#options.credentialsOf(this.dialect, this.url.user);
+    await link.logIn(credentials, vhost).catch((error: BrokerError) => {
+      if (error.code !== ReplyCode.ACCESS_REFUSED) throw error;
+      const fix = this.dialect === flowMq
+        ? "Pass a valid --token-file or --secure-dir"
+        : `Check the password of ${credentials.user}, or put USER@ before the host`;
+      throw new BrokerError(`${error.message.replace(/\.?$/, ".")} ${fix}`, error.code);
+    });
   }
 
   /** All addresses must lead to one cluster, or a queue's messages would be scattered. */

@@ -24,6 +24,9 @@ export interface CheckedQueue {
   readonly note?: string | undefined;
 }
 
+/** A limit that a few interruptions reach is worth a note. */
+const FEW_DELIVERIES = 10;
+
 /** @throws {BrokerError} If a broker is unreachable. */
 export async function checkQueue(queue: SelectedQueue, brokers: Brokers): Promise<CheckedQueue> {
   let messages = 0;
@@ -50,16 +53,19 @@ async function verdictOf(
       ? { problem: absence }
       : { note: `${absence}: it expired or was deleted` };
   }
-  if (queue.staysBehind) return { note: `its messages stay, because ${queue.omission}` };
+  const isEmpty = from.ready + from.pending === 0;
+  if (queue.omission !== undefined) {
+    const absence = `it is not imported, because ${queue.omission}`;
+    // The messages of a temporary queue belong to its consumers.
+    const isInUse = queue.isTemporary && from.consumers > 0;
+    return isEmpty || isInUse
+      ? { note: absence }
+      : { problem: `${absence}. To leave its messages, add --skip` };
+  }
   if (queue.isDelayQueue) {
     return from.isKnown && !from.keepsExpired
       ? { problem: "it is no delay queue, because it has no dead-letter exchange" }
       : { moves: true };
-  }
-  const isEmpty = from.ready + from.pending === 0;
-  if (queue.omission !== undefined) {
-    const absence = `it cannot be imported, because ${queue.omission}`;
-    return isEmpty ? { note: absence } : { problem: `${absence}, or add --skip` };
   }
   const to = await target.withLink(queue.vhost, (link) => target.dialect.inspect(link, queue));
   if (to === undefined) {
@@ -90,8 +96,14 @@ function riskOf(from: QueueState, to: QueueState, target: string): string | unde
 }
 
 function noteOf(from: QueueState, to: QueueState, target: string): string | undefined {
-  if (from.consumers > 0) return `it moves once its ${formatMany(from.consumers, "consumer")} stop`;
+  if (from.consumers > 0) return "it moves once its consumers have stopped";
   if (from.ready === 0) return undefined;
+  if (from.deliveriesMax > 0 && from.deliveriesMax <= FEW_DELIVERIES) {
+    return `its delivery limit allows ${
+      formatMany(from.deliveriesMax, "attempt")
+    }, and a kill or a ` +
+      "broken connection uses one. After the last, each can cost one message";
+  }
   if (to.consumers > 0) return undefined;
   if (capacityOf(to, 1) < from.ready) {
     const limits = to.limits.map(describeLimit).join(" and ");

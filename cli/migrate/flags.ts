@@ -25,7 +25,7 @@ export const migrateFlags = {
     help: "Let the messages of these queues expire into their dead-letter queues, and move them " +
       "from there.",
   }),
-  follow: switchFlag({ help: "Keep moving new messages until Ctrl-C." }),
+  follow: switchFlag({ help: "Keep moving the new messages of these queues until Ctrl-C." }),
   dryRun: switchFlag({ help: "Run the checks, but move nothing." }),
   acceptLoss: switchFlag({ help: "Move even if the target could drop or expire messages." }),
   timeout: durationFlag({

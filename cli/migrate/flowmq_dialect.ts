@@ -22,7 +22,7 @@ async function statusOf(link: Link, queue: MovedQueue): Promise<QueueStatus | un
   return await declare(link, queue) && await getJson<QueueStatus>(link, STATUS_QUEUE);
 }
 
-/** The full names of the queues that were declared over AMQP or imported. */
+/** The full names of the queues that outlast their consumers. */
 export function listQueues(link: Link): Promise<string[]> {
   return getJson(link, LIST_QUEUE);
 }

@@ -88,6 +88,12 @@ export class Intake {
     return stored;
   }
 
+  /** Like `settle()` before the link is closed. An ack without a cancel would bring another message. */
+  abandon(count: number): void {
+    this.#cancel();
+    this.settle(count);
+  }
+
   /** Takes no more messages than the broker may already send. */
   end(): void {
     if (this.#state === "canceled") return;
@@ -106,8 +112,9 @@ export class Intake {
 
   #cancel(): void {
     const { link } = this;
+    const wasCanceled = this.#state === "canceled" || link.isCanceled;
     this.#state = "canceled";
-    if (link.isCanceled) return;
+    if (wasCanceled) return;
     link.send({ kind: "basic.cancel", consumerTag: link.consumerTag!, noWait: false });
   }
 

@@ -219,7 +219,10 @@ export class Link {
   /** Like `until()`, but the link fails if the condition does not come true. */
   async require(condition: () => boolean): Promise<void> {
     if (await this.until(condition)) return;
-    if (this.failure === undefined) this.abort(`no response within ${formatMs(this.#timeoutMs)}`);
+    const cause = this.blockedReason
+      ? `, because it blocks publishers (${this.blockedReason})`
+      : "";
+    if (!this.failure) this.abort(`no response within ${formatMs(this.#timeoutMs)}${cause}`);
     throw this.failure;
   }
 

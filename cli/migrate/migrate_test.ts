@@ -7,7 +7,7 @@ import { connect } from "../../mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
 import type { Dialer } from "../../runtime/runtime.ts";
-import { AmqpCluster } from "../../tests/cluster/amqp_cluster.ts";
+import { AmqpCluster, type AmqpMessage } from "../../tests/cluster/amqp_cluster.ts";
 import { until } from "../../tests/waiting.ts";
 import { flowmq } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -87,7 +87,7 @@ Deno.test("flowmq migrate", async (t) => {
       const moved = await to.channel.get("kept", { noAck: true });
       assert(moved);
       const partsOf = (
-        { fields: { exchange, routingKey }, properties, content }: typeof moved,
+        { fields: { exchange, routingKey }, properties, content }: AmqpMessage,
       ) => [exchange, routingKey, properties, content];
       assertEquals(partsOf(moved), partsOf(original));
       assertEquals([await to.drain("kept"), await to.drain("copy")], [upTo(100), []]);
@@ -202,6 +202,20 @@ Deno.test("flowmq migrate", async (t) => {
     ]);
   });
 
+  await t.step("repeated failures do not use up the source's delivery limit", async () => {
+    const limit = { "x-queue-type": "quorum", "x-delivery-limit": 1 };
+    await declare("limited", limit, limit);
+    await to.client.editQueue("limited", { messageBytesMax: 1_024 });
+    await from.fill("limited", 5);
+    from.channel.sendToQueue("limited", Buffer.from("5".padEnd(2_000)));
+    await from.fill("limited", 14, {}, 6);
+    for (let run = 0; run < 5; run++) {
+      assertEquals((await migrate("--queue limited")).code, ExitCode.failed);
+    }
+    const others = upTo(20).filter((number) => number !== 5);
+    assertEquals([await to.drain("limited"), await from.drain("limited")], [others, [5]]);
+  });
+
   await t.step("escapes the names of queues", async () => {
     for (const queue of ["a\u202e", "b\u202e"]) await from.channel.assertQueue(queue);
     const { stdout, stderr } = await migrate(
@@ -222,6 +236,7 @@ Deno.test("flowmq migrate", async (t) => {
         async () => (await from.client.queue("live").info()).acked === first + 20,
       );
     }
+    assertMatch((await migrate("--queue live")).stderr.join(), /another flowmq migrate is running/);
     terminal.interrupt();
     assertEquals([(await running).code, await to.drain("live")], [ExitCode.ok, upTo(40)]);
   });
@@ -290,6 +305,12 @@ Deno.test("flowmq migrate", async (t) => {
       assertEquals((await flowmq(["migrate", to.url, to.url])).code, ExitCode.usage);
       const leaked = await flowmq(["migrate", "amqp://a:hunter@2@localhost", to.url]);
       assertEquals([leaked.code, leaked.stderr.join().includes("hunter")], [ExitCode.usage, false]);
+      for (const misplaced of ["amqp://a:hunter2@localhost", "a:hunter2@localhost:1"]) {
+        assertMatch(
+          (await migrate(`--definitions ${misplaced}`)).stderr.join(),
+          /a:\*\*\*@localhost/,
+        );
+      }
       await from.fill("fine", 1);
       const { token: admin } = await to.client.users.add("admin", ["admin"]);
       await using client = await to.connect(admin);

@@ -21,6 +21,7 @@ import {
 } from "./capacity.ts";
 import type { MovedQueue, QueueState } from "./dialect.ts";
 import { Intake } from "./intake.ts";
+import { isLastDelivery, republish } from "./last_delivery.ts";
 import { BrokerError, type Delivery, type Link, sizeOf } from "./link.ts";
 
 export interface Brokers {
@@ -82,6 +83,8 @@ export class QueueMove {
   /** How many of the oldest unacked messages were published without a confirm. */
   #inDoubt = 0;
   #returned = 0;
+  /** Whether the next message may be on its last delivery (`last_delivery.ts`). */
+  #mayBeLast = true;
 
   constructor(queue: MovedQueue, options: MoveOptions) {
     this.queue = queue;
@@ -133,8 +136,28 @@ export class QueueMove {
   async stop(problem?: string): Promise<void> {
     this.problem ??= problem;
     this.#batch = undefined;
-    this.#returned += this.#intake?.link.deliveries.length ?? 0;
+    if (this.#intake !== undefined) await this.#giveBack(this.#intake);
     await Promise.all([this.#releaseOutlet(), this.#releaseIntake()]);
+  }
+
+  async #giveBack(intake: Intake): Promise<void> {
+    const { source } = this.#options;
+    const { deliveries, failure } = intake.link;
+    const last = deliveries.slice(0, deliveries.findLastIndex((one) => this.#isLast(one)) + 1);
+    if (last.length > 0 && failure === undefined) {
+      const isKept = await republish(source, this.queue, last);
+      if (isKept) intake.abandon(last.length);
+      else this.dropped += last.length;
+      this.problem = `${this.problem ?? this.obstacle ?? "interrupted"}. At the delivery limit, ` +
+        `${source.dialect.product} ${isKept ? "put" : "dropped or dead-lettered"} ` +
+        `${formatMany(last.length, "message")}${isKept ? " at the end of the queue" : ""}`;
+      this.#returned += isKept ? last.length : -last.length;
+    }
+    this.#returned += deliveries.length;
+  }
+
+  #isLast(message: Delivery): boolean {
+    return isLastDelivery(message, this.#initial?.deliveriesMax ?? 0);
   }
 
   /** Counts what is left. Call it last. */
@@ -145,14 +168,14 @@ export class QueueMove {
       const state = await source.withLink(this.queue.vhost, (link) => this.#inspect(source, link));
       // A broker may still be requeueing.
       this.left = Math.max(state.ready + state.pending, this.#returned);
-      if (state.consumers > 0 && this.#returned === 0) this.problem ??= consumersOf(source, state);
+      if (state.consumers > 0) return void (this.problem ??= consumersOf(source, state));
       const { ready = 0, keepsExpired } = this.#initial ?? {};
-      const missing = ready - this.taken - this.left;
+      const missing = ready - this.taken - this.left - this.dropped;
       if (missing <= 0 || this.queue.isDelayQueue || keepsExpired && this.ttlMs > 0) return;
       this.dropped += missing;
       this.problem ??=
         `${formatMany(missing, "message")} left ${source.dialect.product} in another ` +
-        "way: they expired, or another client took them";
+        "way: they expired, reached the delivery limit, or were taken by another client";
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       this.problem ??= error.message;
@@ -173,14 +196,18 @@ export class QueueMove {
       this.#initial ??= state;
       if (this.#isEmpty) return undefined;
       if (this.queue.isDelayQueue) return EXPIRING;
-      if (ready === 0) return `${formatMany(pending, "message")} are delayed or unacked`;
+      if (ready === 0) return "its messages are delayed or unacked: repeat later, or add --follow";
       this.#goal ??= this.taken + ready;
       this.#outlet ??= await target.acquire(this.queue.vhost);
       const targetState = await this.#inspect(target, this.#outlet);
       const average = this.#averageBytes;
       const capacity = capacityOf(targetState, average ?? Infinity);
       if (capacity === 0) return fullText(target, targetState);
-      const prefetch = Math.min(PREFETCH_MAX, Math.ceil(PREFETCH_BYTES / (average ?? 1)));
+      this.#mayBeLast &&= state.deliveriesMax > 0;
+      const prefetch = Math.min(
+        this.#mayBeLast ? 1 : PREFETCH_MAX,
+        Math.ceil(PREFETCH_BYTES / (average ?? 1)),
+      );
       const total = Math.min(ready, capacity, average === undefined ? FIRST_COUNT : Infinity);
       const { cancelsCleanly } = source.dialect;
       this.#intake = new Intake(link, this.queue, { total, prefetch, cancelsCleanly });
@@ -200,6 +227,9 @@ export class QueueMove {
         if (isEnding() || clock.monotonic() > endMs) intake.end();
         const messages = await intake.next();
         if (messages.length === 0) return void await this.#releaseIntake();
+        const mayBeLast = messages.some((one) => this.#isLast(one));
+        if (mayBeLast !== this.#mayBeLast) intake.end();
+        this.#mayBeLast = mayBeLast;
         this.#outlet ??= await target.acquire(this.queue.vhost);
         // Its capacity may have changed while this waited for the source.
         if (state?.limits.length !== 0) state = await this.#inspect(target, this.#outlet);
@@ -282,12 +312,15 @@ export class QueueMove {
     this.#intake?.flush();
     this.#intake = undefined;
     this.#inDoubt = 0;
+    if (link?.failure !== undefined) this.#mayBeLast = true;
     if (link !== undefined) await this.#options.source.release(link);
   }
 }
 
 function consumersOf({ dialect }: Broker, { consumers }: QueueState): string {
-  return `it still has ${formatMany(consumers, "consumer")} in ${dialect.product}: stop them`;
+  return `it still has ${
+    formatMany(consumers, "consumer")
+  } in ${dialect.product}: stop all, or wait until it drops a broken connection`;
 }
 
 function fullText({ dialect }: Broker, { limits, consumers }: QueueState): string {

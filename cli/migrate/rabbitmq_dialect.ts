@@ -99,6 +99,7 @@ export const rabbitMq: Dialect = {
         // AMQP does not report a queue's size: see `StoredSizes`.
         ...limit("x-max-length-bytes", "bodyBytes", ready === 0 ? 0 : Infinity),
       ],
+      deliveriesMax: Math.max(0, Number(given["x-delivery-limit"] ?? -1) + 1),
       messageBytesMax: 0,
       ttlMs: time("x-message-ttl"),
       expiresMs: time("x-expires"),

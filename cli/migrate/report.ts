@@ -138,7 +138,7 @@ export function moveReport(
         ? undefined
         : `flowmq: ${
           formatMany(unfinished.length, "queue")
-        } did not finish: the command is safe to repeat`,
+        } did not finish: fix that, and repeat the command`,
     ],
     exitCode: unfinished.length === 0
       ? ExitCode.ok

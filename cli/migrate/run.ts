@@ -4,11 +4,13 @@
  * @module
  */
 
+import { EMPTY_TABLE, ReplyCode } from "../../amqp/codec/mod.ts";
 import { MIGRATION_LOGIN } from "../../amqp/common/shovel.ts";
 import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
 import { forEachConcurrently, repeat } from "../../runtime/waiting.ts";
 import { placeIn, readInput } from "../commands/cluster/definitions_input.ts";
 import { rabbitMqAccessOf } from "../definitions/rabbitmq/access.ts";
+import { isManagementUrl } from "../definitions/rabbitmq/management_api.ts";
 import { credentialsOf } from "../messages/cluster_client.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -29,6 +31,8 @@ import { type Inventory, selectQueues } from "./selection.ts";
 
 /** Added to the usual time that a command has after Ctrl-C, for the last confirms and counts. */
 const EXTRA_GRACE_MS = 6_000;
+
+const LOCK_QUEUE = "flowmq.migrate.lock";
 
 const PROGRESS_MS = 250;
 
@@ -58,7 +62,10 @@ export async function runMigration(
       ...flags,
       vhost,
     });
-    if (queues.length === 0) throw new CommandError("there is no queue to move", ExitCode.notFound);
+    if (queues.length === 0) {
+      const place = vhost === undefined ? "" : ` in virtual host ${JSON.stringify(vhost)}`;
+      throw new CommandError(`there is no queue to move${place}`, ExitCode.notFound);
+    }
     await forEachConcurrently(CONCURRENCY, [...queues.entries()], async ([at, queue]) => {
       if (!terminal.interrupted.aborted) checked[at] = await checkQueue(queue, brokers);
     });
@@ -74,9 +81,32 @@ export async function runMigration(
   if (flags.dryRun || checked.some((one) => isBlocker(one, flags.acceptLoss))) {
     return checkReport(checked, brokers, flags);
   }
+  await lockOut(target.dialect === flowMq ? target : source);
   for (const line of noteLines(checked)) terminal.stderr.line(line);
   const moves = await move(checked.filter(({ moves }) => moves), brokers, flags, terminal);
   return moveReport(moves, brokers, terminal.interrupted.aborted);
+}
+
+/**
+ * Two runs would reorder a queue's messages, or move them in a circle. The lock is an exclusive queue,
+ * which ends with its connection. A user who may not create it runs without.
+ */
+async function lockOut(broker: Broker): Promise<void> {
+  try {
+    const flags = { passive: false, durable: false, exclusive: true, autoDelete: false };
+    const method = { queue: LOCK_QUEUE, ...flags, noWait: false, arguments: EMPTY_TABLE };
+    await (await broker.acquire("/")).call(
+      { kind: "queue.declare", ...method },
+      "queue.declare-ok",
+    );
+  } catch (error) {
+    if (!(error instanceof BrokerError)) throw error;
+    if (error.code !== ReplyCode.RESOURCE_LOCKED) return;
+    throw new CommandError(
+      "another flowmq migrate is running: stop it, or wait for it",
+      ExitCode.refused,
+    );
+  }
 }
 
 function brokerAt(
@@ -134,6 +164,11 @@ async function inventoryOf(
   if (problem !== undefined) throw new UsageError(`${placeIn(input, problem)}: ${problem.message}`);
   if (input.rabbitMqQueues === undefined) {
     throw new UsageError(`${input.name} is not an export of RabbitMQ: pass that as --definitions`);
+  }
+  if (names === undefined && !isManagementUrl(flags.definitions)) {
+    terminal.stderr.line(
+      `note: only the queues in ${input.name} are checked: export it again if it is old`,
+    );
   }
   const { virtualHosts } = input.definitions.imported!;
   return { rabbitMq: input.rabbitMqQueues, virtualHosts, flowMq: names };

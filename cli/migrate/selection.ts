@@ -25,7 +25,7 @@ export interface SelectionFlags {
   readonly delayQueue: readonly string[];
 }
 
-export interface SelectedQueue extends MovedQueue, Pick<ListedQueue, "omission" | "staysBehind"> {
+export interface SelectedQueue extends MovedQueue, Pick<ListedQueue, "omission" | "isTemporary"> {
   /** Set if only the command line names it. */
   readonly isUnlisted?: boolean;
 }

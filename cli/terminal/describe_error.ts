@@ -278,10 +278,15 @@ export function nameFileOnce(line: string): string {
   return start + lowerFirst(reason!) + rest;
 }
 
+/** In `scheme://user:password@host` and `user:password@host:port`, wherever a user has put those. */
+const URL_PASSWORD =
+  /(?<=\/\/[^\s:/@]{0,255}:)[^\s/]{1,255}(?=@)|(?<=(?:^|[\s"])[\w.-]{1,255}:)[^\s/]{1,255}(?=@[\w.-]{1,255}:\d)/g;
+
 /** Describes any error that a command throws. */
 export function describeError(error: unknown): ErrorDescription {
   const description = describe(error);
-  return { ...description, line: description.line.replaceAll(/\s*\n\s*/g, " ").trim() };
+  const line = description.line.replaceAll(/\s*\n\s*/g, " ").replaceAll(URL_PASSWORD, "***");
+  return { ...description, line: line.trim() };
 }
 
 /**

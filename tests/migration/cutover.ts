@@ -101,7 +101,7 @@ export class Cutover {
     const { operator, oldAddress } = this.#site;
     const blocked = await operator.run(manual("Finish"));
     assertEquals(blocked.code, 5, blocked.stderr);
-    assertMatch(blocked.stderr, /^cannot move: \/:shop\/orders: it cannot be imported/m);
+    assertMatch(blocked.stderr, /^cannot move: \/:shop\/orders: it is not imported/m);
     const large = await operator.run('flowmq migrate "$old" "$new" --queue large --json');
     const { problem, ...counts } = JSON.parse(large.stdout);
     assertEquals([large.code, counts.stored, counts.left], [1, 1, 2]);

@@ -43,8 +43,8 @@ export interface ListedQueue {
   readonly arguments: JsonObject;
   /** Why it is not imported. */
   readonly omission?: string;
-  /** Set if its messages are not meant to outlast its consumers, or cannot be consumed. */
-  readonly staysBehind?: boolean;
+  /** Whether it is deleted with its last consumer. */
+  readonly isTemporary?: boolean;
 }
 
 function storedDeclaration(kind: EntryKind, tags: Tags): Tags {
@@ -66,7 +66,6 @@ export class Topology {
   readonly #declarations = new Map<string, ExchangeDeclaration>();
   /** The targets that the file has, but that were not imported. */
   readonly #skipped = new Set<string>();
-  readonly #autoDeleted = new Set<string>();
   /** The exchanges that the file binds, but does not declare. */
   readonly #undeclared = new Set<string>();
   /** The dead-letter and alternate routes of what was imported. */
@@ -82,15 +81,16 @@ export class Topology {
   addQueue(queue: RabbitQueue, supplied: ReadonlySet<string>): void {
     const { name, path, durable } = queue;
     const type = QUEUE_TYPES.find((one) => one === queue.type);
-    const staysBehind = type === undefined || queue.autoDelete;
-    const resolved = staysBehind ? {} : this.#policies.effectiveArguments(queue, type);
-    this.listed.set(name, { vhost: queue.vhost, name, arguments: resolved, staysBehind });
+    const { autoDelete: isTemporary } = queue;
+    const resolved = type === undefined || isTemporary
+      ? {}
+      : this.#policies.effectiveArguments(queue, type);
+    this.listed.set(name, { vhost: queue.vhost, name, arguments: resolved, isTemporary });
     if (type === undefined) {
       const reason = `the type ${quoted(queue.type)} is not supported. Keep it on RabbitMQ`;
       return this.#skip("queue", queue, reason);
     }
     if (queue.autoDelete) {
-      this.#autoDeleted.add(name);
       // Without a first consumer, it would never be deleted, and its bindings would fill it.
       return this.#skip(
         "queue",
@@ -241,7 +241,7 @@ export class Topology {
 
   /** Whether a queue is one that its consumer declares and binds. Exports omit exclusive queues. */
   #isTemporary(kind: ResourceKind, name: string): boolean {
-    return kind === "queue" && (!this.listed.has(name) || this.#autoDeleted.has(name));
+    return kind === "queue" && (this.listed.get(name)?.isTemporary ?? true);
   }
 
   /** Whether RabbitMQ keeps the messages for a target that FlowMQ will not have. */

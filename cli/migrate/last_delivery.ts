@@ -1,0 +1,41 @@
+/**
+ * Protects messages from the source's delivery limit. The broker counts every unacked message of a
+ * closed connection as a failed delivery, and drops it after its last one.
+ *
+ * So messages on their last delivery are taken one at a time, and a move that stops publishes them
+ * to the source again instead of returning them.
+ *
+ * @module
+ */
+
+import { propertyOf } from "../../amqp/codec/mod.ts";
+import type { Broker } from "./broker.ts";
+import type { MovedQueue } from "./dialect.ts";
+import { BrokerError, type Delivery } from "./link.ts";
+
+/** @param deliveriesMax 0 for no limit. */
+export function isLastDelivery({ method, properties }: Delivery, deliveriesMax: number): boolean {
+  if (deliveriesMax === 0 || !method.redelivered) return deliveriesMax === 1;
+  const earlier = propertyOf(properties, "headers")?.get("x-delivery-count");
+  return typeof earlier !== "number" || earlier + 1 >= deliveriesMax;
+}
+
+/** Adds messages to the end of their own queue, and returns whether it has confirmed them. */
+export async function republish(
+  source: Broker,
+  queue: MovedQueue,
+  messages: readonly Delivery[],
+): Promise<boolean> {
+  try {
+    await source.withLink(queue.vhost, async (link) => {
+      await source.dialect.inspect(link, queue);
+      await link.enableConfirms();
+      await source.dialect.publish(link, queue, messages);
+      await link.require(() => link.confirmed === link.published && link.failure === undefined);
+    });
+    return true;
+  } catch (error) {
+    if (error instanceof BrokerError) return false;
+    throw error;
+  }
+}
