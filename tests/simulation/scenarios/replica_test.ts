@@ -319,7 +319,9 @@ Deno.test("a new replica id is higher than the previous one, even if the clock h
   const names: number[] = [];
   for (const jumpMs of [0, -60_000]) {
     for (const name of ["configuration", "configuration.copy"]) {
-      damaged!.disk.flipBit(`data/shard-0/${name}`, 20, 1);
+      // The kill can precede the write of the copy.
+      const path = `data/shard-0/${name}`;
+      if (damaged!.disk.exists(path)) damaged!.disk.flipBit(path, 20, 1);
     }
     damaged!.machine.wallOffsetMs += jumpMs;
     damaged!.start();
