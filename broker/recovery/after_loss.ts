@@ -13,11 +13,15 @@
  * All of these counters are therefore advanced by a large margin. Log indexes are reused, so an
  * unfinished move discards the job results and the state that it has received, and gets them again.
  *
+ * A partition may also have older or newer settings than the catalog, which therefore sends its own to
+ * every partition again.
+ *
  * @module
  */
 
 import { FEATURES, hasFeature, ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
+import type { QueueSnapshot } from "../../queue/format/machine_snapshot.ts";
 import { offsetOutOfReach } from "../../queue/catalog/offset_floors.ts";
 import { skippedTo } from "../../queue/structures/offset_gaps.ts";
 
@@ -38,6 +42,7 @@ const NUMBERS_AHEAD = 1_000_000;
  * @param nowMs The current date.
  * @param members For shard 0: the new member list.
  * @param shardCount How many shards are recovered. A pending addition of more is canceled.
+ * @param moved By id, the shards of the partitions whose move the catalog has lost.
  */
 export function machineAfterLoss(
   machine: ShardMachine,
@@ -45,6 +50,7 @@ export function machineAfterLoss(
   nowMs: number,
   members?: MemberList,
   shardCount: number = Infinity,
+  moved: ReadonlyMap<number, number> = new Map(),
 ): ShardMachine {
   const { appliedIndex: index, timestampMs } = machine;
   // Raise the level only as far as the member list needs. Going further would finalize an upgrade
@@ -93,10 +99,7 @@ export function machineAfterLoss(
       });
       take({ kind: "outbox", nextId: machine.outbox.newestId + 1 + TRANSFERS_AHEAD });
     } else if (part.kind === "queues") {
-      const queues = part.queues.map((queue) => {
-        return { ...queue, revision: (queue.revision ?? 0) + NUMBERS_AHEAD };
-      });
-      take({ ...part, queues });
+      take({ ...part, queues: part.queues.map((queue) => queueAfterLoss(queue, moved)) });
     } else if (part.kind === "partition" && offsetFloor !== undefined && !part.isTopic) {
       take({ ...part, ...skippedTo(part, offsetFloor) });
     } else if (part.kind === "carried" && part.part.kind === "partition") {
@@ -116,4 +119,17 @@ export function machineAfterLoss(
     next.apply({ index, term, timestampMs }, { kind: "raiseLevel", level: FEATURES.members });
   }
   return next;
+}
+
+function queueAfterLoss(queue: QueueSnapshot, moved: ReadonlyMap<number, number>): QueueSnapshot {
+  const { state, restoration, unsettled, updating = [] } = queue;
+  const revision = (queue.revision ?? 0) + NUMBERS_AHEAD;
+  if (state === "deleting" || restoration !== undefined) return { ...queue, revision };
+  const partitions = queue.partitions.map((one) =>
+    one.movingTo === undefined ? { ...one, shard: moved.get(one.id) ?? one.shard } : one
+  );
+  // A partition has one task at a time, and the others end with an update.
+  const idle = partitions.filter(({ id, isCancelled }) => !unsettled.includes(id) && !isCancelled);
+  const ids = new Set([...updating, ...idle.map(({ id }) => id)]);
+  return { ...queue, revision, partitions, updating: [...ids].sort((a, b) => a - b) };
 }

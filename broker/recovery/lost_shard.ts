@@ -5,7 +5,7 @@
  */
 
 import { type Command, ShardMachine, taskCommand } from "../../queue/mod.ts";
-import type { MissingPartition } from "./orphans.ts";
+import type { MisplacedPartition } from "./orphans.ts";
 
 /** The last entry that {@linkcode emptyShard} applies. */
 export const EMPTY_SHARD_INDEX = 2;
@@ -47,10 +47,10 @@ export function emptyShard(
 export function recreatePartitions(
   machine: ShardMachine,
   { catalog }: ShardMachine,
-  missing: readonly MissingPartition[],
+  misplaced: readonly MisplacedPartition[],
 ): void {
-  for (const { name, number, id, shards } of missing) {
-    if (!shards.includes(machine.shard)) continue;
+  for (const { name, number, id, shards, isMissing } of misplaced) {
+    if (!isMissing || !shards.includes(machine.shard)) continue;
     const endOffset = machine.endOffsetOf(id);
     machine.forgetPartition(id);
     const command = taskCommand(catalog!.creationOf(name, number));

@@ -40,18 +40,21 @@ export function countOrphans(
   }
 }
 
-/** A partition of the catalog that no shard has. */
-export interface MissingPartition {
+/** A partition that is not in the shard that the catalog names. */
+export interface MisplacedPartition {
   readonly name: string;
   readonly number: number;
   readonly id: number;
   /** Its shard in the catalog, followed by those that it has moved to. */
   readonly shards: readonly number[];
+  /** Whether the last of them lacks it too. */
+  readonly isMissing: boolean;
 }
 
 /**
- * Finds the opposite case: partitions that the catalog lists, but that a request would not reach. It
- * does not matter why: a shard may have lost their creation or arrival, or shard 0 their deletion.
+ * Finds the opposite case: partitions that the catalog lists in a shard that does not have them. It
+ * does not matter why: a shard may have lost their creation or arrival, or shard 0 their move or
+ * deletion.
  */
 export class Placements {
   readonly #catalog: RolledBackCatalog;
@@ -71,22 +74,20 @@ export class Placements {
     this.#places.set(machine.shard, places);
   }
 
-  /** A shard that was not added may have any partition. */
-  missing(): MissingPartition[] {
+  /** Omits those whose moves lead to a shard that was not added. */
+  misplaced(): MisplacedPartition[] {
     const queues = this.#catalog.list().filter(({ state }) => state === "ready");
     return queues.flatMap(({ name, partitions }) =>
       partitions.flatMap(({ id, number, shard: home }) => {
         const shards: number[] = [];
-        for (
-          let shard: number | undefined = home;
-          shard !== undefined && !shards.includes(shard);
-        ) {
-          const places = this.#places.get(shard);
-          if (places === undefined || places.get(id) === shard) return [];
-          shards.push(shard);
-          shard = places.get(id);
+        let next: number | undefined = home;
+        while (next !== undefined && !shards.includes(next)) {
+          if (!this.#places.has(next)) return [];
+          shards.push(next);
+          next = this.#places.get(next)!.get(id);
         }
-        return [{ name, number, id, shards }];
+        const isMissing = next !== shards.at(-1);
+        return isMissing || shards.length > 1 ? [{ name, number, id, shards, isMissing }] : [];
       })
     );
   }

@@ -90,6 +90,13 @@ export async function recoverNode(
     salvagesJournals,
   });
 
+  // Another survivor may have what is missing here.
+  const misplaced = (losses?.misplaced ?? [])
+    .filter((one) => one.shards.every((shard) => sources[shard] === nodeId));
+  const moved = new Map(
+    misplaced.flatMap((one) => one.isMissing ? [] : [[one.id, one.shards.at(-1)!]]),
+  );
+
   async function openEnd(shardPath: string, shard: number) {
     // Opening the store truncates a torn tail, and syncs the rest.
     const store = await ShardStore.open(files, shardPath, {
@@ -136,13 +143,9 @@ export async function recoverNode(
         await makeDirectoryDurable(files, shardPath);
       }
     }
-    // Another survivor may have what is missing here.
-    const missing = losses?.missing.filter((one) =>
-      one.shards.every((at) => sources[at] === nodeId)
-    );
-    if (first !== undefined) recreatePartitions(found, first, missing ?? []);
+    if (first !== undefined) recreatePartitions(found, first, misplaced);
     const list = shard === 0 ? members : undefined;
-    const machine = machineAfterLoss(found, term, clock.now(), list, sources.length);
+    const machine = machineAfterLoss(found, term, clock.now(), list, sources.length, moved);
     await makeSoleMember(files, shardPath, shard, replica, {
       index,
       term,

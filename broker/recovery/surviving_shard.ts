@@ -79,18 +79,10 @@ export function replayShard(
   const fatal = findFatalDamage(files, path)?.path ?? journal;
   const replay = new LogReplay(files, path, shard, Infinity, { skipsCorruption: true });
   let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
-  const namesIn = (of: ShardContext["catalog"]): [number, string][] =>
-    of?.list().flatMap(({ name, partitions }) =>
-      partitions.map(({ id }): [number, string] => [id, name])
-    ) ?? [];
-  const names = new Map(namesIn(catalog));
-  /** The names in shard 0's own catalog, as it was before the lost entry. */
-  let ownNames: Map<number, string> | undefined;
-  const nameOf = (id: number) =>
-    replay.machine.identity(id)?.queueName ?? names.get(id) ??
-      (ownNames ??= new Map(namesIn(replay.machine.catalog))).get(id);
+  const names = new Map<number, string>();
   const readable = new IndexSet();
-  const unapplied = new Map<string, number>();
+  /** By queue name or partition id, whose name a later entry may have. */
+  const counts = new Map<string | number, number>();
   let lastRead = 0;
   for (const { entry, command } of replay.entries()) {
     // A record that is found after corruption may be part of a message body.
@@ -99,16 +91,22 @@ export function replayShard(
     if (replay.lostIndex === undefined) {
       if (entry.index > index) ({ index, term } = entry);
     } else if (command !== undefined) {
-      for (const { target, count } of messageRuns(entry.index, command, entry.data, nameOf)) {
-        add(unapplied, `${target}`, count);
-      }
+      const runs = messageRuns(entry.index, command, entry.data, () => undefined);
+      for (const { target, count } of runs) add(counts, target, count);
       // A move or a restore has brought these. Their source no longer has them.
-      if (command.kind === "arriveMessages") {
-        add(unapplied, nameOf(command.partitionId) ?? `${command.partitionId}`, command.count);
-      }
+      if (command.kind === "arriveMessages") add(counts, command.partitionId, command.count);
     }
   }
   const { machine, failure, damage } = replay;
+  for (const { name, partitions } of (catalog ?? machine.catalog)?.list() ?? []) {
+    for (const { id } of partitions) names.set(id, name);
+  }
+  const unapplied = new Map<string, number>();
+  for (const [target, count] of counts) {
+    const name = typeof target === "number" &&
+      (machine.identity(target)?.queueName ?? names.get(target));
+    add(unapplied, name || `${target}`, count);
+  }
   const last = fatal === undefined ? index : findLogEnd(files, path, salt).index;
   const discarded = last > index && {
     discarded: { first: index + 1, last },
@@ -161,7 +159,7 @@ function countUnreadable(machine: ShardMachine, readable: IndexSet): Map<string,
   return counts;
 }
 
-function add(counts: Map<string, number>, queue: string, count: number): void {
+function add<Key>(counts: Map<Key, number>, queue: Key, count: number): void {
   counts.set(queue, (counts.get(queue) ?? 0) + count);
 }
 

@@ -16,7 +16,7 @@ import {
   shardsIn,
 } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
-import { countOrphans, type MissingPartition, Placements } from "./orphans.ts";
+import { countOrphans, type MisplacedPartition, Placements } from "./orphans.ts";
 import { type LostMessages, replayShard, type SurvivingShard } from "./surviving_shard.ts";
 
 export interface Survivor {
@@ -46,8 +46,8 @@ export interface Losses {
   readonly unapplied: readonly LostMessages[];
   /** The live messages whose entries are corrupt or missing. */
   readonly unreadable: readonly LostMessages[];
-  /** The partitions that are lost entirely, which the recovery creates again. */
-  readonly missing: readonly MissingPartition[];
+  /** The recovery creates these partitions again, or corrects their place in the catalog. */
+  readonly misplaced: readonly MisplacedPartition[];
   /** All corrupt or missing files. */
   readonly damagedFiles: readonly string[];
   /** Whether shard 0 resumes without users, so that no client needs a token. */
@@ -157,7 +157,7 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
       })),
       unapplied,
       unreadable,
-      missing: placements?.missing() ?? [],
+      misplaced: placements?.misplaced() ?? [],
       damagedFiles: [...new Set(damagedFiles)],
       hasNoUsers: first?.access.isOpen ?? false,
     },

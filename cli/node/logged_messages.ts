@@ -115,7 +115,13 @@ export class LoggedMessages {
    */
   *read(queue?: string): Generator<LoggedMessage, void> {
     const first = this.#replay();
-    const end = first.finish();
+    // A restored partition gets its messages before its name.
+    for (const { command } of first.entries()) {
+      if (command?.kind !== "createPartition") continue;
+      const { partitionId, queueName, partitionNumber } = command;
+      this.#names.set(partitionId, { queue: queueName, partition: partitionNumber });
+    }
+    const end = first.machine;
     this.failure = first.failure;
     const fatal = first.damage.length === 0 && findFatalDamage(this.#files, this.#directory);
     this.damage = fatal ? [fatal] : first.damage;
@@ -128,11 +134,6 @@ export class LoggedMessages {
     this.#recordNames(replay.machine);
     const before = new SnapshotBatches(replay.machine);
     for (const replayed of replay.entries()) {
-      const { command } = replayed;
-      if (command?.kind === "createPartition") {
-        const { partitionId, queueName, partitionNumber } = command;
-        this.#names.set(partitionId, { queue: queueName, partition: partitionNumber });
-      }
       const added = additionOf(replayed, replay.machine, before);
       if (added === undefined) continue;
       const name = this.#names.get(added.partitionId);

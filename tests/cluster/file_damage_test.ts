@@ -357,7 +357,7 @@ Deno.test("a recovery names the queues whose creation it discards", async () => 
   }
   await rig.stop(1);
   disk.remove(newest());
-  assertEquals((await rig.salvage()).losses!.missing.map(({ name }) => name), ["late"]);
+  assertEquals((await rig.salvage()).losses!.misplaced.map(({ name }) => name), ["late"]);
   await rig.start(1);
   await using client = await rig.cluster.connect();
   for (const key of "abcdefgh") await client.queue("late").publish("again", { key });
@@ -399,7 +399,7 @@ for (const [what, lose] of Object.entries(TOTAL_LOSSES)) {
     await rig.stop(1);
     lose(disk, "/data/shard-1");
     const { shards, losses } = await rig.salvage();
-    assertEquals([shards[1]!.index, losses!.missing.map(({ name }) => name)], [0, [other]]);
+    assertEquals([shards[1]!.index, losses!.misplaced.map(({ name }) => name)], [0, [other]]);
     assertEquals(losses!.unapplied.length > 0, what.startsWith("snapshots"));
     assertEquals(disk.exists("/data/damaged-shard-1"), what.startsWith("snapshots"));
     assert(!new LogReplay(disk, "/data/shard-1", 1).finish().access.isOpen);

@@ -21,8 +21,8 @@ processTest(
       flips.map(({ kind }) => kind),
       ["meta", "configuration", "hard state", "segment", "snapshot"],
     );
-    // The hard state (term and vote) is stored twice, so its corruption needs no new replica.
-    assertEquals(flips.map(({ replaced }) => replaced).slice(0, 3), [true, true, false]);
+    // The small files are stored twice, so their corruption needs no new replica.
+    assertEquals(flips.map(({ replaced }) => replaced).slice(0, 3), [false, false, false]);
     // A segment is repaired in place if startup does not read it.
     assertMatch(flips[3]!.said, /Set a corrupt replica aside|Found a corrupt segment/);
     assertGreater(history.totals.confirmed, 200);

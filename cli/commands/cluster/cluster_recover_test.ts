@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { each, Machines, publish, take } from "../../../broker/recovery/_testing.ts";
+import type { Client } from "../../../mod.ts";
 import { formatAddress } from "../../../runtime/address.ts";
 import { denoNodeRuntime } from "../../../runtime/platforms/deno_node_runtime.ts";
 import { DataDirectory } from "../../../storage/mod.ts";
@@ -334,29 +335,30 @@ Deno.test("discarding the end of shard 0 names the newer queues of other shards,
   }
 });
 
+async function moveTo(client: Client, name: string, shard: number): Promise<void> {
+  await client.queue(name).move({ shards: [shard] });
+  await until(
+    "it has moved",
+    async () =>
+      (await client.queue(name).info()).partitions.every((one) =>
+        one.shard === shard && !one.moving
+      ),
+  );
+}
+
 for (const change of ["moved to shard 0", "moved from shard 0", "created again"]) {
   Deno.test(`a queue that was ${change} after a corrupt entry is usable, and its losses can be imported`, async () => {
     await using machines = await Machines.start(1);
     const damagedShard = change === "moved from shard 0" ? 1 : 0;
     {
       await using client = await machines.cluster.connect();
-      const moveTo = async (name: string, shard: number) => {
-        await client.queue(name).move({ shards: [shard] });
-        await until(
-          "it has moved",
-          async () =>
-            (await client.queue(name).info()).partitions.every((one) =>
-              one.shard === shard && !one.moving
-            ),
-        );
-      };
       for (const [name, shard] of [["marker", damagedShard], ["jobs", 1 - damagedShard]] as const) {
         await client.createQueue(name);
-        await moveTo(name, shard);
+        await moveTo(client, name, shard);
       }
       if (change !== "created again") await client.queue("jobs").publish("earlier");
       await client.queue("marker").publish("corrupt");
-      if (change !== "created again") await moveTo("jobs", damagedShard);
+      if (change !== "created again") await moveTo(client, "jobs", damagedShard);
       else await client.deleteQueue("jobs");
       await client.queue("jobs").publish("later");
     }
@@ -377,6 +379,53 @@ for (const change of ["moved to shard 0", "moved from shard 0", "created again"]
     await client.queue("jobs").publish("new");
     assertEquals((await client.queue("jobs").info()).ready, 1);
   });
+}
+
+const LOST_CHANGES: Record<string, (client: Client) => Promise<unknown>> = {
+  growth: (client) => client.editQueue("jobs", { partitions: 3 }),
+  limit: (client) => client.editQueue("jobs", { maxMessages: 1 }),
+  pause: (client) => client.queue("jobs").pause(),
+  move: (client) => moveTo(client, "jobs", 2),
+};
+
+for (const [name, change] of Object.entries(LOST_CHANGES)) {
+  for (const damagedShard of [0, 1]) {
+    Deno.test(`a queue follows the catalog after shard ${damagedShard} has lost its ${name}`, async () => {
+      await using machines = await Machines.start(1);
+      {
+        await using client = await machines.cluster.connect();
+        for (const [queue, shard] of [["marker", damagedShard], ["jobs", 1]] as const) {
+          await client.createQueue(queue);
+          await moveTo(client, queue, shard);
+        }
+        await client.queue("marker").publish("corrupt");
+        await change(client);
+      }
+      await machines.stop(1);
+      await corruptRecord(machines.path(1));
+      await flowmq(["cluster", "recover", machines.path(1), "--discard-corrupt"]);
+      await machines.cluster.startNode(1);
+      await using client = await machines.cluster.connect();
+      const jobs = client.queue("jobs");
+      const { paused, settings } = await jobs.info();
+      assertEquals(
+        [paused, settings.maxMessages > 0],
+        ["pause", "limit"].map((one) => one === name && damagedShard === 1),
+      );
+      // This changes nothing, and returns once the partitions have the catalog's revision.
+      await (paused ? jobs.pause() : jobs.resume());
+      await jobs.publish("new", { key: "k" });
+      const second = await jobs.publish("next", { failWhenFull: true }).then(
+        () => "stored",
+        () => "full",
+      );
+      assertEquals(second, settings.maxMessages > 0 ? "full" : "stored");
+      const received = await jobs.receive({ waitMs: paused ? 0 : 30_000 });
+      assertEquals(received.length > 0, !paused);
+      await client.editQueue("jobs", { leaseMs: 44_000 });
+      await client.deleteQueue("jobs");
+    });
+  }
 }
 
 Deno.test("status and recover prefer a corrupt replica's longer log to an intact one that lags", async () => {

@@ -146,7 +146,7 @@ function countLine({ queue, messages }: Omit<LostMessages, "shard">): string {
 
 /** The queues that have lost a whole partition. */
 export function brokenQueuesOf(survivor: Survivor | undefined): string[] {
-  return [...new Set(survivor?.losses?.missing.map(({ name }) => name))];
+  return [...new Set(survivor?.losses?.misplaced.flatMap((one) => one.isMissing ? one.name : []))];
 }
 
 function brokenQueueLines(
@@ -174,7 +174,7 @@ function rollbackLines(
   if (corruption?.discarded === undefined && failedEntry === undefined) return [];
   const { orphans = [], hasNoUsers = false } = losses ?? {};
   const rollback =
-    `Warning: later changes to users, tokens, policies and queue settings ${
+    `Warning: later changes to users, tokens, policies, subscriptions and queue settings ${
       isDone ? "were" : "would be"
     } rolled back, so a revoked token becomes valid again. Repeat them after the start.` +
     (hasNoUsers ? NO_USERS : "");
