@@ -16,7 +16,11 @@ export const migrate = defineCommand({
   description: [
     "Consumes each queue from one broker, publishes to the queue of the same name in the other, and " +
     "acks after the confirm. Messages keep their properties and order. An interrupted run is safe " +
-    "to repeat: it can duplicate messages. A broken connection counts toward the source's delivery limit.",
+    "to repeat: it can duplicate messages. Only one run at a time can use a FlowMQ cluster.",
+    "A kill or a broken connection counts toward the source's delivery limit, so messages on their " +
+    "last delivery move one at a time. If such a message cannot move, it is published to the end of " +
+    "its queue. It can be lost if that fails, as during a memory alarm, or by another kill or broken " +
+    "connection.",
     "First checks versions, permissions, limits and missing queues, and exits with 5 if that fails. " +
     "A queue waits while its target is full, or its source has other consumers. The exit code is 0 " +
     "only if every message was stored, and none is left or dropped.",

@@ -137,14 +137,18 @@ export class Broker implements AsyncDisposable {
         const stream = await dialer.connect(address, AbortSignal.any([signal, timeout]));
         link = new Link(stream, name, clock, timeoutMs);
       } catch (error) {
-        failures.push(new BrokerError(`cannot connect to ${name}: ${(error as Error).message}`));
+        const reason = (error as Error).message.replace(
+          /--tls-ca \(.*?\)/,
+          "--tls-ca or --rabbitmq-ca",
+        );
+        failures.push(new BrokerError(`cannot connect to ${name}: ${reason}`));
         continue;
       }
       this.#links.set(link, vhost);
       try {
         const properties = await link.greet().catch((error: BrokerError) => {
           const advice = "check that this is its AMQP port, and that the URL has amqps:// for TLS";
-          throw new BrokerError(`${error.message}: ${advice}`);
+          throw this.#identity ? error : new BrokerError(`${error.message}: ${advice}`);
         });
         this.#check(identityOf(properties, name), name);
         if (vhost !== undefined) await this.#logIn(link, vhost);

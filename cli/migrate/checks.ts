@@ -56,9 +56,8 @@ async function verdictOf(
   const isEmpty = from.ready + from.pending === 0;
   if (queue.omission !== undefined) {
     const absence = `it is not imported, because ${queue.omission}`;
-    // The messages of a temporary queue belong to its consumers.
-    const isInUse = queue.isTemporary && from.consumers > 0;
-    return isEmpty || isInUse
+    // The messages of a temporary queue belong to its consumers. A stream's count lags.
+    return queue.isTemporary && (isEmpty || from.consumers > 0)
       ? { note: absence }
       : { problem: `${absence}. To leave its messages, add --skip` };
   }

@@ -3,7 +3,8 @@
  * closed connection as a failed delivery, and drops it after its last one.
  *
  * So messages on their last delivery are taken one at a time, and a move that stops publishes them
- * to the source again instead of returning them.
+ * to the source again instead of returning them. If a connection breaks meanwhile, the move stops,
+ * and reports the possible loss.
  *
  * @module
  */
@@ -13,11 +14,11 @@ import type { Broker } from "./broker.ts";
 import type { MovedQueue } from "./dialect.ts";
 import { BrokerError, type Delivery } from "./link.ts";
 
-/** @param deliveriesMax 0 for no limit. */
-export function isLastDelivery({ method, properties }: Delivery, deliveriesMax: number): boolean {
-  if (deliveriesMax === 0 || !method.redelivered) return deliveriesMax === 1;
+/** The number of a message's delivery, from 1. `Infinity` if the broker does not report it. */
+export function attemptOf({ method, properties }: Delivery): number {
+  if (!method.redelivered) return 1;
   const earlier = propertyOf(properties, "headers")?.get("x-delivery-count");
-  return typeof earlier !== "number" || earlier + 1 >= deliveriesMax;
+  return typeof earlier === "number" ? earlier + 1 : Infinity;
 }
 
 /** Adds messages to the end of their own queue, and returns whether it has confirmed them. */

@@ -89,7 +89,7 @@ Deno.test("flowmq migrate", async (t) => {
       const partsOf = (
         { fields: { exchange, routingKey }, properties, content }: AmqpMessage,
       ) => [exchange, routingKey, properties, content];
-      assertEquals(partsOf(moved), partsOf(original));
+      assertEquals(partsOf(moved as AmqpMessage), partsOf(original as AmqpMessage));
       assertEquals([await to.drain("kept"), await to.drain("copy")], [upTo(100), []]);
     },
   );
@@ -241,12 +241,14 @@ Deno.test("flowmq migrate", async (t) => {
     assertEquals([(await running).code, await to.drain("live")], [ExitCode.ok, upTo(40)]);
   });
 
-  for (const cutSide of ["source", "target"]) {
+  for (const name of ["source", "target", "source with a delivery limit"]) {
+    const cutSide = name.split(" ")[0]!;
     await t.step(
-      `loses nothing and keeps the order if the ${cutSide}'s connections break`,
+      `keeps the order, and loses nothing unreported, if the connections break to the ${name}`,
       async () => {
-        await declare(cutSide);
-        await from.fill(cutSide, 300);
+        const limit = name === cutSide ? {} : { "x-queue-type": "quorum", "x-delivery-limit": 1 };
+        await declare(name, {}, limit);
+        await from.fill(name, 300);
         const { clock, dialer } = denoClientRuntime();
         let cuts = 0;
         // Each connection ends after more writes than the last, so the cuts pass every step.
@@ -268,9 +270,9 @@ Deno.test("flowmq migrate", async (t) => {
           },
         };
         const { signal } = new AbortController();
-        const brokerAt = (url: string, name: string) =>
+        const brokerAt = (url: string, side: string) =>
           new Broker(parseBrokerUrl(url, "FROM"), {
-            dialer: name === cutSide ? cutting : dialer,
+            dialer: side === cutSide ? cutting : dialer,
             clock,
             timeoutMs: 60_000,
             signal,
@@ -281,7 +283,7 @@ Deno.test("flowmq migrate", async (t) => {
         for (const broker of [source, target]) {
           await until("it responds", () => broker.identify().then(Boolean, () => false));
         }
-        const queue = { vhost: "/", name: cutSide, label: cutSide };
+        const queue = { vhost: "/", name, label: name };
         const move = new QueueMove(queue, { source, target, clock, acceptLoss: false });
         const ignore = () => {};
         await new Migration([move], {
@@ -292,9 +294,14 @@ Deno.test("flowmq migrate", async (t) => {
           onWait: ignore,
           onStop: ignore,
         }).run();
-        assert(cuts > 10 && move.repeated > 0, `${cuts} cuts, ${move.repeated} repeated`);
-        assertEquals([...new Set(await to.drain(cutSide))], upTo(300));
-        assertEquals(await from.drain(cutSide), []);
+        const [moved, left] = [new Set(await to.drain(name)), await from.drain(name)];
+        if (name === cutSide) {
+          assert(cuts > 10 && move.repeated > 0, `${cuts} cuts, ${move.repeated} repeated`);
+          assertEquals([[...moved], left], [upTo(300), []]);
+        } else {
+          const lost = 300 - moved.union(new Set(left)).size;
+          assert(lost <= (/may be lost/.test(move.problem ?? "") ? 1 : 0), `${lost} lost`);
+        }
       },
     );
   }
@@ -305,7 +312,7 @@ Deno.test("flowmq migrate", async (t) => {
       assertEquals((await flowmq(["migrate", to.url, to.url])).code, ExitCode.usage);
       const leaked = await flowmq(["migrate", "amqp://a:hunter@2@localhost", to.url]);
       assertEquals([leaked.code, leaked.stderr.join().includes("hunter")], [ExitCode.usage, false]);
-      for (const misplaced of ["amqp://a:hunter2@localhost", "a:hunter2@localhost:1"]) {
+      for (const misplaced of ["amqp://a:hun/ter@2@localhost", "a:hunter/2@localhost:1"]) {
         assertMatch(
           (await migrate(`--definitions ${misplaced}`)).stderr.join(),
           /a:\*\*\*@localhost/,

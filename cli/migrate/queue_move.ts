@@ -21,7 +21,7 @@ import {
 } from "./capacity.ts";
 import type { MovedQueue, QueueState } from "./dialect.ts";
 import { Intake } from "./intake.ts";
-import { isLastDelivery, republish } from "./last_delivery.ts";
+import { attemptOf, republish } from "./last_delivery.ts";
 import { BrokerError, type Delivery, type Link, sizeOf } from "./link.ts";
 
 export interface Brokers {
@@ -83,8 +83,10 @@ export class QueueMove {
   /** How many of the oldest unacked messages were published without a confirm. */
   #inDoubt = 0;
   #returned = 0;
-  /** Whether the next message may be on its last delivery (`last_delivery.ts`). */
-  #mayBeLast = true;
+  /** The highest delivery number that the next messages are expected to have (`last_delivery.ts`). */
+  #attempt = 1;
+  /** Whether the consumer takes one message at a time. The first does, to find out that number. */
+  #isCareful = true;
 
   constructor(queue: MovedQueue, options: MoveOptions) {
     this.queue = queue;
@@ -129,7 +131,8 @@ export class QueueMove {
       else await this.stop(advice === undefined ? error.message : `${error.message}. ${advice}`);
     }
     if (this.#batch === undefined) await this.#releaseOutlet();
-    if (this.#batch === undefined && this.#intake?.link.failure) await this.#releaseIntake();
+    const failure = this.#intake?.link.failure;
+    if (this.#batch === undefined && failure !== undefined) await this.#consumerLost(failure);
   }
 
   /** Ends the move. The source requeues the unacked messages. */
@@ -143,9 +146,12 @@ export class QueueMove {
   async #giveBack(intake: Intake): Promise<void> {
     const { source } = this.#options;
     const { deliveries, failure } = intake.link;
-    const last = deliveries.slice(0, deliveries.findLastIndex((one) => this.#isLast(one)) + 1);
-    if (last.length > 0 && failure === undefined) {
-      const isKept = await republish(source, this.queue, last);
+    const last = deliveries.slice(
+      0,
+      deliveries.findLastIndex((one) => this.#isLast(attemptOf(one))) + 1,
+    );
+    if (last.length > 0) {
+      const isKept = failure === undefined && await republish(source, this.queue, last);
       if (isKept) intake.abandon(last.length);
       else this.dropped += last.length;
       this.problem = `${this.problem ?? this.obstacle ?? "interrupted"}. At the delivery limit, ` +
@@ -156,8 +162,16 @@ export class QueueMove {
     this.#returned += deliveries.length;
   }
 
-  #isLast(message: Delivery): boolean {
-    return isLastDelivery(message, this.#initial?.deliveriesMax ?? 0);
+  #isLast(attempt: number): boolean {
+    return attempt >= (this.#initial?.deliveriesMax || NaN);
+  }
+
+  /** The source has counted a failed delivery for every message that was sent to the lost consumer. */
+  async #consumerLost({ message }: BrokerError): Promise<void> {
+    await this.#releaseIntake();
+    this.#isCareful = true;
+    if (!this.#isLast(this.#attempt++)) return;
+    await this.stop(`${message}. A message was at its delivery limit then, and may be lost`);
   }
 
   /** Counts what is left. Call it last. */
@@ -166,16 +180,16 @@ export class QueueMove {
     this.left = undefined;
     try {
       const state = await source.withLink(this.queue.vhost, (link) => this.#inspect(source, link));
+      if (state.consumers > 0) return void (this.problem ??= consumersOf(source, state));
       // A broker may still be requeueing.
       this.left = Math.max(state.ready + state.pending, this.#returned);
-      if (state.consumers > 0) return void (this.problem ??= consumersOf(source, state));
       const { ready = 0, keepsExpired } = this.#initial ?? {};
       const missing = ready - this.taken - this.left - this.dropped;
       if (missing <= 0 || this.queue.isDelayQueue || keepsExpired && this.ttlMs > 0) return;
       this.dropped += missing;
       this.problem ??=
         `${formatMany(missing, "message")} left ${source.dialect.product} in another ` +
-        "way: they expired, reached the delivery limit, or were taken by another client";
+        "way: by expiry, at the delivery limit, or through another client";
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       this.problem ??= error.message;
@@ -203,9 +217,9 @@ export class QueueMove {
       const average = this.#averageBytes;
       const capacity = capacityOf(targetState, average ?? Infinity);
       if (capacity === 0) return fullText(target, targetState);
-      this.#mayBeLast &&= state.deliveriesMax > 0;
+      this.#isCareful &&= state.deliveriesMax > 0;
       const prefetch = Math.min(
-        this.#mayBeLast ? 1 : PREFETCH_MAX,
+        this.#isCareful ? 1 : PREFETCH_MAX,
         Math.ceil(PREFETCH_BYTES / (average ?? 1)),
       );
       const total = Math.min(ready, capacity, average === undefined ? FIRST_COUNT : Infinity);
@@ -227,9 +241,9 @@ export class QueueMove {
         if (isEnding() || clock.monotonic() > endMs) intake.end();
         const messages = await intake.next();
         if (messages.length === 0) return void await this.#releaseIntake();
-        const mayBeLast = messages.some((one) => this.#isLast(one));
-        if (mayBeLast !== this.#mayBeLast) intake.end();
-        this.#mayBeLast = mayBeLast;
+        this.#attempt = Math.max(...messages.map(attemptOf));
+        if (this.#isLast(this.#attempt) !== this.#isCareful) intake.end();
+        this.#isCareful = this.#isLast(this.#attempt);
         this.#outlet ??= await target.acquire(this.queue.vhost);
         // Its capacity may have changed while this waited for the source.
         if (state?.limits.length !== 0) state = await this.#inspect(target, this.#outlet);
@@ -312,7 +326,6 @@ export class QueueMove {
     this.#intake?.flush();
     this.#intake = undefined;
     this.#inDoubt = 0;
-    if (link?.failure !== undefined) this.#mayBeLast = true;
     if (link !== undefined) await this.#options.source.release(link);
   }
 }

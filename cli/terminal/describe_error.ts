@@ -280,7 +280,7 @@ export function nameFileOnce(line: string): string {
 
 /** In `scheme://user:password@host` and `user:password@host:port`, wherever a user has put those. */
 const URL_PASSWORD =
-  /(?<=\/\/[^\s:/@]{0,255}:)[^\s/]{1,255}(?=@)|(?<=(?:^|[\s"])[\w.-]{1,255}:)[^\s/]{1,255}(?=@[\w.-]{1,255}:\d)/g;
+  /(?<=\/\/[^\s:/@]{0,255}:)(?!\d+\b)[^"]{1,255}(?=@)|(?<=(?:^|[\s"])[\w.-]{1,255}:)(?!\/\/)\S{1,255}(?=@[\w.-]{1,255}:\d)/g;
 
 /** Describes any error that a command throws. */
 export function describeError(error: unknown): ErrorDescription {

@@ -150,9 +150,11 @@ Deno.test("a quorum queue follows the policy's overflow, and RabbitMQ 4's delive
       queues: ["q", "c"].map((vhost) => (
         { vhost, name: "jobs", arguments: { "x-overflow": "reject-publish" } }
       )),
-    }).definitions.queues!.map(({ settings }) => [settings.overflow, settings.maxDeliveries]);
-  assertEquals(settingsIn("4.0.1"), [["dropOldest", 21], ["reject", 0]]);
-  assertEquals(settingsIn("3.13.7"), [["dropOldest", 0], ["reject", 0]]);
+    }).definitions.queues!.map((
+      { settings },
+    ) => [settings.overflow, settings.maxDeliveries, settings.maxPriority]);
+  assertEquals(settingsIn("4.0.1"), [["dropOldest", 21, 5], ["reject", 0, 0]]);
+  assertEquals(settingsIn("3.13.7"), [["dropOldest", 0, 0], ["reject", 0, 0]]);
 });
 
 Deno.test("names that are invalid or belong to another virtual host are listed", () => {

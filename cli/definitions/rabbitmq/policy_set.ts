@@ -153,6 +153,8 @@ export class PolicySet {
         result["x-overflow"] = overflow === "reject-publish-dlx" ? "drop-head" : overflow;
       }
       if ((this.#version ?? 0) >= 400) result["x-delivery-limit"] ??= DELIVERY_LIMIT;
+      // RabbitMQ 3 delivers them in order, whatever their priority.
+      else if (this.#version !== undefined) result["x-max-priority"] = 0;
     } else delete result["x-delivery-limit"];
     if (result["x-dead-letter-exchange"] === undefined) delete result["x-dead-letter-routing-key"];
     return result;

@@ -84,7 +84,8 @@ const commands = {
   },
 
   async clear() {
-    for (const queue of [SHADOWED, "large"]) await channel.purgeQueue(queue);
+    await channel.deleteQueue(SHADOWED);
+    await channel.purgeQueue("large");
   },
 
   async load(queue, count) {
@@ -98,4 +99,6 @@ const commands = {
 
 await commands[process.argv[2]](...process.argv.slice(3));
 await channel.waitForConfirms();
+// amqplib could otherwise send the connection's close before the last acks.
+await channel.close();
 await connection.close();
