@@ -112,7 +112,10 @@ export const rabbitMq: Dialect = {
       try {
         await probe();
       } catch (error) {
-        if (!(error instanceof BrokerError) || link.isClosed) throw error;
+        if (!(error instanceof BrokerError)) throw error;
+        // RabbitMQ 4.2 cannot send an error with a long name that is not ASCII. The move finds out.
+        if (error.code === ReplyCode.INTERNAL_ERROR) return undefined;
+        if (link.isClosed) throw error;
         if (error.code === ReplyCode.ACCESS_REFUSED) return error.message;
       }
       await link.reopen();
