@@ -34,6 +34,7 @@ export interface QueueStatus {
   /** The messages that are unacked, delayed or in transit. */
   readonly pending: number;
   readonly consumers: number;
+  readonly partitions: number;
   /** The total number of dropped messages. Only present if a limit drops messages. */
   readonly dropped?: number;
   readonly limits: readonly QueueLimit[];

@@ -45,6 +45,7 @@ async function statusOf(channel: ChannelContext): Promise<QueueStatus> {
     ready,
     pending: leased + delayed + waitingInTransit,
     consumers: consumersOf(report),
+    partitions: settings.partitions,
     ...limits.length > 0 && settings.overflow === "dropOldest" && { dropped },
     limits,
     deliveriesMax: settings.maxDeliveries,

@@ -15,7 +15,7 @@ export const migrate = defineCommand({
   synonyms: ["shovel", "cutover"],
   description: [
     "Consumes each queue from one broker, publishes to the queue of the same name in the other, and " +
-    "acks after the confirm. Messages keep their properties and order. An interrupted run is safe " +
+    "acks after the confirm. Messages keep their properties, and with one partition their order. An interrupted run is safe " +
     "to repeat: it can duplicate messages. Only one run at a time can use a FlowMQ cluster.",
     "A kill or a broken connection counts toward the source's delivery limit, so messages on their " +
     "last delivery move one at a time. If such a message cannot move, it is published to the end of " +

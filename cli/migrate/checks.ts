@@ -63,7 +63,7 @@ async function verdictOf(
   }
   if (queue.isDelayQueue) {
     return from.isKnown && !from.keepsExpired
-      ? { problem: "it is no delay queue, because it has no dead-letter exchange" }
+      ? { problem: "it is not a delay queue, because it has no dead-letter exchange" }
       : { moves: true };
   }
   const to = await target.withLink(queue.vhost, (link) => target.dialect.inspect(link, queue));
@@ -95,6 +95,13 @@ function riskOf(from: QueueState, to: QueueState, target: string): string | unde
 }
 
 function noteOf(from: QueueState, to: QueueState, target: string): string | undefined {
+  if (from.partitions > 1 || to.partitions > 1) {
+    return "it has several partitions, so its messages do not keep their order";
+  }
+  if (from.expiresMs > 0) {
+    return `the source deletes it after ${formatMs(from.expiresMs)} without use: run this with ` +
+      "--follow before its consumers stop";
+  }
   if (from.consumers > 0) return "it moves once its consumers have stopped";
   if (from.ready === 0) return undefined;
   if (from.deliveriesMax > 0 && from.deliveriesMax <= FEW_DELIVERIES) {

@@ -22,8 +22,9 @@ export const migrateFlags = {
   skip: textsFlag({ valueName: "PATTERN", help: "Leave these queues out." }),
   delayQueue: textsFlag({
     valueName: "PATTERN",
-    help: "Let the messages of these queues expire into their dead-letter queues, and move them " +
-      "from there.",
+    help:
+      "Wait until the messages of these queues have expired into other queues, from which they " +
+      "move if those are selected. --queue and --timeout do not apply to this wait.",
   }),
   follow: switchFlag({ help: "Keep moving the new messages of these queues until Ctrl-C." }),
   dryRun: switchFlag({ help: "Run the checks, but move nothing." }),

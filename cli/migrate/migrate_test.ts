@@ -216,6 +216,16 @@ Deno.test("flowmq migrate", async (t) => {
     assertEquals([await to.drain("limited"), await from.drain("limited")], [others, [5]]);
   });
 
+  await t.step("does not wait forever for a paused source, and warns of a lost order", async () => {
+    await declare("paused");
+    await from.fill("paused", 1);
+    await from.client.queue("paused").pause();
+    await to.client.editQueue("paused", { partitions: 2 });
+    const { code, stderr } = await migrate("--queue paused --timeout 1s");
+    assertEquals(code, ExitCode.failed);
+    assertMatch(stderr.join(), /do not keep their order.*whether it is paused/);
+  });
+
   await t.step("escapes the names of queues", async () => {
     for (const queue of ["a\u202e", "b\u202e"]) await from.channel.assertQueue(queue);
     const { stdout, stderr } = await migrate(

@@ -120,10 +120,16 @@ export class QueueMove {
 
   /** @param isEnding Returns whether to take no further messages. */
   async step(isEnding: () => boolean): Promise<void> {
-    const { target } = this.#options;
+    const { source, target } = this.#options;
+    const { taken } = this;
     try {
       this.obstacle = this.#intake === undefined ? await this.#begin() : undefined;
       if (this.#intake !== undefined) this.obstacle = await this.#forward(this.#intake, isEnding);
+      // Every step without progress has an obstacle, so that every wait is limited.
+      if (this.taken === taken && !this.#isEmpty && !isEnding()) {
+        this.obstacle ??=
+          `${source.dialect.product} does not deliver its messages: check whether it is paused`;
+      }
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
       const advice = target.dialect.adviceFor(error);
@@ -210,7 +216,7 @@ export class QueueMove {
       this.#initial ??= state;
       if (this.#isEmpty) return undefined;
       if (this.queue.isDelayQueue) return EXPIRING;
-      if (ready === 0) return "its messages are delayed or unacked: repeat later, or add --follow";
+      if (ready === 0) return "its messages are delayed or unacked, and can move only later";
       this.#goal ??= this.taken + ready;
       this.#outlet ??= await target.acquire(this.queue.vhost);
       const targetState = await this.#inspect(target, this.#outlet);

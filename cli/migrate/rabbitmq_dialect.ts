@@ -93,6 +93,7 @@ export const rabbitMq: Dialect = {
       mayDrop: true,
       ready,
       pending: 0,
+      partitions: 1,
       consumers,
       limits: [
         ...limit("x-max-length", "messages", ready),

@@ -138,7 +138,7 @@ export function moveReport(
         ? undefined
         : `flowmq: ${
           formatMany(unfinished.length, "queue")
-        } did not finish: fix that, and repeat the command`,
+        } did not finish: repeat the command to continue`,
     ],
     exitCode: unfinished.length === 0
       ? ExitCode.ok
