@@ -936,7 +936,10 @@ export class PartitionModel {
 
   /** The size that a message counts in the outbox. */
   bytesOf(message: ModelMessage): number {
-    return this.#countsBytes ? message.bytes : this.#averageBytes;
+    if (!this.#countsBytes) return this.#averageBytes;
+    // Such a limit may not have counted the headers.
+    const isReadyLimit = this.settings.maxBytes === 0 && this.#shard.level >= 5;
+    return isReadyLimit ? Math.max(message.bytes, this.#averageBytes) : message.bytes;
   }
 
   get #averageBytes(): number {

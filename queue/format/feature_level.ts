@@ -241,7 +241,7 @@ export const FEATURES = {
   avoidedShards: 5,
   /** A snapshot has a second copy on disk (`snapshot_files.ts`). */
   snapshotCopies: 5,
-  /** `maxReadyBytes` counts only the body of an AMQP message (`amqp_properties.ts`). */
+  /** `maxReadyBytes` counts only the body of an AMQP message (`countsOnlyBodies`). */
   bodyLimits: 5,
 } as const;
 

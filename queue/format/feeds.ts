@@ -18,6 +18,9 @@ export interface Feed {
   readonly headers?: { readonly [name: string]: string };
 }
 
+/** The header in which a message from the AMQP port has its encoded properties, in Base64. */
+export const PROPERTIES_HEADER = "flowmq-amqp";
+
 /** The message fields that fan-out filters on, decoded from a command on demand. */
 export interface MessageLabels {
   /** The key of the message at a position in the command. */

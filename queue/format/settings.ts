@@ -28,7 +28,7 @@ import {
   textMap,
 } from "./setting_kinds.ts";
 import { changedTags, type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
-import { type Feature, FEATURES } from "./feature_level.ts";
+import { type Feature, FEATURES, hasFeature } from "./feature_level.ts";
 
 /** Settings of a queue. Every field has a value: see {@linkcode queueSettings}. */
 export interface QueueSettings {
@@ -474,6 +474,17 @@ type SizeLimits = Partial<
 
 export function hasByteLimit({ maxBytes = 0, maxReadyBytes = -1 }: SizeLimits): boolean {
   return maxBytes > 0 || maxReadyBytes >= 0;
+}
+
+/**
+ * Whether the byte limit counts only the body of an AMQP message, as RabbitMQ's
+ * `x-max-length-bytes` does. A partition tracks one size for each message, so `maxBytes` prevents it.
+ */
+export function countsOnlyBodies(
+  { maxBytes, maxReadyBytes }: QueueSettings,
+  level: number,
+): boolean {
+  return maxReadyBytes >= 0 && maxBytes === 0 && hasFeature(level, "bodyLimits");
 }
 
 export function hasSizeLimit(settings: SizeLimits): boolean {

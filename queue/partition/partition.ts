@@ -27,8 +27,12 @@ import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import type { PartitionIdentity, RetainedBytes } from "../format/queue_info.ts";
 import { isDeadLetterQueue } from "../format/queue_name.ts";
-import { countsOnlyBodies } from "../ports/amqp_properties.ts";
-import { hasSizeLimit, type QueueSettings, sharedSettings } from "../format/settings.ts";
+import {
+  countsOnlyBodies,
+  hasSizeLimit,
+  type QueueSettings,
+  sharedSettings,
+} from "../format/settings.ts";
 import { type Consumer, CONSUMER_BYTES, PartitionConsumers } from "../messages/consumer.ts";
 import { MessageRanges } from "../messages/message_ranges.ts";
 import type { VisibleKeys } from "../messages/keyed_messages.ts";

@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { MessageLabels } from "../../queue/format/feeds.ts";
-import { PROPERTIES_HEADER } from "../../queue/ports/amqp_properties.ts";
+import { type MessageLabels, PROPERTIES_HEADER } from "../../queue/format/feeds.ts";
 import { partitionOfKey } from "./partition_of_key.ts";
 import { messageEnd, messageStart, publishCount } from "./publish_batch.ts";
 import {
