@@ -71,6 +71,9 @@ export class PoliciesModel {
 
   forbids(name: string, settings: QueueSettings, before?: QueueSettings): boolean {
     return this.#of(name).flatMap(({ limits }) => Object.entries(limits)).some(([key, limit]) => {
+      // A limit on all messages also applies to the limit on ready ones.
+      const readyLimit = Math.max(limit, before?.maxReady ?? 0);
+      if (key === "maxMessages" && settings.maxReady > readyLimit) return true;
       const value = settings[key as Limited] || Infinity;
       return value > limit &&
         (before === undefined || value > (before[key as Limited] || Infinity));

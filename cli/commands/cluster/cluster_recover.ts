@@ -416,7 +416,9 @@ function proposal(recovery: Recovery): CommandOutput {
       "Without a majority, do this:",
       "",
     );
-  } else if (texts.size > plan.leftOut.length) {
+  } else if (
+    texts.size > plan.leftOut.length && corruptSources([...texts.keys()], plan).length === 0
+  ) {
     text.push(
       "Warning: these nodes are a majority. Start them: the cluster resumes, and nothing is lost.",
       "",

@@ -381,6 +381,30 @@ for (const change of ["moved to shard 0", "moved from shard 0", "created again"]
   });
 }
 
+Deno.test("a corrupt majority is not told to start, and learns which queue may lack a partition", async () => {
+  await using machines = await Machines.start(3);
+  {
+    await using client = await machines.cluster.connect(2);
+    for (const [name, shard] of [["marker", 0], ["jobs", 1], ["other", 1]] as const) {
+      await client.createQueue(name);
+      await moveTo(client, name, shard);
+    }
+    await machines.stop(3);
+    await client.queue("marker").publish("corrupt");
+    await client.deleteQueue("jobs");
+    await client.queue("other").publish("on nodes 1 and 2");
+    await machines.stop(1);
+    await machines.cluster.startNode(3);
+    await client.queue("other").publish("makes node 2 the source of shard 1");
+  }
+  await machines.stop(2, 3);
+  const paths = [machines.path(1), machines.path(2)];
+  for (const path of paths) await corruptRecord(path);
+  const { stdout } = await flowmq(["cluster", "recover", ...paths]);
+  assertStringIncludes(stdout, 'queue "jobs" lacks a partition on node 1');
+  assert(!stdout.includes("nothing is lost"), stdout);
+});
+
 const LOST_CHANGES: Record<string, (client: Client) => Promise<unknown>> = {
   growth: (client) => client.editQueue("jobs", { partitions: 3 }),
   limit: (client) => client.editQueue("jobs", { maxMessages: 1 }),

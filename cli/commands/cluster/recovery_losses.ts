@@ -154,12 +154,20 @@ function brokenQueueLines(
   plan: RecoveryPlan,
   isDone: boolean,
 ): string[] {
-  // With several sources, another node may have the partitions.
-  const source = survivors.find(({ node }) => plan.sources.every((one) => one === node));
-  return brokenQueuesOf(source).map((queue) =>
-    `Warning: queue ${JSON.stringify(queue)} has lost a partition with all its messages and ` +
-    `schedules. ${isDone ? "The recovery created" : "A recovery creates"} it again, empty.`
-  );
+  const source = survivors.find(({ node }) => node === plan.sources[0])!;
+  const missing = source.losses?.misplaced.filter(({ isMissing }) => isMissing) ?? [];
+  return brokenQueuesOf(source).map((queue) => {
+    const name = JSON.stringify(queue);
+    // Only a node that is the source of the catalog and of the partition knows that it is lost.
+    const isCertain = missing.filter((one) => one.name === queue)
+      .every(({ shards }) => shards.every((shard) => plan.sources[shard] === source.node));
+    return isCertain
+      ? `Warning: queue ${name} has lost a partition with all its messages and schedules. ${
+        isDone ? "The recovery created" : "A recovery creates"
+      } it again, empty.`
+      : `Warning: queue ${name} lacks a partition on node ${source.node}. If its publishes time ` +
+        "out after the start, no survivor had it: export the queue, delete it, and create it again.";
+  });
 }
 
 /** States what the other shards lose when the end of shard 0 is discarded. */
