@@ -23,6 +23,7 @@ import type { MovedQueue, QueueState } from "./dialect.ts";
 import { Intake } from "./intake.ts";
 import { attemptOf, republish } from "./last_delivery.ts";
 import { BrokerError, type Delivery, type Link, sizeOf } from "./link.ts";
+import type { UnackedCounts } from "./unacked.ts";
 
 export interface Brokers {
   readonly source: Broker;
@@ -33,6 +34,8 @@ export interface MoveOptions extends Brokers {
   readonly clock: Clock;
   /** Whether to go on after the target has dropped messages. */
   readonly acceptLoss: boolean;
+  /** Absent if the source has no management API. */
+  readonly unacked?: UnackedCounts | undefined;
 }
 
 /** The first consumer takes few messages, to learn their size. */
@@ -87,6 +90,8 @@ export class QueueMove {
   #attempt = 1;
   /** Whether the consumer takes one message at a time. The first does, to find out that number. */
   #isCareful = true;
+  /** When a client last used the source; `undefined` once no other is known to hold messages. */
+  #usedMs: number | undefined = 0;
 
   constructor(queue: MovedQueue, options: MoveOptions) {
     this.queue = queue;
@@ -147,6 +152,7 @@ export class QueueMove {
     this.#batch = undefined;
     if (this.#intake !== undefined) await this.#giveBack(this.#intake);
     await Promise.all([this.#releaseOutlet(), this.#releaseIntake()]);
+    this.#usedMs = this.#options.clock.monotonic();
   }
 
   async #giveBack(intake: Intake): Promise<void> {
@@ -185,10 +191,13 @@ export class QueueMove {
     const { source } = this.#options;
     this.left = undefined;
     try {
+      // In this order, messages that are requeued meanwhile are not missed.
+      const unacked = await this.#countUnacked();
       const state = await source.withLink(this.queue.vhost, (link) => this.#inspect(source, link));
       if (state.consumers > 0) return void (this.problem ??= consumersOf(source, state));
       // A broker may still be requeueing.
-      this.left = Math.max(state.ready + state.pending, this.#returned);
+      this.left = Math.max(state.ready + state.pending + unacked, this.#returned);
+      if (unacked > 0) this.problem ??= unackedText(source, unacked);
       const { ready = 0, keepsExpired } = this.#initial ?? {};
       const missing = ready - this.taken - this.left - this.dropped;
       if (missing <= 0 || this.queue.isDelayQueue || keepsExpired && this.ttlMs > 0) return;
@@ -204,7 +213,7 @@ export class QueueMove {
 
   /** Starts a consumer if there is something to move. Returns the obstacle, if there is one. */
   async #begin(): Promise<string | undefined> {
-    const { source, target } = this.#options;
+    const { source, target, clock } = this.#options;
     const link = await source.acquire(this.queue.vhost);
     try {
       const state = await this.#inspect(source, link);
@@ -212,7 +221,15 @@ export class QueueMove {
       this.left = ready + pending;
       this.#isEmpty = this.left === 0 && consumers === 0;
       // Another consumer hides its unacked messages, and would return them out of order.
-      if (consumers > 0) return consumersOf(source, state);
+      if (consumers > 0) {
+        this.#usedMs = clock.monotonic();
+        return consumersOf(source, state);
+      }
+      const unacked = await this.#countUnacked();
+      if (unacked > 0) {
+        this.#isEmpty = false;
+        return unackedText(source, unacked);
+      }
       this.#initial ??= state;
       if (this.#isEmpty) return undefined;
       if (this.queue.isDelayQueue) return EXPIRING;
@@ -314,6 +331,14 @@ export class QueueMove {
     );
   }
 
+  async #countUnacked(): Promise<number> {
+    const { unacked, clock } = this.#options;
+    if (unacked === undefined || this.#usedMs === undefined) return 0;
+    const count = await unacked.of(this.queue, this.#usedMs);
+    this.#usedMs = count > 0 ? clock.monotonic() : undefined;
+    return count;
+  }
+
   async #inspect(broker: Broker, link: Link): Promise<QueueState> {
     const { dialect } = broker;
     const state = await dialect.inspect(link, this.queue);
@@ -340,6 +365,12 @@ function consumersOf({ dialect }: Broker, { consumers }: QueueState): string {
   return `it still has ${
     formatMany(consumers, "consumer")
   } in ${dialect.product}: stop all, or wait until it drops a broken connection`;
+}
+
+function unackedText({ dialect }: Broker, count: number): string {
+  return `a client of ${dialect.product} still holds ${
+    formatMany(count, "unacked message")
+  }: wait until it has closed its channel`;
 }
 
 function fullText({ dialect }: Broker, { limits, consumers }: QueueState): string {

@@ -10,7 +10,11 @@ import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.t
 import { forEachConcurrently, repeat } from "../../runtime/waiting.ts";
 import { placeIn, readInput } from "../commands/cluster/definitions_input.ts";
 import { rabbitMqAccessOf } from "../definitions/rabbitmq/access.ts";
-import { isManagementUrl } from "../definitions/rabbitmq/management_api.ts";
+import {
+  isManagementUrl,
+  type ManagementApi,
+  openManagementApi,
+} from "../definitions/rabbitmq/management_api.ts";
 import { credentialsOf } from "../messages/cluster_client.ts";
 import type { CommandOutput } from "../terminal/command_output.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -28,11 +32,15 @@ import { CONCURRENCY, Migration } from "./migration.ts";
 import { type Brokers, QueueMove } from "./queue_move.ts";
 import { checkReport, isBlocker, moveReport, noteLines, progressText } from "./report.ts";
 import { type Inventory, selectQueues } from "./selection.ts";
+import { UnackedCounts } from "./unacked.ts";
 
 /** Added to the usual time that a command has after Ctrl-C, for the last confirms and counts. */
 const EXTRA_GRACE_MS = 6_000;
 
 const LOCK_QUEUE = "flowmq.migrate.lock";
+
+const UNACKED_NOTE = "note: without the management API, messages that a client holds after " +
+  "basic.cancel or basic.get are not counted: disconnect the old consumers first";
 
 const PROGRESS_MS = 250;
 
@@ -83,7 +91,12 @@ export async function runMigration(
   }
   await lockOut(target.dialect === flowMq ? target : source);
   for (const line of noteLines(checked)) terminal.stderr.line(line);
-  const moves = await move(checked.filter(({ moves }) => moves), brokers, flags, terminal);
+  const { definitions = "" } = flags;
+  using api = source.dialect !== flowMq && isManagementUrl(definitions)
+    ? openManagementApi(definitions, rabbitMqAccessOf(flags), abandoned.signal, flags.timeout)
+    : undefined;
+  if (source.dialect !== flowMq && api === undefined) terminal.stderr.line(UNACKED_NOTE);
+  const moves = await move(checked.filter(({ moves }) => moves), brokers, api, flags, terminal);
   return moveReport(moves, brokers, terminal.interrupted.aborted);
 }
 
@@ -177,11 +190,13 @@ async function inventoryOf(
 async function move(
   queues: readonly CheckedQueue[],
   brokers: Brokers,
+  api: ManagementApi | undefined,
   { acceptLoss, follow, timeout: timeoutMs }: MigrateFlags,
   { stderr, interrupted: signal, clock = denoClientRuntime().clock }: Terminal,
 ): Promise<QueueMove[]> {
+  const options = { ...brokers, clock, acceptLoss, unacked: api && new UnackedCounts(api, clock) };
   const moves = queues.map(({ queue, messages }) =>
-    Object.assign(new QueueMove(queue, { ...brokers, clock, acceptLoss }), { left: messages })
+    Object.assign(new QueueMove(queue, options), { left: messages })
   );
   using progress = new ProgressLine(stderr);
   const print = (line: string): void => {

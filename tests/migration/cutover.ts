@@ -49,6 +49,7 @@ export class Cutover {
     const { maxReady } = (await client.queue("located").info()).settings;
     assertEquals(maxReady, /^located\s+located$/m.test(policies) ? 7 : -1);
     await this.#passObstacles();
+    await this.#waitForUnacked();
     await operator.output(manual("Import and check", -1));
     this.#report("Import and check");
 
@@ -113,6 +114,20 @@ export class Cutover {
     assertEquals([denied.code, denied.stderr.includes("shop-secret")], [5, false], denied.stderr);
     await this.#edgeCases(oldAddress, "clear");
     await operator.output("flowmq queue purge large");
+  }
+
+  /** A client that is not a consumer can still hold messages, and return them to the front. */
+  async #waitForUnacked(): Promise<void> {
+    const { operator, oldAddress } = this.#site;
+    const holder = this.#site.start("admin", oldAddress, "node edge_cases.mjs hold");
+    await holder.printed(/holding/, longSeconds);
+    const line = 'flowmq migrate "$old" "$new" --definitions "$api" --queue held --json';
+    const held = await operator.run(`${line} --timeout 2s`);
+    const { stored, left, problem } = JSON.parse(held.stdout);
+    assertEquals([held.code, stored, left], [1, 0, 2]);
+    assertMatch(problem, /holds 1 unacked message/);
+    await finish([holder], "SIGTERM");
+    assertEquals(JSON.parse(await operator.output(line)).stored, 2);
   }
 
   /** Without an interruption, so that a second copy of the message with `CC` is an error. */

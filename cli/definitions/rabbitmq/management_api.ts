@@ -21,12 +21,20 @@ export function isManagementUrl(text: string): boolean {
   return /^https?:\/\//i.test(text);
 }
 
+export interface ManagementApi extends Disposable {
+  /** Its URL, without credentials. */
+  readonly name: string;
+  /** @throws {CommandError} If the response is not JSON. */
+  get(path: string): Promise<unknown>;
+}
+
 /** @param address The URL of the management UI, with an optional user name. */
-export async function readManagementApi(
+export function openManagementApi(
   address: string,
   { passwordOf, caCerts }: RabbitMqAccess,
   signal: AbortSignal,
-): Promise<{ name: string; value: unknown; choices: PolicyChoices }> {
+  timeoutMs: number = TIMEOUT_MS,
+): ManagementApi {
   const url = URL.parse(address);
   if (url === null || url.password !== "") {
     throw new UsageError(
@@ -37,7 +45,7 @@ export async function readManagementApi(
   const user = decodeURIComponent(url.username) || "guest";
   const name = url.origin + url.pathname.replace(/\/(api(\/definitions)?\/?)?$/, "");
   const authorization = `Basic ${Buffer.from(`${user}:${passwordOf(user)}`).toString("base64")}`;
-  using client = Deno.createHttpClient({ caCerts: [...caCerts] });
+  const client = Deno.createHttpClient({ caCerts: [...caCerts] });
 
   async function get(path: string): Promise<unknown> {
     let response: Response;
@@ -48,7 +56,7 @@ export async function readManagementApi(
         client,
         headers: { authorization },
         redirect: "manual",
-        signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+        signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
       });
       text = await response.text();
     } catch (cause) {
@@ -74,11 +82,22 @@ export async function readManagementApi(
       // A proxy's login page, for example.
     }
     throw new CommandError(
-      `${name}/api/${path.split("?")[0]} returned status ${response.status}, and no export: use ` +
-        "the URL of RabbitMQ's management UI",
+      `${name}/api/${path.split("?")[0]} returned status ${response.status}, and no result: use ` +
+        "the URL of RabbitMQ's management UI, or pass an exported file",
       ExitCode.refused,
     );
   }
+
+  return { name, get, [Symbol.dispose]: () => client.close() };
+}
+
+export async function readManagementApi(
+  address: string,
+  access: RabbitMqAccess,
+  signal: AbortSignal,
+): Promise<{ name: string; value: unknown; choices: PolicyChoices }> {
+  using api = openManagementApi(address, access, signal);
+  const { name, get } = api;
 
   async function list(path: string): Promise<Map<string, JsonObject>> {
     const result = await get(path);

@@ -1,7 +1,8 @@
 // Messages and queues that a move could lose, reorder or change. AMQP_URL is its only setting.
 //
-//   fill COUNT | check COUNT | obstruct | clear | load QUEUE COUNT
+//   fill COUNT | check COUNT | obstruct | hold | clear | load QUEUE COUNT
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import amqp from "amqplib";
 
@@ -36,7 +37,7 @@ const bodyOf = (number) => Buffer.from(String(number).padEnd(100));
 
 const commands = {
   async fill(count) {
-    for (const queue of [...Object.keys(countsOf(count)), "located"]) {
+    for (const queue of [...Object.keys(countsOf(count)), "located", "held"]) {
       const limit = { ...QUORUM, "x-delivery-limit": 20 };
       await channel.assertQueue(queue, { arguments: queue === "ordered.quorum" ? limit : {} });
     }
@@ -81,6 +82,16 @@ const commands = {
     for (const queue of [SHADOWED, "large"]) await channel.assertQueue(queue);
     channel.sendToQueue(SHADOWED, bodyOf(0));
     for (const size of [1, 2 ** 21, 1]) channel.sendToQueue("large", Buffer.alloc(size));
+  },
+
+  /** Holds the first of two messages without a consumer, until SIGTERM. */
+  async hold() {
+    for (const number of [0, 1]) channel.sendToQueue("held", bodyOf(number));
+    await channel.waitForConfirms();
+    await channel.get("held");
+    const stopped = once(process, "SIGTERM");
+    console.log("holding");
+    await stopped;
   },
 
   async clear() {
