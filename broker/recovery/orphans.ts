@@ -1,6 +1,6 @@
 /**
- * Finds orphans: partitions of other shards that become unreachable when a recovery discards the
- * end of shard 0, because the catalog no longer lists them there.
+ * Finds orphans: partitions of other shards that become unreachable in a recovery, because
+ * shard 0 lags behind or loses its end, and its catalog does not list them there.
  *
  * @module
  */

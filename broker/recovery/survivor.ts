@@ -142,8 +142,7 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
     damagedFiles.push(...replayed.damagedFiles);
     if (shard === 0) [first, placements] = [machine, new Placements(machine.catalog!)];
     placements?.add(machine);
-    if (catalog === undefined) continue;
-    if (isRolledBack(shards[0]!)) countOrphans(catalog, machine, orphans);
+    if (catalog !== undefined) countOrphans(catalog, machine, orphans);
   }
   const isListLost = first === undefined || shards[0]!.corruption?.isFatal;
   return {
@@ -162,11 +161,6 @@ export function replayShards(files: FileSystem, directory: string): ReplayedShar
       hasNoUsers: first?.access.isOpen ?? false,
     },
   };
-}
-
-/** Whether a recovery discards entries at the end of a log. */
-function isRolledBack({ corruption, failedEntry }: SurvivingShard): boolean {
-  return corruption?.discarded !== undefined || failedEntry !== undefined;
 }
 
 /**

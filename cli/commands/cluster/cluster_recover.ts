@@ -416,11 +416,13 @@ function proposal(recovery: Recovery): CommandOutput {
       "Without a majority, do this:",
       "",
     );
-  } else if (
-    texts.size > plan.leftOut.length && corruptSources([...texts.keys()], plan).length === 0
-  ) {
+  } else if (texts.size > plan.leftOut.length) {
+    const isIntact = texts.keys().every(({ shards }) => shards.every((one) => !one.corruption));
     text.push(
-      "Warning: these nodes are a majority. Start them: the cluster resumes, and nothing is lost.",
+      "Warning: these nodes are a majority. Start them: " +
+        (isIntact
+          ? "the cluster resumes, and nothing is lost."
+          : "they may repair each other. Recover only if a shard gets no leader."),
       "",
     );
   }

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { cpSync } from "node:fs";
 import { each, Machines, publish, take } from "../../../broker/recovery/_testing.ts";
 import type { Client } from "../../../mod.ts";
 import { formatAddress } from "../../../runtime/address.ts";
@@ -403,6 +404,29 @@ Deno.test("a corrupt majority is not told to start, and learns which queue may l
   const { stdout } = await flowmq(["cluster", "recover", ...paths]);
   assertStringIncludes(stdout, 'queue "jobs" lacks a partition on node 1');
   assert(!stdout.includes("nothing is lost"), stdout);
+});
+
+Deno.test("a survivor whose shard 0 lags reports the messages of a newer queue", async () => {
+  await using machines = await Machines.start(3);
+  const [first, older] = [`${machines.path(1)}/shard-0`, `${machines.path(1)}.older`];
+  {
+    await using client = await machines.cluster.connect(2);
+    await publish(client, "first");
+    await machines.has(1, 6);
+    await machines.stop(1);
+    cpSync(first, older, { recursive: true });
+    await machines.cluster.startNode(1);
+    await machines.stop(3);
+    await client.createQueue("newer");
+    await moveTo(client, "newer", 1);
+    await client.queue("newer").publish("stranded");
+    await machines.stop(1, 2);
+  }
+  Deno.removeSync(first, { recursive: true });
+  Deno.renameSync(older, first);
+  const { stdout } = await flowmq(["cluster", "recover", machines.path(1), "--lost", "2,3"]);
+  assertMatch(stdout, /are now undeliverable:\n +"newer": 1 message/);
+  assert((await dumpOf(machines.path(1))).some(({ body }) => body === "stranded"));
 });
 
 const LOST_CHANGES: Record<string, (client: Client) => Promise<unknown>> = {

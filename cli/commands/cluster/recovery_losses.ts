@@ -170,7 +170,7 @@ function brokenQueueLines(
   });
 }
 
-/** States what the other shards lose when the end of shard 0 is discarded. */
+/** States what the other shards lose when the end of shard 0 is discarded or missing. */
 function rollbackLines(
   survivors: readonly Survivor[],
   plan: RecoveryPlan,
@@ -179,8 +179,16 @@ function rollbackLines(
   const { node, directory, shards, losses } = survivors
     .find(({ node }) => node === plan.sources[0])!;
   const { corruption, failedEntry } = shards[0]!;
-  if (corruption?.discarded === undefined && failedEntry === undefined) return [];
   const { orphans = [], hasNoUsers = false } = losses ?? {};
+  if (corruption?.discarded === undefined && failedEntry === undefined) {
+    const stranded = orphans.filter(({ messages }) => messages > 0);
+    return stranded.length === 0 || plan.leftOut.length === 0 ? [] : [
+      `Warning: node ${node} has messages of queues or partitions that its shard 0 does not ` +
+      `list. They ${isDone ? "are now" : "would be"} undeliverable:`,
+      ...stranded.map(countLine),
+      'Unless you deleted those queues, import them after the start: see "Quorum loss" in docs/RECOVERY.md.',
+    ];
+  }
   const rollback =
     `Warning: later changes to users, tokens, policies, subscriptions and queue settings ${
       isDone ? "were" : "would be"
