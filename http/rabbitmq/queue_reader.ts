@@ -6,6 +6,7 @@
  */
 
 import { type ClientCore, ifQueueExists } from "../../client/internal.ts";
+import { consumersOf } from "../../health/queue_health.ts";
 import type { PartitionCounts, QueueInfo } from "../../wire/mod.ts";
 import type { HttpRequest } from "../common/host.ts";
 import { RequestError } from "../common/problem.ts";
@@ -111,8 +112,7 @@ function sumOf({ id, name }: QueueRef, partitions: readonly CountedPartition[]):
     name,
     ready: sum("ready"),
     leased: sum("leased"),
-    // As in RabbitMQ, a client that polls is no consumer.
-    consumers: Math.max(0, ...partitions.map(({ consumers = 0 }) => consumers)),
+    consumers: consumersOf({ partitions }),
     published: sum("published"),
     delivered: hasDeliveries ? sum("delivered") : undefined,
   };

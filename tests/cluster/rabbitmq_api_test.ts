@@ -31,7 +31,7 @@ Deno.test("the queue route counts ready and leased messages of all partitions", 
   }
   await queue.publish("later", { delayMs: 3_600_000 });
   await queue.receive({ max: 1, waitMs: 10_000 });
-  const counts = { messages: 3, messages_ready: 2, messages_unacknowledged: 1, consumers: 0 };
+  const counts = { messages: 3, messages_ready: 2, messages_unacknowledged: 1, consumers: 1 };
   const message_stats = { publish_details: { rate: 0 }, deliver_get_details: { rate: 0 } };
   assertEquals((await get(node, "queues/shop/a%20b%2Bc")).body, {
     name: "a b+c",
