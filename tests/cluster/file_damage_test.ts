@@ -321,8 +321,9 @@ Deno.test("a node whose directory was emptied confirms no more messages", async 
   const disk = cluster.disk(1);
   await using client = await cluster.connect(1, "publisher", { requestTimeoutMs: 500 });
   await client.queue(rig.queue).publish("before");
-  await cluster.advance(20);
   for (const path of [...filesIn(disk, "/data"), ...filesIn(disk, SHARD)]) disk.remove(path);
+  // A shard looks for its file at most every 10 ms, and a write of its own may just have done so.
+  await cluster.advance(10);
   const outcome = client.queue(rig.queue).publish("lost").then(() => "confirmed", () => "failed");
   assertEquals(await cluster.advanceDuring(outcome), "failed");
   assert(rig.hasFailed);

@@ -12,7 +12,7 @@
 
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { Ready } from "../../../raft/mod.ts";
-import { CorruptRecordError, PagedEntry } from "../../../storage/mod.ts";
+import { CorruptRecordError, isUnreadable, PagedEntry } from "../../../storage/mod.ts";
 import type { SimulatedDisk } from "../../../runtime/memory/disk.ts";
 import type { DiskLocation } from "../world/disk_rot.ts";
 import type { Random } from "../world/random.ts";
@@ -98,7 +98,7 @@ export class PagedReadChecker {
         this.#compare(node, shard, random.pick(archived));
       }
     } catch (error) {
-      if (!(error instanceof CorruptRecordError)) throw error;
+      if (!(error instanceof CorruptRecordError || isUnreadable(error))) throw error;
       // The node keeps running, so that its own reads can find the damage.
       if (node.isForgetful) return;
       this.#world.violated("an undamaged log is readable", `node ${node.id}: ${error.stack}`);
