@@ -5,6 +5,7 @@
  */
 
 import { joinPath, parentPath, writeAll } from "../../../runtime/file_system.ts";
+import { readIntactParts } from "../../../storage/files/failures.ts";
 import type { SimulatedNode } from "../cluster.ts";
 
 /** The id of a node's replica of a shard, as stored on its disk. */
@@ -15,7 +16,7 @@ export function replicaOf({ disk }: SimulatedNode, shard: number): number | unde
   return Number(replica);
 }
 
-/** All files below a directory of a disk, by path. */
+/** All files below a directory of a disk, by path. A bad sector is copied as zeros. */
 export function backUp(
   { disk }: Pick<SimulatedNode, "disk">,
   directory = "data",
@@ -26,7 +27,7 @@ export function backUp(
     if (isDirectory) {
       for (const [inner, bytes] of backUp({ disk }, path)) files.set(inner, bytes);
     } else {
-      files.set(path, disk.readFile(path));
+      files.set(path, readIntactParts(disk, path));
     }
   }
   return files;
